@@ -15,6 +15,11 @@ type Formats interface {
 	Header(m *message.Message, name string) []byte
 	// Group returns the group of a message, nil for none, and whether the message is the group's last.
 	Group(*message.Message) (id []byte, closes bool)
+	// ID returns the text by which a queue recognizes a duplicate of a message; nil for none.
+	ID(*message.Message) []byte
+	// Due returns the time for which a message is scheduled, and RetryAt the time for which a consumer's annotations ask; zero for none.
+	Due(*message.Message) int64
+	RetryAt(annotations []byte) int64
 	// DeadLetter converts a message that died into the message for the dead-letter exchange.
 	DeadLetter(*message.Message, Death) Dead
 	// Annotate returns the annotations of a message together with those that a consumer adds. It must change neither its
@@ -27,6 +32,9 @@ type PlainFormats struct{}
 
 func (PlainFormats) Attributes(*message.Message) router.Attributes { return nil }
 func (PlainFormats) Header(*message.Message, string) []byte        { return nil }
+func (PlainFormats) ID(*message.Message) []byte                    { return nil }
+func (PlainFormats) Due(*message.Message) int64                    { return 0 }
+func (PlainFormats) RetryAt([]byte) int64                          { return 0 }
 func (PlainFormats) Group(*message.Message) ([]byte, bool)         { return nil, false }
 func (PlainFormats) DeadLetter(m *message.Message, _ Death) Dead   { return Dead{Message: m} }
 func (PlainFormats) Annotate(old, added []byte) []byte             { return slices.Concat(old, added) }

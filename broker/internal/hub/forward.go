@@ -33,20 +33,28 @@ func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) e
 	return access.PublishAll(exchange, filter)
 }
 
-// mayDeadLetter reports whether a user may declare a queue with the dead-letter exchange that its arguments name, if any.
+// queueTargets are the policy keys of the exchanges to which a queue publishes, and of their routing keys. Their arguments begin with x-.
+var queueTargets = [...]struct{ exchange, key string }{{"dead-letter-exchange", "dead-letter-routing-key"}, {"forward-exchange", "forward-routing-key"}}
+
+// mayDeadLetter reports whether a user may declare a queue with the dead-letter exchange and the forward exchange that its arguments
+// name, if any.
 func (qs *Queues) mayDeadLetter(access *auth.Access, name string, a object.Arguments) error {
-	exchange, ok, err := a.Text("x-dead-letter-exchange")
-	if err != nil || !ok {
-		return precondition(err)
+	for _, t := range queueTargets {
+		exchange, ok, err := a.Text("x-" + t.exchange)
+		if err != nil {
+			return precondition(err)
+		} else if !ok {
+			continue
+		}
+		filter := everyTopic
+		if key, ok, _ := a.Text("x-" + t.key); ok {
+			filter = qs.host.TopicMapping().Topic(key)
+		}
+		if err := cmp.Or(access.Read(auth.OnQueue, name), qs.host.mayForward(access, exchange, filter)); err != nil {
+			return err
+		}
 	}
-	if err := access.Read(auth.OnQueue, name); err != nil {
-		return err
-	}
-	filter := everyTopic
-	if key, ok, _ := a.Text("x-dead-letter-routing-key"); ok {
-		filter = qs.host.TopicMapping().Topic(key)
-	}
-	return qs.host.mayForward(access, exchange, filter)
+	return nil
 }
 
 // mayDivert reports whether a user may declare an exchange with the alternate exchange that its arguments name, if any.
@@ -78,10 +86,12 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 			refused = access.Read(r, name)
 		}
 	}
-	if exchange, ok, _ := p.Definition.Text("dead-letter-exchange"); ok || p.Definition["dead-letter-routing-key"] != nil {
-		refused = v.mayForward(access, exchange, everyTopic)
-		for _, q := range v.Queues.Append(nil) {
-			mayRead(auth.OnQueue, q.Name())
+	for _, t := range queueTargets {
+		if exchange, ok, _ := p.Definition.Text(t.exchange); ok || p.Definition[t.key] != nil {
+			refused = cmp.Or(refused, v.mayForward(access, exchange, everyTopic))
+			for _, q := range v.Queues.Append(nil) {
+				mayRead(auth.OnQueue, q.Name())
+			}
 		}
 	}
 	if alternate, ok, _ := p.Definition.Text(object.AlternateExchange); ok {

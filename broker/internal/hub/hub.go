@@ -102,6 +102,7 @@ type Hub struct {
 	unknown        unknownArguments
 	deadLetter     func(*message.Message, Death) Dead
 	attributes     func(*message.Message) router.Attributes
+	retryAt        func(annotations []byte) int64
 	authority      *auth.Authority
 	parameters     *budget.Account // of global parameters and bans; it belongs to no virtual host
 	permissions    chan struct{}   // has room for one: permissions have changed
@@ -198,6 +199,7 @@ func newHub(o Options) (*Hub, error) {
 		jsonProperties: o.JSONProperties,
 		deadLetter:     o.Formats.DeadLetter,
 		attributes:     o.Formats.Attributes,
+		retryAt:        o.Formats.RetryAt,
 		hosts:          make(map[string]*VirtualHost),
 		events:         events.NewQueue[eventSource](),
 		permissions:    make(chan struct{}, 1),
@@ -216,7 +218,7 @@ func newHub(o Options) (*Hub, error) {
 		return nil, err
 	}
 	h.store = lifecycle.New(n, shard.Options{
-		Keys:            arguments.KeyReaders{Group: o.Formats.Group, Header: o.Formats.Header},
+		Keys:            arguments.KeyReaders{Group: o.Formats.Group, Header: o.Formats.Header, ID: o.Formats.ID, Due: o.Formats.Due},
 		CompileSelector: o.compileSelector, Annotate: o.Formats.Annotate,
 		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,

@@ -79,8 +79,11 @@ func (r runtime) Install(_ context.Context, changes []catalog.Change) {
 	}
 }
 
-// FollowFeatureLevel passes a new feature level on to the shards.
-func (r runtime) FollowFeatureLevel() { r.store.FollowFeatureLevel() }
+// FollowFeatureLevel passes a new feature level on to the shards and the queues.
+func (r runtime) FollowFeatureLevel() {
+	r.store.FollowFeatureLevel()
+	r.followFeatureLevel()
+}
 
 // DeleteUnbound deletes the exchanges that were removed with their last binding.
 func (r runtime) DeleteUnbound(hosts []string) error {

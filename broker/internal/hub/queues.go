@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -52,9 +53,9 @@ func (qs *Queues) Append(dst []*Queue) []*Queue {
 	return append(dst, qs.listed.all...)
 }
 
-// All returns the queues, sorted by name, including the queues of MQTT sessions.
+// All returns the queues, sorted by name, including the queues of MQTT sessions and the sub-queues that are in use.
 func (qs *Queues) All() []*Queue {
-	out := qs.Append(nil)
+	out := qs.AppendWithSubQueues(nil)
 	out = append(out, qs.host.sessions.Queues()...)
 	slices.SortFunc(out, func(a, b *Queue) int { return strings.Compare(a.Name(), b.Name()) })
 	return out
@@ -96,7 +97,7 @@ func (qs *Queues) removeLocked(q *Queue) {
 // Get returns a queue that a connection may use, for a caller that goes on to use it and so learns whether it exists. Only a
 // refusal may wait. It checks no permission: Find does, for requests about a queue's existence.
 func (qs *Queues) Get(name string, origin uint64) (*Queue, error) {
-	if q := qs.Lookup(name); q != nil && q.MayUse(origin) {
+	if q := qs.LookupAny(name); q != nil && q.MayUse(origin) {
 		return q, nil
 	}
 	return qs.find(context.Background(), name, origin)
@@ -138,7 +139,7 @@ func (qs *Queues) search(ctx context.Context, name string, origin uint64) (*Queu
 	}
 	created := uint64(0)
 	if q != nil {
-		created = q.Identity()
+		created = record.ParentID(q.Identity())
 	}
 	if err := qs.hub.node.AwaitVisibleAt(ctx, created); err != nil {
 		return nil, err
@@ -152,7 +153,7 @@ func (qs *Queues) search(ctx context.Context, name string, origin uint64) (*Queu
 // lookUpDecided is Lookup, but waits while the name has another connection's exclusive queue that may still lose it.
 func (qs *Queues) lookUpDecided(ctx context.Context, name string, origin uint64) (*Queue, error) {
 	for {
-		q := qs.Lookup(name)
+		q := qs.LookupAny(name)
 		if q == nil || q.Ephemeral() == nil || q.MayUse(origin) {
 			return q, nil
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
@@ -23,12 +24,16 @@ func (qs *Queues) newQueue(name string, spec object.QueueSpec, i shard.Identity)
 
 // settings returns the current settings of a queue.
 func (qs *Queues) settings(q *Queue) shard.Settings {
+	if parent := q.Unwrap().Parent(); parent != nil {
+		return qs.subQueueSettings(client.QueueOf(parent))
+	}
 	a := qs.PoliciesOf(q).Arguments
 	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, qs.hub.Configuration()), Timeout: -1}
 	if !q.Spec().Durable { // a cluster logs it, and a cluster of one ends it with the process
 		s.Durability = journal.None
 	}
-	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, a)
+	qs.addWorkSettings(&s, q, a)
+	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, a, &s)
 	if ms, ok, _ := a.Int("x-consumer-timeout"); ok {
 		s.Timeout = min(ms, object.MaxMillis) // clients write the largest number for "never", which timers cannot hold
 	}
@@ -39,6 +44,9 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 
 // PoliciesOf returns a queue's arguments with the policies that apply to it; topic policies give defaults.
 func (qs *Queues) PoliciesOf(q *Queue) policy.Applied {
+	if q.IsSubQueue() {
+		return policy.Applied{}
+	}
 	defaults := qs.hub.authority.QueueArguments(qs.host.Name(), q.Name())
 	return qs.host.policies.Queue(q.Name(), q.Spec().Arguments, defaults)
 }

@@ -30,6 +30,9 @@ type (
 	CreditSink      = client.CreditSink
 	Range           = client.Range
 	Settlement      = client.Settlement
+	LockChange      = client.LockChange
+	GroupLock       = client.GroupLock
+	Tally           = client.Tally
 	Confirmation    = batch.Confirmation
 	Refusal         = batch.Refusal
 	Subscription    = state.Subscription

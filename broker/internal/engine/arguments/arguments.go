@@ -54,6 +54,28 @@ func QueueOptions(a object.Arguments) queue.Options {
 	return o
 }
 
+// WorkOptions returns the options of a work queue from its arguments; nil for another queue.
+func WorkOptions(a object.Arguments) *queue.WorkOptions {
+	var w queue.WorkOptions
+	w.LockMillis, _, _ = a.Int(object.LockDuration)
+	w.ExclusiveGroups, _, _ = a.Bool(object.ExclusiveGroups)
+	_, w.Forwards = a[object.ForwardExchange]
+	if w.RetryMin, _, _ = a.Int(object.DelayedRetryMin); w.RetryMin > 0 {
+		retried, _, _ := a.Text(object.DelayedRetryType)
+		w.RetriesFailed = retried == object.RetryAll || retried == object.RetryFailed
+		w.RetriesReturned = retried == object.RetryAll || retried == object.RetryReturned
+		w.RetryMax, _, _ = a.Int(object.DelayedRetryMax)
+		w.RetryMin, w.RetryMax = min(w.RetryMin, object.MaxMillis), min(max(w.RetryMax, 0), object.MaxMillis) // earlier versions stored any
+	}
+	if keeps, said, _ := a.Bool(object.DeadLetterExpired); said {
+		w.DropExpired = !keeps
+	}
+	if w.LockMillis <= 0 && !w.ExclusiveGroups && !w.Forwards && !w.RetriesFailed && !w.RetriesReturned && !w.DropExpired {
+		return nil
+	}
+	return &w
+}
+
 // Durability returns the durability that a queue's arguments ask for, or else that of the configuration. With both kinds
 // other than always, messages are confirmed when they are written, and a crash of the machine may lose the newest of them.
 func Durability(a object.Arguments, c *config.Config) journal.Durability {

@@ -7,8 +7,9 @@ import (
 
 // A KeySource describes where a queue finds the key of a message; the zero value means no keys. It belongs to the queue's owner.
 type KeySource struct {
-	Groups bool
-	Header string // the queue keeps the last message of each value of it; empty for none
+	Groups    bool
+	Exclusive bool   // with Groups: messages without a group belong to the one with the empty name
+	Header    string // the queue keeps the last message of each value of it; empty for none
 }
 
 // RoutingKeyAsKey in place of a header's name makes a queue keep the last message of each routing key, or topic.
@@ -17,6 +18,9 @@ const RoutingKeyAsKey = "$routing-key"
 // KeySourceOf returns the key source of a queue's arguments. A last-value queue has no groups: it never holds two
 // messages of one key.
 func KeySourceOf(a object.Arguments) (k KeySource) {
+	if exclusive, _, _ := a.Bool(object.ExclusiveGroups); exclusive {
+		return KeySource{Groups: true, Exclusive: true}
+	}
 	k.Header, _, _ = a.Text("x-last-value-key")
 	n, _, _ := a.Int("x-group-buckets")
 	k.Groups = k.Header == "" && n > 0
@@ -27,6 +31,8 @@ func KeySourceOf(a object.Arguments) (k KeySource) {
 type KeyReaders struct {
 	Group  func(*message.Message) (id []byte, closes bool)
 	Header func(m *message.Message, name string) []byte
+	ID     func(*message.Message) []byte
+	Due    func(*message.Message) int64
 }
 
 // Key returns the key of a message; nil for none.

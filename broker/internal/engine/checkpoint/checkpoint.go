@@ -24,6 +24,12 @@ type State struct {
 	Annotations []Annotations
 	InUse       []uint64 // ids of auto-delete queues that have had a consumer
 
+	Retries     []record.SetAside // of the items in Queues, in the order of their IDs
+	GroupStates []record.GroupState
+	Seen        []record.Seen
+	// HasWork means that the state may have something of feature.Locks. It is written with that level's sections, which older versions refuse.
+	HasWork bool
+
 	Watermarks sequence.Watermarks
 	Claims     []record.Claim
 
@@ -125,7 +131,11 @@ type PartMessages struct {
 // Write writes a captured state. It sorts the state's lists, so that the bytes do not depend on the order of maps.
 func (s *State) Write(w *raftgroup.CheckpointWriter) {
 	c := &coder{w: w}
-	for _, code := range s.sections()[:sectionsAt[s.Level]] {
+	level := s.Level
+	if s.HasWork || len(s.Seen) > 0 {
+		level = max(level, feature.Locks)
+	}
+	for _, code := range s.sections()[:sectionsAt[level]] {
 		code(c)
 	}
 }

@@ -73,12 +73,15 @@ func (c *coder) block(b *[]byte) {
 	*b = c.r.Block()
 }
 
-func (c *coder) transaction(id *record.TransactionID) {
+func (c *coder) transaction(id *record.TransactionID) { c.array(id[:]) }
+
+// array codes bytes whose number is part of the format.
+func (c *coder) array(b []byte) {
 	if c.w != nil {
-		c.w.Bytes(id[:])
+		c.w.Bytes(b)
 		return
 	}
-	copy(id[:], c.r.Bytes(len(id)))
+	copy(b, c.r.Bytes(len(b)))
 }
 
 func (c *coder) level(level *feature.Level) {

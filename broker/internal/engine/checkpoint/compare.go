@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
 // partNames has the names of the kinds of parts in a digest.
@@ -13,6 +15,7 @@ var partNames = map[byte]string{
 	digestDelayedInPart: "delayed in part", digestWill: "will", digestProducer: "producer", digestAnnotations: "annotations",
 	digestOwner: "owner", digestDead: "dead letter", digestLevel: "feature level", digestAborted: "aborted",
 	digestWatermarks: "watermarks", digestInUse: "in use", digestClaim: "claim", digestRejection: "rejected in part",
+	digestRetry: "retry", digestGroupState: "group state", digestSeen: "seen",
 }
 
 // Len returns how many parts the digest of a captured state has, and how many queues.
@@ -56,12 +59,16 @@ func (s *State) Pack() *State {
 }
 
 // AddItems adds the items of another captured state, with their annotations, whose IDs are wanted: the function reports
-// whether one from first to last is. It also adds which of the queues are in use.
+// whether one from first to last is. It also adds which of the queues are in use, the states of their groups, and the IDs that they have seen.
 func (s *State) AddItems(from *State, wanted func(first, last uint64) bool) {
 	for _, q := range from.Queues {
 		s.Queues = append(s.Queues, Queue{ID: q.ID, Next: q.Next, Items: q.Items.Select(wanted)})
 	}
-	s.InUse = append(s.InUse, from.InUse...)
+	s.InUse, s.GroupStates, s.Seen = append(s.InUse, from.InUse...), append(s.GroupStates, from.GroupStates...), append(s.Seen, from.Seen...)
+	for _, r := range from.Retries {
+		r.Items = slices.DeleteFunc(r.Items, func(it queue.Aside) bool { return !wanted(it.ID, it.ID) })
+		s.Retries = append(s.Retries, r)
+	}
 	for _, q := range from.DeadLetters {
 		s.DeadLetters = append(s.DeadLetters, Queue{ID: q.ID, Items: q.Items.Select(wanted)})
 	}

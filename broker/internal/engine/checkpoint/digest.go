@@ -38,6 +38,9 @@ const (
 	digestInUse
 	digestClaim
 	digestRejection
+	digestRetry
+	digestGroupState
+	digestSeen
 )
 
 // A digester encodes parts. A part is a chain of calls from begin to end, item or delayed.
@@ -66,7 +69,7 @@ func (d *digester) ref(r queue.Ref) *digester {
 
 func (d *digester) item(it *queue.Item) {
 	flags := uint64(0)
-	for i, is := range [...]bool{it.Has(queue.Retained), it.Has(queue.Shared), it.Returned, it.Received, it.Has(queue.Closes)} {
+	for i, is := range [...]bool{it.Has(queue.Retained), it.Has(queue.Shared), it.Returned, it.Received, it.Has(queue.Closes), it.Has(queue.Scheduled), it.Has(queue.Deferred)} {
 		if is {
 			flags |= 1 << i
 		}
@@ -167,9 +170,27 @@ func (s *State) eachPart(fn func(part []byte)) {
 		d.begin(digestInUse, id).end()
 	}
 	for i := range s.Claims {
-		d.begin(digestClaim)
-		d.part = record.Append(d.part, &s.Claims[i])
-		d.end()
+		d.record(digestClaim, &s.Claims[i])
+	}
+	d.work(s)
+}
+
+func (d *digester) record(kind byte, rec record.Record) {
+	d.part = record.Append(d.begin(kind).part, rec)
+	d.end()
+}
+
+func (d *digester) work(s *State) {
+	for _, r := range s.Retries {
+		for _, it := range r.Items {
+			d.begin(digestRetry, r.Queue, it.ID, uint64(it.Due)).end()
+		}
+	}
+	for i := range s.GroupStates {
+		d.record(digestGroupState, &s.GroupStates[i])
+	}
+	for i := range s.Seen {
+		d.record(digestSeen, &s.Seen[i])
 	}
 }
 

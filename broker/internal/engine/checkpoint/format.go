@@ -16,7 +16,7 @@ type section func(*coder)
 const requiredSections = 7
 
 // sectionsAt has the number of sections at each feature level. A version refuses a file with more than its own level has.
-var sectionsAt = [feature.Supported + 1]int{feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24, feature.Locks: 24}
+var sectionsAt = [feature.Supported + 1]int{feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24, feature.Locks: 27}
 
 // sections returns the sections in the order of the file, each with its elements, their fields and their order. A new
 // section goes to the end.
@@ -50,6 +50,10 @@ func (s *State) sections() []section {
 
 		sorted(&s.Claims, (*coder).claim, compareClaims),
 		sorted(&s.Rejections, (*coder).rejection, compareRejections),
+
+		sorted(&s.Retries, (*coder).retries, func(a, b record.SetAside) int { return cmp.Compare(a.Queue, b.Queue) }),
+		sorted(&s.GroupStates, (*coder).groupState, compareGroupStates),
+		sorted(&s.Seen, (*coder).seen, func(a, b record.Seen) int { return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Item, b.Item)) }),
 	}
 }
 
@@ -157,6 +161,32 @@ func (c *coder) claim(v *record.Claim) {
 	}
 	number(c, &serves)
 	v.Serves = serves != 0
+}
+
+func (c *coder) retries(v *record.SetAside) {
+	number(c, &v.Queue)
+	list(c, &v.Items, func(c *coder, it *queue.Aside) {
+		number(c, &it.ID)
+		number(c, &it.Due)
+	})
+}
+
+func (c *coder) groupState(v *record.GroupState) {
+	number(c, &v.Queue)
+	text(c, &v.Name)
+	if c.block(&v.Data); v.Data == nil {
+		v.Data = []byte{}
+	}
+}
+
+func compareGroupStates(a, b record.GroupState) int {
+	return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Name, b.Name))
+}
+
+func (c *coder) seen(v *record.Seen) {
+	number(c, &v.Queue, &v.Item)
+	c.array(v.Hash[:])
+	number(c, &v.Until)
 }
 
 func (c *coder) deadLetters(v *Queue) {

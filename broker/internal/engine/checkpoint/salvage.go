@@ -2,8 +2,10 @@ package checkpoint
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
@@ -43,6 +45,9 @@ func (s *State) DropUnreadable(readable func(queue.Ref) bool) Dropped {
 		}
 	}
 	s.Annotations = slices.DeleteFunc(s.Annotations, func(a Annotations) bool { return lost[itemKey{a.Queue, a.Item}] })
+	for i, r := range s.Retries {
+		s.Retries[i].Items = slices.DeleteFunc(r.Items, func(it queue.Aside) bool { return lost[itemKey{r.Queue, it.ID}] })
+	}
 	s.Retained = slices.DeleteFunc(s.Retained, func(r Retained) bool {
 		if readable(r.Ref) {
 			return false
@@ -74,7 +79,14 @@ func (s *State) DropUnreadable(readable func(queue.Ref) bool) Dropped {
 // Renumber gives queues other ids; the id zero removes a queue. It returns how many pending dead letters and messages of open
 // transactions these queues had, by their former ids: only waiting messages are kept.
 func (s *State) Renumber(ids map[uint64]uint64) (dropped map[uint64]int) {
-	dropped = make(map[uint64]int)
+	dropped, ids = make(map[uint64]int), maps.Clone(ids)
+	for _, q := range s.Queues { // a sub-queue follows its parent
+		if to, changes := ids[record.ParentID(q.ID)]; changes && record.IsSubQueueID(q.ID) && to != 0 {
+			ids[q.ID] = record.SubQueueID(to)
+		} else if changes {
+			ids[q.ID] = to
+		}
+	}
 	changes := func(id uint64) bool { _, is := ids[id]; return is }
 	s.Queues = slices.DeleteFunc(s.Queues, func(q Queue) bool { return changes(q.ID) && ids[q.ID] == 0 })
 	for i, q := range s.Queues {
@@ -96,5 +108,18 @@ func (s *State) Renumber(ids map[uint64]uint64) (dropped map[uint64]int) {
 	}
 	s.Annotations = slices.DeleteFunc(s.Annotations, func(a Annotations) bool { return changes(a.Queue) })
 	s.InUse = slices.DeleteFunc(s.InUse, changes)
+	s.Retries = renumber(s.Retries, ids, func(r *record.SetAside) *uint64 { return &r.Queue })
+	s.GroupStates = renumber(s.GroupStates, ids, func(r *record.GroupState) *uint64 { return &r.Queue })
+	s.Seen = renumber(s.Seen, ids, func(r *record.Seen) *uint64 { return &r.Queue })
 	return dropped
+}
+
+// renumber is Renumber for a list whose elements have the id of a queue.
+func renumber[T any](all []T, ids map[uint64]uint64, idOf func(*T) *uint64) []T {
+	for i := range all {
+		if to, changes := ids[*idOf(&all[i])]; changes {
+			*idOf(&all[i]) = to
+		}
+	}
+	return slices.DeleteFunc(all, func(e T) bool { return *idOf(&e) == 0 })
 }

@@ -28,12 +28,13 @@ const (
 	FlagRetained = uint8(queue.Retained)
 	FlagShared   = uint8(queue.Shared)
 
-	flagKey    = 0x10 // the item has a key, which follows
-	flagCloses = uint8(queue.Closes)
-	flagExpiry = 0x04 // the item expires at another time than the message, which follows
+	flagKey       = 0x10 // the item has a key, which follows
+	flagCloses    = uint8(queue.Closes)
+	flagScheduled = uint8(queue.Scheduled)
+	flagExpiry    = 0x04 // the item expires at another time than the message, which follows
 
 	deliveryFlags = FlagRetained | FlagShared
-	itemFlags     = deliveryFlags | flagKey | flagCloses | flagExpiry
+	itemFlags     = deliveryFlags | flagKey | flagCloses | flagScheduled | flagExpiry
 )
 
 // NewItem returns an item of a message. Delivery is its QoS, with the flags of a delivery or without.
@@ -60,6 +61,9 @@ func Share(size uint32, queues int) uint32 {
 func BeginEnqueue(dst []byte, items int) []byte {
 	return binary.AppendUvarint(append(dst, kindEnqueue), uint64(items))
 }
+
+// MarkScheduled changes the kind of the Enqueue at the start of data, which has a scheduled item, so that older versions refuse it.
+func MarkScheduled(data []byte) { data[0] = kindSchedule }
 
 // AppendItem writes the item of a queue.
 func AppendItem(dst []byte, q uint64, it *queue.Item, m *message.Message) []byte {
@@ -110,7 +114,7 @@ func (e *Enqueue) read(d *codec.Reader, m *message.Message, at uint32, undecided
 		if qos&flagExpiry != 0 {
 			it.Expiry = expiry
 		}
-		it.Flags |= queue.Flags(qos & flagCloses)
+		it.Flags |= queue.Flags(qos & (flagCloses | flagScheduled))
 	}
 	return e
 }
@@ -132,7 +136,7 @@ func readItemHead(d *codec.Reader, undecided bool) (h itemHead) {
 // DecodeEnqueued reads the message of the Enqueue at the start of data into m, without its items. It returns false
 // for another record.
 func DecodeEnqueued(data []byte, m *message.Message) (is bool, err error) {
-	if len(data) == 0 || data[0] != kindEnqueue && data[0] != kindEnqueue1 {
+	if len(data) == 0 || data[0] != kindEnqueue && data[0] != kindEnqueue1 && data[0] != kindSchedule {
 		return false, nil
 	}
 	d := codec.NewReader(data[1:], errShort)

@@ -57,6 +57,14 @@ var kinds = [math.MaxUint8 + 1]*struct {
 	kindClaim:   {feature.Claims, empty[Claim]},
 	kindRelease: {feature.Claims, empty[Release]},
 	kindReject:  {feature.Claims, nil},
+
+	// A node without peers writes these at any level, since it stays at feature.Base. Older versions refuse them as unknown.
+	kindSchedule:   {feature.Locks, nil},
+	kindSetAside:   {feature.Locks, empty[SetAside]},
+	kindBury:       {feature.Locks, nil},
+	kindGroupState: {feature.Locks, empty[GroupState]},
+	kindSeen:       {feature.Locks, empty[Seen]},
+	kindForgetSeen: {feature.Locks, empty[ForgetSeen]},
 }
 
 func empty[T any, P interface {

@@ -104,7 +104,7 @@ func (s *Settle) read(d *codec.Reader) *Settle {
 
 func readDead(d *codec.Reader) *Dead {
 	r := &Dead{Reason: queue.DeathReason(d.Byte())}
-	d.Require(r.Reason <= queue.DeliveryLimit)
+	d.Require(r.Reason <= queue.Looped)
 	r.read(d)
 	return r
 }

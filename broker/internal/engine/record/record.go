@@ -46,6 +46,12 @@
 //	dead            37 | reason u8 (0 rejected, 1 expired, 2 maxlen, 3 delivery limit) | as settle: the items died and are pending dead letters
 //	dedup share     38 | queue of a session, or producer, uvarint | packet identifier uvarint | tag text | shared subscription uvarint
 //	reject          39 | as settle, in a transaction: the items become pending dead letters
+//	schedule        40 | as enqueue, with items that are scheduled: their expiry is when they are due
+//	set aside       41 | queue uvarint | count uvarint | count × (item uvarint | when it is ready varint: 0 now, the largest number never)
+//	bury            42 | as dead, also with the reasons 4 forwarded and 5 looped: the items move to the sub-queue
+//	group state     43 | queue uvarint | name text | 1 and the state as text, or 0 for none
+//	seen            44 | queue uvarint | item uvarint | hash of the message's ID, 16 bytes | until when varint
+//	forget seen     45 | queue uvarint | before when varint
 package record
 
 import (
@@ -99,6 +105,12 @@ const (
 	kindDead
 	kindDedupShare
 	kindReject
+	kindSchedule
+	kindSetAside
+	kindBury
+	kindGroupState
+	kindSeen
+	kindForgetSeen
 )
 
 // A Record is a pointer to one of the types of this package that a Reader returns.
@@ -152,6 +164,14 @@ func Append(dst []byte, rec Record) []byte {
 		r.code(begin(c, kindClaim))
 	case *Release:
 		r.code(begin(c, kindRelease))
+	case *SetAside:
+		r.code(begin(c, kindSetAside))
+	case *GroupState:
+		r.code(begin(c, kindGroupState))
+	case *Seen:
+		r.code(begin(c, kindSeen))
+	case *ForgetSeen:
+		r.code(begin(c, kindForgetSeen))
 	case *Delay:
 		return AppendDelay(dst, r.VirtualHost, r.Due, r.ExtraKeys, r.Message)
 	case *Dedup:
@@ -271,7 +291,7 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 	r.codec = codec.Reading(src[1:], errShort)
 	d := &r.codec.In
 	switch kind := src[0]; kind {
-	case kindEnqueue, kindEnqueue1:
+	case kindEnqueue, kindEnqueue1, kindSchedule:
 		rec = r.enqueue.read(d, &r.message, at, kind == kindEnqueue1)
 	case kindSettle:
 		rec = r.settle.read(d)
@@ -281,6 +301,8 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 		rec = (*Reject)(new(Settle).read(d))
 	case kindDead:
 		rec = readDead(d)
+	case kindBury:
+		rec = (*Bury)(readDead(d))
 	case kindReturn:
 		rec = r.returned.read(d)
 	case kindAnnotate:

@@ -41,6 +41,12 @@ func (q *Queue) Join(c *Consumer, o ConsumerOptions) (there bool, err error) {
 
 // AddConsumer adds c to the queue, paused: a front end first confirms the consumer to its client.
 func (q *Queue) AddConsumer(c *Consumer, o ConsumerOptions) error {
+	switch {
+	case o.Group != 0 && !q.Items().MayJoinGroup(o.Group):
+		return shardrpc.ErrGroupLost
+	case q.Items().HasExclusiveGroups() && (o.Browse || o.Select != nil):
+		return errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' has exclusive groups, whose consumers cannot select or browse", q.name, q.host.Name())
+	}
 	if !o.Passive && !o.Browse {
 		if err := q.admit(o.Exclusive, !o.Tentative); err != nil {
 			return err
@@ -48,7 +54,7 @@ func (q *Queue) AddConsumer(c *Consumer, o ConsumerOptions) error {
 	}
 	c.add(q, o.Sink, queue.ConsumerOptions{
 		NoAck: o.NoAck, Passive: o.Passive, Limit: o.Limit, Priority: o.Priority, Flow: o.Flow, Credited: o.Credited,
-		Filter: q.selection().filter(o.Select), Discard: o.Discard, Browse: o.Browse,
+		Filter: q.selection().filter(o.Select), Discard: o.Discard, Browse: o.Browse, Locks: o.Locks, Group: o.Group,
 	})
 	return nil
 }
@@ -77,6 +83,7 @@ func (q *Queue) Inspect(fn func(sink shardrpc.Sink, exclusive bool, s queue.Cons
 }
 
 func (q *Queue) cancelConsumers() {
+	q.groups().dismissAcceptors()
 	q.Items().Consumers.Each(func(c *queue.Consumer) {
 		if c.Active() && !q.IsSession() {
 			SinkOf(c).Cancelled()

@@ -62,6 +62,7 @@ func (q DeadLetters) Sent(batch []deadletter.Letter) {
 func (q DeadLetters) finish(now int64, batch []deadletter.Letter) {
 	r, store := q.log.Dead.Finish(batch), q.host.store
 	store.Stats().DeadLettered.Add(uint64(r.Published))
+	store.Stats().Forwarded.Add(uint64(r.Forwarded))
 	store.bodies.Add(-r.FreedBytes)
 	for _, reason := range r.NewReasons {
 		exchange := ""
@@ -77,6 +78,7 @@ func (q DeadLetters) finish(now int64, batch []deadletter.Letter) {
 		entry, _ := q.shard.Write(store.Now(), q.durability)
 		*entry = deadletter.AppendPending(*entry, q.log.ID, r.Pending)
 	}
+	q.buryRefused(batch)
 	q.addReceipts(r.Received)
 	q.shard.removeReceipts(q.log.ID, r.Void)
 	q.try(r.Progress)
@@ -126,6 +128,8 @@ func (s *Shard) restoreReceipts() {
 func (q DeadLetters) try(now bool) {
 	switch {
 	case !q.log.Dead.CanRetry():
+	case q.deadLetter == nil && q.buries():
+		q.buryAllPending()
 	case q.deadLetter == nil: // the queue has no dead-letter exchange any more
 		q.drop()
 	case now:
@@ -147,6 +151,9 @@ func (q DeadLetters) drop() {
 	for left := true; left; {
 		var items []queue.Item
 		if items, left = q.log.Dead.Drop(MaxPurged); len(items) == 0 {
+			continue
+		}
+		if items = q.buryForwarded(items); len(items) == 0 {
 			continue
 		}
 		q.writeSettled(items, 0)

@@ -66,7 +66,7 @@ func (s leadership) dropOrphanedQueues(term uint64) {
 	declared := s.store.Options.DeclaredQueues()
 	s.Later(func(s *Shard, _ int64) {
 		for q := range s.Queues {
-			if q.IsOrphan() && !declared[q.log.ID] && s.term == term {
+			if q.IsOrphan() && !declared[record.ParentID(q.log.ID)] && s.term == term {
 				q.Removal().Close()
 			}
 		}

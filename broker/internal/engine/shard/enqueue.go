@@ -143,6 +143,9 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 			}
 			continue // the queue was deleted after the message was routed: as if it had not been there
 		}
+		if q.detectsDuplicates() && a.dropsDuplicate(now, it) {
+			continue
+		}
 		if q.limits().full(m) {
 			a.refuse(*it)
 			continue
@@ -167,11 +170,14 @@ func beginEnqueue(items []state.ProposedItem, now int64, e *Enqueue) []state.Pro
 	p.Queue, p.Token = &e.Queue.log, e.Token // field by field: a literal would be built on the stack and copied
 	q, it := e.Queue, &p.Item
 	q.initItem(it, now, e.Message, e.QoS)
-	q.log.LastID = max(q.log.LastID, q.Items().NextID()-1) + 1
+	q.log.LastID = q.nextID()
 	it.ID = q.log.LastID
 	q.limits().addInFlight(it.Key, it.BodySize())
 	return items
 }
+
+// nextID returns the ID of the next item that is proposed.
+func (q *Queue) nextID() uint64 { return max(q.log.LastID+1, q.Items().NextID()) }
 
 // writeEnqueue writes a message with the queues that it goes to.
 func (s *Shard) writeEnqueue(now int64, d journal.Durability, m *message.Message, to []state.ProposedItem) {
@@ -181,7 +187,9 @@ func (s *Shard) writeEnqueue(now int64, d journal.Durability, m *message.Message
 	for i := range to {
 		it := &to[i].Item
 		written = record.AppendItem(written, to[i].Queue.ID, it, m)
-		it.Durable, it.Ref = true, ref
+		if it.Durable, it.Ref = true, ref; it.Has(queue.Scheduled) {
+			record.MarkScheduled(written[at:])
+		}
 	}
 	*entry = m.Append(written)
 	s.SetHasMessages()
@@ -212,6 +220,8 @@ type enqueueAction struct {
 	shares   []record.DedupShare
 	repeated []repeatedMessage
 	delayed  []state.ProposedDelay
+
+	duplicates []Enqueue // messages that their queues have dropped; only their queues and tokens stay valid
 }
 
 // Commit runs when a majority has stored the entry. The replica adds each item to its queue and calls Queue.Touch, so that Queue.effects
@@ -243,6 +253,9 @@ func (a *enqueueAction) Fail(s *Shard, err error) {
 		f.Queue.Owner.EndEnqueue(&f.Item)
 		a.reply.Refuse(QueueOf(f.Queue), f.Token, Unavailable(err))
 	}
+	for _, d := range a.duplicates {
+		a.reply.Refuse(d.Queue, d.Token, Unavailable(err))
+	}
 	for _, d := range a.delayed {
 		d.Host.CountDelayed(-1)
 		a.reply.Refuse(nil, d.Token, Unavailable(err))
@@ -265,6 +278,9 @@ func (q *Queue) initItem(it *queue.Item, now int64, m *message.Message, delivery
 	if q.keySource != nil {
 		q.host.store.setKey(it, *q.keySource, m)
 	}
+	if q.work != nil && q.work.Schedules {
+		q.schedule(it, now, m)
+	}
 }
 
 // setKey gives an item the key of its message.
@@ -277,7 +293,10 @@ func (st *Store) setKey(it *queue.Item, source arguments.KeySource, m *message.M
 // key returns the key that a message has in the items of a queue; zero for none.
 func (st *Store) key(source arguments.KeySource, m *message.Message) (key uint64, closes bool) {
 	text, closes := source.Key(&st.Options.Keys, m)
-	if text == nil {
+	switch {
+	case source.Exclusive:
+		return queue.GroupKey(text), false
+	case text == nil:
 		return 0, false
 	}
 	return max(slot.Hash(string(text)), 1), closes

@@ -46,7 +46,7 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 // the error for its publisher.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
 	q.host.store.Stats().Refused.Add(1)
-	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.deadLetter != nil {
+	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.deadLetter != nil && q.deadLetter.Takes(queue.MaxLen) {
 		q.deadLetter.Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}}})
 	}
 	return queue.ErrNoRoom(q.name, q.sealed)
@@ -101,7 +101,7 @@ func (q limits) countMemory() {
 	if q.log.Closed { // Dropped has released its counts
 		return
 	}
-	transient, backlog := q.Items().MemoryBytes(), q.Items().IndexBytes()
+	transient, backlog := q.Items().MemoryBytes(), q.Items().IndexBytes()+q.log.Seen.Bytes()
 	if pending := q.log.Dead.Pending(); pending != nil {
 		transient += pending.MemoryBytes()
 		backlog += pending.IndexBytes()

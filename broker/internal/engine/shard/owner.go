@@ -94,6 +94,8 @@ func (q queueOwner) Clearing() {
 	}
 }
 
+func (q queueOwner) Inherited() { q.limits().setMemory(0, 0) }
+
 func (q queueOwner) Replaced() { q.publishState() }
 
 func (q queueOwner) Dropped() {
@@ -104,11 +106,15 @@ func (q queueOwner) Dropped() {
 	}
 	q.expiry.Set(0)
 	q.cancelConsumers()
+	if q.IsSubQueue() {
+		q.ended.Store(true)
+	}
 	if q.shard != nil {
 		q.forgetBodies()
 	}
 	q.log.Items = q.Items().Abandon() // routes keep the queue until their publisher's next message
 	q.log.Dead.Abandon()
+	q.log.Seen = nil
 	q.hadConsumer, q.expired, q.discardWhenEmpty = false, false, false
 	if q.onRemoved != nil {
 		q.onRemoved()

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
@@ -18,7 +19,8 @@ import (
 type Queue struct {
 	view
 
-	onRemoved func() // immutable; see Identity
+	onRemoved func()                // immutable; see Identity
+	related   atomic.Pointer[Queue] // its sub-queue, or the parent of a sub-queue; nil for none
 	expiry    unusedTimer
 	mu        sync.Mutex
 
@@ -32,6 +34,7 @@ type Queue struct {
 	// The owner's: settings, which change with policies.
 	deadLetter DeadLetterExchange   // nil when dead messages are dropped
 	keySource  *arguments.KeySource // nil for a queue without groups and last values
+	work       *work                // nil for most queues
 	durability journal.Durability   // of messages stored in it
 
 	// The owner's: scheduled work, consumers and removal.
@@ -93,6 +96,12 @@ func (q *Queue) effects() afterUnlock {
 		}
 		if q.shard != nil {
 			q.writeReturned()
+		}
+		if q.Items().HasWork() {
+			q.workEffects()
+		}
+		if len(dead) > 0 && q.DeadLetters().buries() {
+			dead = q.DeadLetters().buryUntaken(dead)
 		}
 		if len(dead) > 0 && q.DeadLetters().logged() {
 			q.DeadLetters().write(dead)
@@ -162,22 +171,25 @@ func (q *Queue) publishState() {
 	totals := &q.Items().Totals
 	dead, _ := q.log.Dead.Waiting()
 	q.live.Set(tally.QueueMetrics{
-		QueueStats: stats, DeadLetters: dead, Bytes: q.log.BytesOf(stats.Ready),
+		QueueStats: stats, AsideCounts: q.Items().Aside(), DeadLetters: dead, Bytes: q.log.BytesOf(stats.Ready),
 		Published: totals.Published, Delivered: totals.Delivered, Settled: totals.Settled,
 	})
 	q.ephemeral.NoteCounts()
 }
 
-// arm sets the timer for the next item that expires.
+// arm sets the timer for the next item that expires, or the next other deadline.
 func (q *Queue) arm() {
 	at := q.Items().Deadline()
+	if q.Items().HasWork() || q.log.Seen != nil {
+		at = queue.Earlier(at, q.workDeadline())
+	}
 	if at == 0 {
 		return
 	}
 	left := min(max(at-q.host.store.Now(), 0), object.MaxMillis) // AMQP 1.0 has times that no timer can hold: then the timer is set again
 	wait := time.Duration(left+1) * time.Millisecond
 	if q.timer == nil {
-		q.timer = crash.AfterFunc(wait, func() { q.later(func(q *Queue, now int64) { q.Items().Pump(now) }) })
+		q.timer = crash.AfterFunc(wait, func() { q.later((*Queue).onTimer) })
 		return
 	}
 	q.timer.Reset(wait)

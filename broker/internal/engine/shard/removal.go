@@ -51,7 +51,13 @@ func (q Removal) countMessages(c Contents) int {
 func (q Removal) lock(c Condition, now bool, r *shardrpc.Result) {
 	r.Ready = q.Items().Ready()
 	absent, _ := q.absentConsumers()
-	switch has := q.countMessages(c.Without); {
+	has := q.countMessages(c.Without)
+	if sub := q.ExistingSubQueue(); sub != nil {
+		has += sub.Removal().countMessages(c.Without)
+	}
+	switch {
+	case q.IsSubQueue():
+		r.Fail(errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' is deleted with its parent: purge it instead", q.name, q.host.Name()))
 	case c.Unused && (q.consumerCount() > 0 || absent):
 		r.Fail(errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' in use", q.name, q.host.Name()))
 	case has > 0:
@@ -137,10 +143,10 @@ func (q Removal) drained() bool {
 		(q.shard == nil || q.Items().Consumers.Suspended() == 0)
 }
 
-// holds returns how many messages the queue has: ready, unacked, pending dead letters, and unreadable ones.
+// holds returns how many messages the queue has: ready, unacked, aside, pending dead letters, and unreadable ones.
 func (q Removal) holds() int {
 	dead, _ := q.log.Dead.Waiting()
-	return q.Items().Ready() + q.Items().Unacked() + dead + len(q.log.Unreadable)
+	return q.Items().Ready() + q.Items().Unacked() + q.Items().Aside().Total() + dead + len(q.log.Unreadable)
 }
 
 // consumerCount returns how many consumers the queue has, including suspended ones. Its owner calls it.

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -17,15 +18,19 @@ import (
 type Settings struct {
 	queue.Options
 	arguments.KeySource
+	WorkSettings
 	DeadLetter DeadLetterExchange // nil: dead messages are dropped
 	Durability journal.Durability // of messages stored in it
 	Timeout    int64              // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+	Heeded     ignored.Set        // headers that have no effect in other queues
 	Expires    time.Duration      // the time after which an unused queue is removed; zero: never
 }
 
 // DeadLetterExchange is the destination of a queue's dead messages.
 type DeadLetterExchange interface {
 	Name() string
+	// Takes reports whether there is an exchange for the items that have left for a reason.
+	Takes(queue.DeathReason) bool
 	// Waiting returns how many dead letters wait to be published.
 	Waiting() int
 	// Publish takes dead letters. It must not wait. It reports the outcome of each to the queue with DeadLetters.Sent.
@@ -47,14 +52,21 @@ func (h *Host) NewQueue(name string, spec object.QueueSpec, i Identity) *Queue {
 	q.log.Declared, q.log.ID = i.Declared, i.ID
 	q.auto, q.exclusive, q.onRemoved = spec.AutoDelete, i.Exclusive, i.OnRemoved
 	q.SetSpec(spec)
-	s := h.store.Options.Settings(q)
-	q.log.Items = queue.New(s.Options)
-	q.apply(s)
 	if i.Durable {
 		q.shard = h.store.shards[h.store.slots.ShardAt(slot.Hash(h.Name(), name), i.ID)] // the id is the revision that created it
+	}
+	if q.begin(); i.Durable {
 		q.adopt()
 	}
 	return q
+}
+
+// begin gives a new queue its state machine and its settings.
+func (q *Queue) begin() {
+	s := q.host.store.Options.Settings(q)
+	q.log.Items = queue.New(s.Options)
+	q.log.Items.Clock = q.host.store.now
+	q.apply(s)
 }
 
 // Reconfigure sends a request that has the queue take its current settings, which its owner reads when it is its turn. The number of
@@ -70,22 +82,33 @@ func (q *Queue) Configure(s Settings) {
 
 // configure submits a change of the settings. A follower catches up on it when it takes over.
 func (q *Queue) configure(change step) {
-	q.send(&leaderStep{change, func(error) { q.unconfigured = true }}, noWait)
+	q.send(&leaderStep{change, func(error) {
+		if q.unconfigured = true; q.ExistingSubQueue() != nil {
+			q.ExistingSubQueue().unconfigured = true
+		}
+	}}, noWait)
 }
 
 func (q *Queue) setSettings(now int64, s Settings) {
 	q.unconfigured = false
 	q.Items().Configure(s.Options)
 	q.apply(s)
-	q.Items().Pump(now)
+	if q.Items().Pump(now); q.ExistingSubQueue() != nil {
+		q.ExistingSubQueue().reconfigure(now)
+		q.ExistingSubQueue().Touch()
+	}
 }
 
 func (q *Queue) apply(s Settings) {
+	if q.work != nil || s.WorkSettings != (WorkSettings{}) {
+		q.working().WorkSettings = s.WorkSettings
+	}
 	q.deadLetter, q.keySource, q.durability = s.DeadLetter, nil, s.Durability
 	if s.KeySource != (arguments.KeySource{}) {
 		q.keySource = new(s.KeySource)
 	}
 	q.live.timeout.Store(s.Timeout)
+	q.live.heeded.Store(uint32(s.Heeded))
 	q.expiry.Set(s.Expires)
 }
 
@@ -133,8 +156,10 @@ func (q *Queue) adopt() {
 	}
 	q.send(localStep(func(q *Queue, now int64) {
 		if orphan := q.shard.Replica.Queues.Add(&q.log); orphan != nil {
-			QueueOf(orphan).limits().setMemory(0, 0)
-			q.takeOver(now)
+			orphan.Owner.Inherited()
+			if q.takeOver(now); q.ExistingSubQueue() != nil {
+				q.ExistingSubQueue().takeOver(now)
+			}
 		}
 	}), noWait)
 }

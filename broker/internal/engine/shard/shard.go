@@ -62,6 +62,7 @@ type Shard struct {
 	examiners  examiners
 	reported   map[uint64]shardrpc.Counts // by the leader; see counts.go
 	bodies     *body.Reader
+	duplicates duplicates
 	check      selfCheck
 }
 
@@ -77,6 +78,9 @@ func newShard(st *Store) *Shard {
 // Refused writes the records of an entry again that have no action, if the entry was refused because of its messages.
 func (s *Shard) Refused(now int64, err error, records []byte, d journal.Durability) {
 	s.store.Pressure().HandleRefusal(err)
+	if a := s.duplicates.proposed; a != nil {
+		a.refused = true
+	}
 	if s.service != nil {
 		s.service.Refused(err)
 	}
@@ -93,7 +97,7 @@ func (s *Shard) Refused(now int64, err error, records []byte, d journal.Durabili
 		from := r.Offset()
 		next, err = r.Next()
 		switch next.(type) {
-		case *record.Return, *record.Annotate, *record.Dead, *record.InUse, *record.DeleteQueue:
+		case *record.Return, *record.Annotate, *record.Dead, *record.InUse, *record.DeleteQueue, *record.SetAside, *record.Bury, *record.GroupState:
 			entry, _ := s.Write(now, d)
 			*entry = append(*entry, records[from:r.Offset()]...)
 		}
@@ -150,6 +154,12 @@ func (s *Shard) Queue(id uint64) *Queue {
 	if q := s.Replica.Queues.Get(id); q != nil && !q.IsOrphan() {
 		return QueueOf(q)
 	}
+	if !record.IsSubQueueID(id) {
+		return nil
+	}
+	if parent := s.Queue(record.ParentID(id)); parent != nil {
+		return parent.subQueueNow()
+	}
 	return nil
 }
 
@@ -175,6 +185,7 @@ func (s *Shard) Apply(e raftgroup.Entry, proposed any) {
 
 // Proposing lets the service end the entry that is being built.
 func (s *Shard) Proposing(now int64) {
+	s.duplicates.proposed, s.duplicates.open = s.duplicates.open, nil
 	if s.service != nil {
 		s.service.Proposing(now)
 	}

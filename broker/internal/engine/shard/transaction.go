@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
@@ -17,9 +18,24 @@ import (
 // A Settlement ends deliveries with a transaction.
 type Settlement struct {
 	Queue    *Queue
-	Consumer *queue.Consumer
+	Consumer *queue.Consumer // nil if there are no Ranges
 	Outcome  queue.Outcome
 	Ranges   []queue.Range
+	Locks    []queue.Token
+
+	withdrawn []queue.Item
+}
+
+// withdraw takes the items of the settlement from their queue.
+func (s *Settlement) withdraw(now int64) []queue.Item {
+	items := s.withdrawn
+	for _, r := range s.Ranges {
+		items = append(items, s.Consumer.Withdraw(r.From, r.To)...)
+	}
+	for _, t := range s.Locks {
+		items = append(items, s.Queue.Items().WithdrawLocked(now, t)...)
+	}
+	return items
 }
 
 // Settlement returns the settlement of some of the consumer's deliveries.
@@ -36,6 +52,8 @@ type Part struct {
 	IsMove bool
 	// IgnoreLimits: queues accept the messages however full they are.
 	IgnoreLimits bool
+
+	mayRepeat bool // its messages were in their queues before, and are no duplicates
 }
 
 // Add adds messages to Items or to Delays.
@@ -55,6 +73,8 @@ type PartOp struct {
 	Settle  []Settlement
 	Prepare *state.Part  // with the transaction's id and coordinator; nil when the part is the whole transaction
 	Done    chan<- error // gets the outcome, also when the store stops
+
+	admitted int64 // when its locks were valid
 }
 
 // Size is above zero, so that the part waits while the inbox is full.
@@ -103,6 +123,7 @@ func (o *PartOp) Write(s *Shard, now int64) {
 	for _, it := range o.Part.Delays {
 		a.delayed = append(a.delayed, state.ProposedDelay{Record: s.writeDelay(now, journal.Always, it), Host: it.Delay.Host})
 	}
+	o.writeSeen(now, p)
 	s.OnEnqueue(a)
 	s.Propose(now)
 }
@@ -127,8 +148,13 @@ func (o *PartOp) checkLeader(s *Shard) error {
 	}
 	err := s.CheckLeader()
 	for _, settlement := range o.Settle {
-		if err == nil && settlement.Consumer.Revoked.Load() {
+		isLost := func(t queue.Token) bool { return !settlement.Queue.Items().IsLocked(o.admitted, t) }
+		switch {
+		case err != nil:
+		case settlement.Consumer != nil && settlement.Consumer.Revoked.Load():
 			err = ErrRevoked
+		case !settlement.Queue.log.Closed && slices.ContainsFunc(settlement.Locks, isLost):
+			err = shardrpc.ErrLockLost
 		}
 	}
 	return err
@@ -137,7 +163,11 @@ func (o *PartOp) checkLeader(s *Shard) error {
 // Admit checks whether the shard can write the part, and whether the queues have room. It removes the items without a queue, which a
 // forwarded part has for queues that were deleted meanwhile.
 func (o *PartOp) Admit(s *Shard) error {
+	o.admitted = s.store.Now()
 	if err := o.checkLeader(s); err != nil {
+		return err
+	}
+	if err := o.dropDuplicates(o.admitted); err != nil {
 		return err
 	}
 	if !o.Part.IgnoreLimits && slices.ContainsFunc(o.Part.Items, memberHasLeft) {
@@ -198,14 +228,12 @@ func (o *PartOp) settle(s *Shard, p *state.Part) {
 		if q.log.Closed {
 			continue
 		}
-		for _, r := range settlement.Ranges {
-			for _, it := range settlement.Consumer.Withdraw(r.From, r.To) {
-				if it.Durable && it.Message != nil {
-					s.store.bodies.Add(-int64(it.Size))
-					it.Message = nil
-				}
-				p.Settled = append(p.Settled, state.SettledItem{Queue: &q.log, Item: it, Rejected: settlement.Outcome == queue.Reject})
+		for _, it := range settlement.withdraw(o.admitted) {
+			if it.Durable && it.Message != nil {
+				s.store.bodies.Add(-int64(it.Size))
+				it.Message = nil
 			}
+			p.Settled = append(p.Settled, state.SettledItem{Queue: &q.log, Item: it, Rejected: settlement.Outcome == queue.Reject})
 		}
 		q.Touch()
 	}

@@ -34,6 +34,7 @@ type liveState struct {
 	spec    atomic.Pointer[object.QueueSpec] // nil for queues that were not declared
 	timeout atomic.Int64                     // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
 	ignored atomic.Uint32                    // an ignored.Set
+	heeded  atomic.Uint32                    // likewise; see Settings.Heeded
 }
 
 // Stats reads the queue's counts without waiting for its owner.
@@ -106,14 +107,16 @@ func (q *view) NoteIgnored(names ignored.Set) {
 
 // MarkIgnored is NoteIgnored without the log. It returns the new names.
 func (q *view) MarkIgnored(names ignored.Set) (fresh ignored.Set) {
-	if names&^q.Ignored() == 0 {
+	if names &^= ignored.Set(q.live.heeded.Load()); names&^q.Ignored() == 0 {
 		return 0
 	}
 	return names &^ ignored.Set(q.live.ignored.Or(uint32(names)))
 }
 
 // Ignored returns the names of NoteIgnored.
-func (q *view) Ignored() ignored.Set { return ignored.Set(q.live.ignored.Load()) }
+func (q *view) Ignored() ignored.Set {
+	return ignored.Set(q.live.ignored.Load() &^ q.live.heeded.Load())
+}
 
 // Shared returns the shared subscription that the queue represents; nil for other queues.
 func (q *view) Shared() any {

@@ -225,8 +225,8 @@ func (x *examiner) save(h *hub.Parts, shards []lifecycle.Examined) error {
 	unknown := make(map[uint64]int) // numbers of messages by queue id
 	for _, s := range shards {
 		for _, q := range s.State.Queues {
-			if s.Sessions[q.ID] == "" && q.ID > x.trusted {
-				unknown[q.ID] += lengthOf(q.Items)
+			if s.Sessions[q.ID] == "" && record.ParentID(q.ID) > x.trusted {
+				unknown[record.ParentID(q.ID)] += lengthOf(q.Items)
 			}
 		}
 	}

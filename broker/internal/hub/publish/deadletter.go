@@ -26,7 +26,7 @@ import (
 // Death describes how a message died, for the dead-letter header of the protocol.
 type Death struct {
 	Queue, Exchange, RoutingKey string // the queue where it died, and the exchange and key to which it had been published
-	Reason                      string // rejected, expired, maxlen, delivery_limit
+	Reason                      string // rejected, expired, maxlen, delivery_limit, forwarded
 	At                          int64  // milliseconds since 1970
 	Rekeyed                     bool   // the queue's x-dead-letter-routing-key replaces the message's keys
 	Annotations                 []byte // left on the message by consumers, see queue.Delivery
@@ -40,33 +40,70 @@ type Dead struct {
 	Cycle      func(queue string) bool // reports whether the message must not go to a queue again; nil: it may go to all
 }
 
-// deadLetter publishes the dead letters of a queue according to its arguments. It is replaced when these change.
+// deadLetter publishes the dead letters of a queue, and the messages that it forwards, according to its arguments. It is replaced when
+// these change.
 type deadLetter struct {
-	host        *Host
-	queue       *client.Queue
-	exchange    string
-	key         string // replaces the message's own key if hasKey
-	hasKey      bool
-	atLeastOnce bool
+	host          *Host
+	queue         *client.Queue
+	dead, forward *target // each may be nil
+	atLeastOnce   bool
+	buries        bool // the queue has a sub-queue
 
 	mu      sync.Mutex
 	letters []deadletter.Letter // guarded by mu
 	working bool                // guarded by mu: a goroutine is publishing
 }
 
-// DeadLetterExchange returns the dead-letter exchange from a queue's arguments; nil when dead messages are dropped.
-func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments) shard.DeadLetterExchange {
-	exchange, ok, _ := a.Text("x-dead-letter-exchange")
-	if !ok {
+// A target is an exchange to which a queue publishes.
+type target struct {
+	exchange string
+	key      string // replaces the message's own key if hasKey
+	hasKey   bool
+}
+
+// targetOf returns the target that two arguments name; nil for none.
+func targetOf(a object.Arguments, exchange, key string) *target {
+	var t target
+	var ok bool
+	if t.exchange, ok, _ = a.Text(exchange); !ok {
 		return nil
 	}
-	d := &deadLetter{host: h, queue: q, exchange: exchange}
-	d.key, d.hasKey, _ = a.Text("x-dead-letter-routing-key")
+	t.key, t.hasKey, _ = a.Text(key)
+	return &t
+}
+
+// DeadLetterExchange returns the exchanges of a queue from its arguments and its other settings; nil when it has none.
+func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.Settings) shard.DeadLetterExchange {
+	dead, forward := targetOf(a, "x-dead-letter-exchange", "x-dead-letter-routing-key"), (*target)(nil)
+	if s.Work != nil && s.Work.Forwards {
+		forward = targetOf(a, object.ForwardExchange, object.ForwardRoutingKey)
+	}
+	if dead == nil && forward == nil {
+		return nil
+	}
+	d := &deadLetter{host: h, queue: q, dead: dead, forward: forward, buries: s.Buries}
 	strategy, _, _ := a.Text("x-dead-letter-strategy")
 	overflow, _, _ := a.Text("x-overflow")
 	d.atLeastOnce = strategy == "at-least-once" && overflow == "reject-publish" // otherwise dead letters would be dropped for lack of room
 	return d
 }
+
+func (d *deadLetter) targetFor(why queue.DeathReason) *target {
+	if why == queue.Forwarded {
+		return d.forward
+	}
+	return d.dead
+}
+
+func (d *deadLetter) Takes(why queue.DeathReason) bool { return d.targetFor(why) != nil }
+
+// fallsBack reports whether a letter that no queue takes goes to the sub-queue.
+func (d *deadLetter) fallsBack(l *deadletter.Letter) bool {
+	return d.buries || l.Reason == queue.Forwarded
+}
+
+// keeps reports whether a letter must not be dropped when no queue takes it.
+func (d *deadLetter) keeps(l *deadletter.Letter) bool { return d.atLeastOnce || d.fallsBack(l) }
 
 func (d *deadLetter) Waiting() int {
 	d.mu.Lock()
@@ -74,7 +111,7 @@ func (d *deadLetter) Waiting() int {
 	return len(d.letters)
 }
 
-func (d *deadLetter) Name() string { return d.exchange }
+func (d *deadLetter) Name() string { return cmp.Or(d.forward, d.dead).exchange }
 
 // Publish takes dead letters; it does not wait, because shards call it.
 func (d *deadLetter) Publish(dead []deadletter.Letter) {
@@ -161,6 +198,10 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	for i, m := range d.queue.Unwrap().DeadLetters().Load(letters) {
 		switch {
 		case m == nil:
+		case !d.Takes(letters[i].Reason): // it was pending when the settings changed
+			if d.fallsBack(&letters[i]) {
+				letters[i].Err, letters[i].Final = errNoQueue, true
+			}
 		case memoryFull && letters[i].Durable: // transient ones already count in memory
 			letters[i].Err = errMemoryFull
 		default:
@@ -258,7 +299,8 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 // queue: only submit can tell which queues take which letters then.
 func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
 	p, taken := d.routeAll(letters, dead, e, nil), false
-	err := p.batch.MoveDead(d.queue.Shard(), !d.atLeastOnce, func(id record.TransactionID, deadline time.Time) (err error) {
+	lossy := !slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return d.keeps(&l) })
+	err := p.batch.MoveDead(d.queue.Shard(), lossy, func(id record.TransactionID, deadline time.Time) (err error) {
 		taken, err = d.queue.DecideMove(id, deadline, letters)
 		return err
 	})
@@ -307,7 +349,7 @@ func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token 
 		a.Has = append(a.Has, queue)
 		return false
 	}
-	r, err := p.RouteKeys([]byte(d.exchange), []byte(dead.Message.Key), dead.ExtraKeys)
+	r, err := p.RouteKeys([]byte(dead.Message.Exchange), []byte(dead.Message.Key), dead.ExtraKeys)
 	routed := 0
 	if err == nil {
 		routed, err = p.Publish(r, dead.Message, dead.Attributes, token)
@@ -315,12 +357,16 @@ func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token 
 	switch {
 	case err == nil && (routed > 0 || done):
 		return nil
-	case !d.atLeastOnce:
+	case !d.keeps(a):
 		return nil
-	case err == nil:
-		return why
+	case err != nil:
+		a.Final = d.fallsBack(a) && errcode.CodeOf(err) == errcode.NotFound
+		return err
+	case a.Reason == queue.Forwarded && dead.Message.Exchange != "" && why == errNoQueue: // as for any publisher, no binding wants it
+		return nil
 	}
-	return err
+	a.Final, a.Loops = d.fallsBack(a), why == errCycle
+	return why
 }
 
 // refused records that a queue refused the dead letter.
@@ -330,26 +376,29 @@ func (d *deadLetter) refused(a *deadletter.Letter, r batch.Refusal) {
 	} else {
 		a.Has = slices.DeleteFunc(a.Has, func(name string) bool { return name == r.Queue.Name() })
 	}
-	if d.atLeastOnce || !errors.As(r.Err, new(queue.FullError)) {
-		a.Err = r.Err
+	if full := errors.As(r.Err, new(queue.FullError)); d.keeps(a) || !full {
+		a.Err, a.Final = r.Err, full && d.fallsBack(a)
 	}
 }
 
 // message returns the message for the dead-letter exchange.
 func (d *deadLetter) message(m *message.Message, dead *queue.Dead) (out Dead) {
-	h := d.host
+	h, to := d.host, d.targetFor(dead.Reason)
 	out.Message = m
 	if h.DeadLetter != nil {
 		out = h.DeadLetter(m, Death{
-			Rekeyed: d.hasKey, Queue: d.queue.Name(), Exchange: m.Exchange, RoutingKey: m.RoutingKey(), Reason: dead.Reason.String(), At: h.Node.Now(), Annotations: dead.Annotations,
+			Rekeyed: to.hasKey, Queue: d.queue.Name(), Exchange: m.Exchange, RoutingKey: m.RoutingKey(), Reason: dead.Reason.String(), At: h.Node.Now(), Annotations: dead.Annotations,
 		})
 	}
 	c := *out.Message
-	c.Exchange, c.Expiry, c.Retain = d.exchange, 0, false
-	if d.hasKey {
-		c.Key = d.key
+	c.Exchange, c.Expiry, c.Retain = to.exchange, 0, false
+	if dead.Reason == queue.Forwarded {
+		c.Expiry = m.Expiry
+	}
+	if to.hasKey {
+		c.Key = to.key
 		if c.Encoding == message.MQTT {
-			c.Key = c.Mapping.Topic(d.key)
+			c.Key = c.Mapping.Topic(to.key)
 		}
 	}
 	out.Message = &c

@@ -24,6 +24,14 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		if bytes.Contains(o.Spec, []byte(`"`+object.ExchangeFederation+`"`)) {
 			return feature.Parameters, "an exchange of type " + object.ExchangeFederation
 		}
+	case object.KindQueue:
+		if hasField(o, workArguments...) {
+			return feature.Locks, "the arguments of a work queue"
+		}
+	case object.KindPolicy:
+		if hasField(o, workKeys...) {
+			return feature.Locks, "the keys of a work queue"
+		}
 	case object.KindVirtualHost:
 		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"
@@ -55,6 +63,13 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 	}
 	return feature.Base, ""
 }
+
+// workArguments are the arguments that need feature.Locks, and workKeys their keys in policies. Earlier versions have accepted the
+// arguments for retries, so those only wait for the level.
+var (
+	workArguments = []string{object.LockDuration, object.Scheduling, object.ExclusiveGroups, object.DuplicateWindow, object.DeadLetterQueue, object.DeadLetterExpired, object.ForwardExchange}
+	workKeys      = []string{"lock-duration", "delayed-retry-type", "scheduling", "duplicate-window", "dead-letter-queue", "dead-letter-expired", "forward-exchange"}
+)
 
 // hasField reports whether a stored spec without tables has a field with one of the names. It spares a checkpoint the decoding of all specs.
 // The quotes inside a text are escaped, so no text is taken for a field.

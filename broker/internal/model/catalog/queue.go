@@ -74,6 +74,9 @@ func CheckQueue(s object.QueueSpec, strict Strictness) error {
 	if _, key := s.Arguments["x-dead-letter-routing-key"]; key && !exchange {
 		return errors.New("argument \"x-dead-letter-routing-key\" needs \"x-dead-letter-exchange\"")
 	}
+	if err := checkWorkQueue(s); err != nil {
+		return err
+	}
 	_, last := s.Arguments["x-last-value-key"]
 	buckets, grouped, _ := s.Arguments.Int("x-group-buckets")
 	if last && buckets > 0 {
@@ -83,6 +86,36 @@ func CheckQueue(s object.QueueSpec, strict Strictness) error {
 		return errors.New("argument \"x-group-rebalance\" needs \"x-group-buckets\"")
 	}
 	return nil
+}
+
+// checkWorkQueue returns the rule that the arguments of a work queue break together.
+func checkWorkQueue(s object.QueueSpec) error {
+	for _, name := range [...]string{object.Scheduling, object.DuplicateWindow, object.DeadLetterQueue, object.ForwardExchange} {
+		if isSet(s.Arguments, name) && !s.Durable {
+			return fmt.Errorf("argument %q needs a durable queue", name)
+		}
+	}
+	if isSet(s.Arguments, object.ForwardRoutingKey) && !isSet(s.Arguments, object.ForwardExchange) {
+		return fmt.Errorf("argument %q needs %q", object.ForwardRoutingKey, object.ForwardExchange)
+	}
+	if !isSet(s.Arguments, object.ExclusiveGroups) {
+		return nil
+	}
+	for _, name := range [...]string{"x-group-buckets", "x-last-value-key", "x-max-priority", "x-single-active-consumer", object.ForwardExchange} {
+		if isSet(s.Arguments, name) {
+			return fmt.Errorf("arguments %q and %q exclude each other: a group has one consumer and one order", object.ExclusiveGroups, name)
+		}
+	}
+	if s.Arguments["x-overflow"] == "drop-head" {
+		return fmt.Errorf("argument %q needs the overflow rule reject-publish: a group has no gaps", object.ExclusiveGroups)
+	}
+	return nil
+}
+
+// isSet reports whether an argument is there, and neither false nor zero.
+func isSet(a object.Arguments, name string) bool {
+	v := a[name]
+	return v != nil && v != false && v != int64(0)
 }
 
 // checkQueueArguments refuses values that the broker does not support, and, if strict, arguments that it does not

@@ -23,9 +23,21 @@ const (
 	noDetection  = "duplicates are delivered"
 	useLastValue = "use the argument x-last-value-key"
 	useLength    = "use the arguments x-max-length, x-max-length-bytes and x-overflow"
-	noRetryDelay = "a returned message is delivered again at once. Dead-letter it to a queue with x-message-ttl"
 	noSelection  = "the consumer gets all messages. Selectors need AMQP 1.0"
 )
+
+// The headers that a queue heeds if it has the setting for them.
+const (
+	scheduledDelivery = "_AMQ_SCHED_DELIVERY"
+	duplicateID       = "_AMQ_DUPL_ID"
+)
+
+// Heeded returns the known headers that have their effect in a queue.
+func Heeded(schedules, detectsDuplicates bool) Set {
+	return InHeaders(func(name string) (any, bool) {
+		return nil, schedules && name == scheduledDelivery || detectsDuplicates && name == duplicateID
+	})
+}
 
 // known lists the names. The name of each header has one of the headerParts.
 var known = [...]struct {
@@ -36,14 +48,11 @@ var known = [...]struct {
 	{header, "AMQ_SCHEDULED_PERIOD", noRepetition},
 	{header, "AMQ_SCHEDULED_REPEAT", noRepetition},
 	{header, "AMQ_SCHEDULED_CRON", noRepetition},
-	{header, "_AMQ_SCHED_DELIVERY", useDelay}, // Artemis
-	{header, "_AMQ_DUPL_ID", noDetection},
+	{header, scheduledDelivery, "messages are delivered at once. Give the queue the argument x-scheduling"}, // Artemis
+	{header, duplicateID, noDetection + ". Give the queue the argument x-duplicate-window"},
 	{header, "x-deduplication-header", noDetection}, // a plug-in of RabbitMQ
 
 	{queueArgument, "x-message-deduplication", noDetection},
-	{queueArgument, "x-delayed-retry-type", noRetryDelay}, // RabbitMQ 4.3
-	{queueArgument, "x-delayed-retry-min", noRetryDelay},
-	{queueArgument, "x-delayed-retry-max", noRetryDelay},
 	{queueArgument, "qpid.last_value_queue_key", useLastValue},
 	{queueArgument, "qpid.max_count", useLength},
 	{queueArgument, "qpid.max_size", useLength},
@@ -68,7 +77,7 @@ var _ [32 - len(known)]struct{} // they fit
 
 // MayBeInProperties reports whether the encoded properties of a message, of any protocol, may have a known header.
 func MayBeInProperties(properties []byte) bool {
-	const shortest = len("_AMQ_DUPL_ID")
+	const shortest = len(duplicateID)
 	return len(properties) >= shortest && (bytes.Contains(properties, headerParts[0]) || bytes.Contains(properties, headerParts[1]))
 }
 

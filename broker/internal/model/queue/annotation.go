@@ -4,8 +4,8 @@ package queue
 // message is settled. A durable item's annotations last until its owner reports that the log has the settlement (Trim), since
 // before that the item may come back. Only endpoints interpret them.
 
-// maxNote is how many bytes of annotations a message keeps; longer annotations are not accepted.
-const maxNote = 16 << 10
+// MaxAnnotationBytes is how many bytes of annotations a message keeps; longer annotations are not accepted.
+const MaxAnnotationBytes = 16 << 10
 
 // An AnnotateFunc returns an item's new annotations from its old annotations; nil when it has none. It must change neither
 // its argument nor, later, its result.
@@ -36,6 +36,14 @@ type annotator struct {
 	first []byte // the new annotations that all items without annotations share
 }
 
+// after is annotate for an item that is settled with an outcome, by a consumer that may have left no annotations.
+func (r *annotator) after(o Outcome, a *Annotations, it *Item) []byte {
+	if r.of == nil || o == Accept {
+		return nil
+	}
+	return r.annotate(a, it)
+}
+
 // annotate sets and returns the new annotations of an item; nil if they do not change.
 func (r *annotator) annotate(a *Annotations, it *Item) []byte {
 	old, text := a.Of(it.ID), r.first
@@ -45,7 +53,7 @@ func (r *annotator) annotate(a *Annotations, it *Item) []byte {
 	if old == nil {
 		r.first = text
 	}
-	if len(text) == 0 || len(text) > maxNote {
+	if len(text) == 0 || len(text) > MaxAnnotationBytes {
 		return nil
 	}
 	a.set(it.ID, annotation{text: text, durable: it.Durable})
@@ -93,6 +101,14 @@ func (a *Annotations) Restore(id uint64, text []byte) {
 	a.set(id, annotation{text: text, durable: true})
 }
 
+// Bury adds a dead item of another queue, which keeps its ID and its annotations.
+func (q *Queue) Bury(d *Dead) {
+	if q.Totals.Published++; d.Annotations != nil {
+		q.Annotations.set(d.ID, annotation{text: d.Annotations, durable: d.Durable})
+	}
+	q.Restore(d.Buried(d.Reason))
+}
+
 // Each calls fn for the annotations of every durable item that may be delivered again, even if the item has left.
 func (a *Annotations) Each(fn func(id uint64, text []byte)) {
 	for id, n := range a.byID {
@@ -112,15 +128,24 @@ func (q *Queue) RecordAnnotations(d *Dead) {
 
 // RestoreCount sets how often a ready item came back, from the log.
 func (q *Queue) RestoreCount(id uint64, count uint32) {
+	due := q.retryOf(id)
 	for _, it := range q.extract(id, id) {
 		it.Count = count
-		it.markReturned(&q.options)
-		q.put(it)
+		if it.markReturned(&q.options); due != 0 {
+			q.putAside(it, due)
+		} else {
+			q.put(it)
+		}
 	}
 }
 
-// IsReady reports whether an item is ready.
+// IsReady reports whether an item is ready or aside.
 func (q *Queue) IsReady(id uint64) bool {
+	if q.work != nil {
+		if _, aside := q.work.aside.items.Get(id); aside {
+			return true
+		}
+	}
 	for i := range q.levels {
 		if q.levels[i].has(id) {
 			return true

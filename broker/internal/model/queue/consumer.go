@@ -18,6 +18,7 @@ type Consumer struct {
 	limit    int      // maximum of unacknowledged deliveries; zero is no limit
 	flow     *Flow    // nil for a consumer without one
 	cursor   *cursor  // nil for a consumer that always takes the first item
+	tenure   *tenure  // its exclusive group; nil for none
 	again    []uint64 // tags to redeliver, before anything else
 	credit   credit
 	groups   int32 // how many groups it has
@@ -31,6 +32,8 @@ type Consumer struct {
 	refuses   bool // the queue has, or had until the last Pump, items that it refused
 	suspended bool // see Suspend
 	onlyAgain bool // it gets only redeliveries, though it is stopped
+
+	keepsLocks bool // see ConsumerOptions.Locks
 
 	offered int32          // bytes of pending
 	pending loan[Delivery] // deliveries for Effects.Take
@@ -50,12 +53,17 @@ type ConsumerOptions struct {
 	Browse   bool   // gets copies of waiting items, without a tag, which need no settling
 	Credited bool   // gets as many messages as it has credit for; see Grant
 	Final    bool   // the queue is transient and ends with it, so only shared deliveries can go to another consumer
+	Locks    bool   // its deliveries have locks in any queue, and stay locked when it leaves
+	Group    uint64 // the secret of its locked group, for which MayJoinGroup holds; zero for none
 	Owner    any
 }
 
 // AddConsumer adds a consumer. It gets nothing before the next Pump.
 func (q *Queue) AddConsumer(o ConsumerOptions) *Consumer {
 	c := &Consumer{Owner: o.Owner, queue: q, noAck: o.NoAck, passive: o.Passive, final: o.Final, priority: o.Priority, limit: o.Limit, flow: o.Flow, credit: credit{counted: o.Credited}}
+	if c.keepsLocks, c.tenure = o.Locks, q.tenureOf(o.Group); c.tenure != nil {
+		c.tenure.consumer = c
+	}
 	q.Consumers.add(c)
 	if o.Filter != nil || o.Browse || q.groups != nil && !o.Passive {
 		q.selection.beginLooking(c, o)
@@ -68,13 +76,15 @@ func (q *Queue) AddConsumer(o ConsumerOptions) *Consumer {
 	return c
 }
 
-// Remove ends a consumer; its unsettled deliveries return to the queue with an outcome.
+// Remove ends a consumer; its unsettled deliveries return to the queue with an outcome, unless it keeps their locks.
 func (c *Consumer) Remove(o Outcome) {
 	q := c.queue
 	if c.gone {
 		return
 	}
-	c.Stop()
+	if c.Stop(); c.keepsLocks && c.tenure == nil {
+		c.keepLocks()
+	}
 	q.selection.lookAway(c)
 	c.wake()
 	c.repeatNone()
@@ -87,7 +97,10 @@ func (c *Consumer) Remove(o Outcome) {
 	}
 	q.Consumers.remove(c)
 	c.gone = true
-	c.held.each(0, math.MaxUint64, func(it *Item) { c.back(it, o, nil) })
+	c.held.each(0, math.MaxUint64, func(it *Item) { q.back(c, it, o, nil) })
+	if c.tenure != nil {
+		q.endTenure(c.tenure, o)
+	}
 }
 
 // Stop ends new deliveries to a consumer; it keeps the unsettled ones until they are settled or it leaves.
@@ -102,6 +115,9 @@ func (c *Consumer) Stop() {
 
 // Active reports whether a consumer gets messages without Get.
 func (c *Consumer) Active() bool { return !c.passive && !c.gone }
+
+// IsRemoved reports whether the consumer has ended.
+func (c *Consumer) IsRemoved() bool { return c.gone }
 
 // takesItems reports whether a consumer gets messages without Get, and not only copies.
 func (c *Consumer) takesItems() bool { return c.Active() && (c.cursor == nil || !c.cursor.browse) }
@@ -144,7 +160,8 @@ func (c *Consumer) hasRoom() bool {
 		(c.noAck || c.limit == 0 || c.held.live < c.limit) && (c.throttle == 0 || c.held.live < int(c.throttle))
 }
 
-func (c *Consumer) offer(it *Item, tag uint64) {
+// offer adds a delivery for Effects.Take, which is valid until the next one.
+func (c *Consumer) offer(it *Item, tag uint64) *Delivery {
 	c.credit.used()
 	if r, bytes := c.roomNeeded(it.Size); r != nil {
 		r.Add(bytes)
@@ -152,10 +169,12 @@ func (c *Consumer) offer(it *Item, tag uint64) {
 	if len(c.pending.all()) == 0 {
 		c.queue.Effects.touched = append(c.queue.Effects.touched, c)
 	}
-	c.pending.add(&deliveryLender).set(c.queue, it, tag)
+	d := c.pending.add(&deliveryLender)
+	d.set(c.queue, it, tag)
 	if c.offered += int32(it.Size) + deliveryBytes; c.offered >= maxOffered {
 		c.queue.Effects.more = true
 	}
+	return d
 }
 
 // maxOffered is how many bytes a consumer gets before Effects.Take: then its sink may report that it is full.
@@ -179,11 +198,16 @@ func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
 	d.set(q, &it, 0)
 	if c.noAck {
 		q.leave(&it)
-		return d, q.ready, true
+	} else {
+		q.unacked++
+		if d.Tag = c.hold(&it); c.locksDeliveries() {
+			d.Lock = c.lockHeld(&it, d.Tag)
+		}
 	}
-	q.unacked++
-	d.Tag = c.hold(&it)
-	return d, q.ready, true
+	if c.tenure != nil {
+		c.serveGroup(now)
+	}
+	return d, q.Ready(), true
 }
 
 // set makes d the delivery of a queue's item. It writes in place, since copies of a Delivery dominate the cost of a message.
@@ -196,6 +220,8 @@ func (d *Delivery) set(q *Queue, it *Item, tag uint64) {
 func (c *Consumer) takeFirst(now int64) (it Item, ok bool) {
 	q := c.queue
 	switch {
+	case q.HasExclusiveGroups():
+		return c.takeFromGroup(now)
 	case q.ready == 0:
 		return Item{}, false
 	case q.groups != nil:
@@ -214,8 +240,8 @@ func (c *Consumer) takeFirst(now int64) (it Item, ok bool) {
 func (c *Consumer) Settle(from, to uint64, o Outcome) (n int) {
 	q := c.queue
 	c.held.each(from, to, func(it *Item) {
-		if n++; o != Accept || q.groups != nil {
-			c.back(it, o, nil)
+		if n++; o != Accept || q.groups != nil || q.work != nil {
+			q.back(c, it, o, nil)
 			return
 		}
 		q.unacked-- // the commonest case of back
@@ -231,22 +257,19 @@ func (c *Consumer) SettleAnnotated(from, to uint64, o Outcome, of AnnotateFunc) 
 	annotator := annotator{of: of}
 	c.held.each(from, to, func(it *Item) {
 		n++
-		var left []byte
-		if of != nil && o != Accept {
-			left = annotator.annotate(&c.queue.Annotations, it)
-		}
-		c.back(it, o, left)
+		c.queue.back(c, it, o, annotator.after(o, &c.queue.Annotations, it))
 	})
 	c.review()
 	return n
 }
 
-// back returns an item from a consumer to the queue; left are its new annotations, nil if they have not changed.
-func (c *Consumer) back(it *Item, o Outcome, left []byte) {
-	q := c.queue
+// back ends the delivery of an item to a consumer, which is nil for an item that only its lock holds. Left are the item's new annotations,
+// nil if they have not changed.
+func (q *Queue) back(c *Consumer, it *Item, o Outcome, left []byte) {
 	q.unacked--
+	q.unlock(it.ID)
 	if o == Undeliverable || o == FailUndeliverable {
-		o = q.refusals.refuse(c, it, o)
+		o = q.refuse(c, it, o)
 	}
 	if q.groups != nil && it.Key != 0 {
 		defer q.groups.settled(q, it.Key)
@@ -255,25 +278,40 @@ func (c *Consumer) back(it *Item, o Outcome, left []byte) {
 	case o == Accept:
 		q.Effects.accepted++
 		q.leave(it)
-	case c.forgets(it.Has(Shared)):
+	case c != nil && c.forgets(it.Has(Shared)):
 		q.leave(it)
 	case o == Reject:
 		q.die(*it, Rejected)
 	default:
-		counts := q.options.counts(o)
-		if counts {
-			it.Count++
-		}
-		if it.Durable && (counts || left != nil || !it.Returned) {
-			q.Effects.addReturn(it, left)
-		}
-		it.markReturned(&q.options)
-		if counts && q.options.HasDeliveryLimit && it.Count > q.options.DeliveryLimit {
-			q.die(*it, DeliveryLimit)
+		q.takeBack(it, o, left, o == Release && c != nil && c.gone)
+	}
+}
+
+// takeBack lets a returned item wait again, unless it is over the delivery limit. An unseen item was only on its way to a consumer.
+func (q *Queue) takeBack(it *Item, o Outcome, left []byte, unseen bool) {
+	counts := q.options.counts(o)
+	if counts {
+		it.Count++
+	}
+	if it.Durable && (counts || left != nil || !it.Returned) {
+		q.Effects.addReturn(it, left)
+	}
+	it.markReturned(&q.options)
+	switch {
+	case o == Defer:
+		it.SetFlag(Deferred, true)
+		q.Effects.addAside(it, Forever)
+	case counts && q.options.HasDeliveryLimit && it.Count > q.options.DeliveryLimit:
+		q.die(*it, DeliveryLimit)
+		return
+	case q.options.Work != nil && !unseen:
+		if due := q.retryTime(it, o, left); due != 0 {
+			q.Effects.addAside(it, due)
+			q.putAside(*it, due)
 			return
 		}
-		q.put(*it)
 	}
+	q.put(*it)
 }
 
 // UndoSettle returns a settled item to the queue, when the log refused its settlement.

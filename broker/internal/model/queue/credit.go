@@ -47,10 +47,10 @@ func (q *Queue) ReportCredit(fn func(*Consumer, Credit)) {
 			return true
 		}
 		k := &c.credit
-		if k.drain && k.left > 0 && (c.paused && (q.ready > 0 || len(c.again) > 0) || c.looks()) {
+		if k.drain && k.left > 0 && (c.paused && (q.Ready() > 0 || len(c.again) > 0) || c.looks()) {
 			return false
 		}
-		a := Credit{Available: q.ready, Drain: k.drain}
+		a := Credit{Available: q.Ready(), Drain: k.drain}
 		if k.drain {
 			a.Drained = k.left
 			k.given, k.left = k.given+k.left, 0

@@ -132,7 +132,7 @@ func TestNotes(t *testing.T) {
 	if got := take(); len(got) != 1 || got[0] != "ab" {
 		t.Errorf("annotations %q", got)
 	}
-	q.consumer.SettleAnnotated(4, 4, Release, leave(string(make([]byte, maxNote))))
+	q.consumer.SettleAnnotated(4, 4, Release, leave(string(make([]byte, MaxAnnotationBytes))))
 	if got := take(); len(got) != 1 || got[0] != "ab" {
 		t.Errorf("annotations %q", got)
 	}

@@ -16,8 +16,10 @@ type Effects struct {
 
 // rareEffects are those that most queues never have. Every idle MQTT connection has a queue.
 type rareEffects struct {
-	returned []Return // durable items that came back, for the log
-	received []Item   // durable items that were marked as received
+	returned []Return    // durable items that came back, for the log
+	aside    []Aside     // durable items that were set aside or are ready again, for the log
+	evicted  []*Consumer // consumers that the queue has removed
+	received []Item      // durable items that were marked as received
 	dead     []Dead
 	asking   []*Consumer // consumers for which ReportCredit must report the credit
 }
@@ -56,7 +58,7 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 // Release frees the memory of the effects that were taken, and the messages that they refer to.
 func (e *Effects) Release() {
 	e.taken.end(&itemLender)
-	if r := e.rare; r != nil && len(r.returned)+len(r.received)+len(r.dead) == 0 {
+	if r := e.rare; r != nil && len(r.returned)+len(r.aside)+len(r.evicted)+len(r.received)+len(r.dead) == 0 {
 		if *r = (rareEffects{asking: r.asking}); len(r.asking) == 0 {
 			e.rare = nil
 		}
@@ -72,12 +74,35 @@ func (e *Effects) Departed() []Item {
 	return items
 }
 
-// Unwritten returns what TakeReturned and TakeReceived have for the log, without taking it.
-func (e *Effects) Unwritten() (returned []Return, received []Item) {
+// Unwritten returns what TakeReturned, TakeAside and TakeReceived have for the log, without taking it.
+func (e *Effects) Unwritten() (returned []Return, aside []Aside, received []Item) {
 	if e.rare == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
-	return e.rare.returned, e.rare.received
+	return e.rare.returned, e.rare.aside, e.rare.received
+}
+
+func (e *Effects) addAside(it *Item, due int64) {
+	if it.Durable {
+		rare := e.addRare()
+		rare.aside = append(rare.aside, Aside{ID: it.ID, Due: due})
+	}
+}
+
+// TakeAside returns the durable items that were set aside or are ready again.
+func (e *Effects) TakeAside() (changes []Aside) {
+	if e.rare != nil {
+		changes, e.rare.aside = e.rare.aside, nil
+	}
+	return changes
+}
+
+// TakeEvicted returns the consumers that the queue has removed because the lock of their group has ended.
+func (e *Effects) TakeEvicted() (evicted []*Consumer) {
+	if e.rare != nil {
+		evicted, e.rare.evicted = e.rare.evicted, nil
+	}
+	return evicted
 }
 
 // DeliverMore gives waiting items to consumers that took all that one Take passes on, and reports whether

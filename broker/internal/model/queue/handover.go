@@ -2,6 +2,7 @@ package queue
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -31,6 +32,7 @@ func (c *Consumer) Rewind(tag uint64) (undone bool) {
 	h.each(tag, h.next-1, func(it *Item) {
 		undone = true
 		q.unacked--
+		q.unlock(it.ID)
 		q.Totals.Delivered--
 		if q.groups != nil && it.Key != 0 {
 			q.groups.settled(q, it.Key)
@@ -49,6 +51,7 @@ func (c *Consumer) Adopt(runs []Run, next uint64) {
 	for _, r := range slices.Backward(runs) {
 		c.claim(r)
 	}
+	c.review()
 	if q.options.SingleActive && c.held.live > 0 && c.takesItems() && (q.Consumers.single == nil || q.Consumers.single.held.live == 0) {
 		q.Consumers.single = c
 	}
@@ -57,7 +60,13 @@ func (c *Consumer) Adopt(runs []Run, next uint64) {
 // claim has a consumer hold the ready items of a run under their tags.
 func (c *Consumer) claim(r Run) {
 	q := c.queue
-	for _, it := range q.extract(r.ID, r.ID+uint64(r.Length)-1) {
+	last := r.ID + uint64(r.Length) - 1
+	if q.work != nil { // the log may lack the end of a retry
+		for _, id := range q.work.aside.find(r.ID, last, math.MaxInt, func(e *asideItem) bool { return e.due != 0 }) {
+			q.endRetry(id)
+		}
+	}
+	for _, it := range q.extract(r.ID, last) {
 		if !it.Durable {
 			q.held += it.held()
 		}
@@ -66,11 +75,14 @@ func (c *Consumer) claim(r Run) {
 			q.Effects.addReturn(&it, nil)
 			it.markReturned(&q.options)
 		}
-		if !c.held.restore(r.Tag+it.ID-r.ID, it) {
+		tag := r.Tag + it.ID - r.ID
+		if !c.mayHold(&it) || !c.held.restore(tag, it) {
 			q.put(it)
 			continue
 		}
-		q.unacked++
+		if q.unacked++; c.locksDeliveries() {
+			c.lockHeld(&it, tag)
+		}
 		if q.groups != nil && it.Key != 0 {
 			q.groups.adopt(q, c, &it)
 		}
@@ -166,7 +178,7 @@ func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) 
 
 // counts reports whether an outcome raises the count of an item.
 func (o *Options) counts(outcome Outcome) bool {
-	return outcome == Fail || outcome == Requeue && (o.HasDeliveryLimit || o.CountReturns)
+	return (outcome == Fail || outcome == Defer || outcome == Requeue && (o.HasDeliveryLimit || o.CountReturns)) && !o.work().FixedCounts
 }
 
 // annotateAdopted annotates the items of a run that other consumers than c hold.

@@ -22,7 +22,7 @@ type Item struct {
 	// Message is nil when only the journal holds the body, at Ref.
 	Message *message.Message
 	Ref     Ref
-	// Expiry is when the item may no longer be delivered; zero is never.
+	// Expiry is when the item may no longer be delivered; zero is never. With the flag Scheduled it is when the item is due.
 	Expiry int64
 	Size   uint32
 	Count  uint32 // how often the item came back
@@ -40,7 +40,7 @@ type Item struct {
 	Received bool
 }
 
-// Flags are the properties of an item that never change. They share a byte so that an Item fits into a cache line. The values are on disk.
+// Flags are the properties of an item that never change, except Deferred. They share a byte so that an Item fits into a cache line. The values are on disk.
 type Flags uint8
 
 // The flags.
@@ -48,6 +48,9 @@ const (
 	Retained Flags = 0x80 // a retained message for a new subscription, not one just published
 	Shared   Flags = 0x20 // it came by a shared subscription: another member may have it instead
 	Closes   Flags = 0x08 // it is the last one of its group, which may then change its consumer
+
+	Scheduled Flags = 0x40 // it waits for its time; see aside.go
+	Deferred  Flags = 0x04 // it leaves only by its ID
 )
 
 // Has reports whether the item has a flag.
@@ -78,6 +81,7 @@ type Outcome uint8
 // The outcomes. Requeue counts against the delivery limit, Release does not: the consumer did not look at it. Fail
 // is Requeue that counts even in a queue that otherwise does not count returns. Undeliverable and FailUndeliverable
 // are Release and Fail of an item that the consumer must not get again; with a dead-letter exchange they are Reject.
+// Defer is Fail that sets the item aside until it is asked for, whatever the delivery limit says.
 const (
 	Accept Outcome = iota
 	Reject
@@ -86,21 +90,25 @@ const (
 	Fail
 	Undeliverable
 	FailUndeliverable
+	Defer
 )
 
 // DeathReason is the reason why an item left without being accepted.
 type DeathReason uint8
 
-// The deaths, as x-death names them.
+// The deaths, as x-death names them. A forwarded item is a dead letter only if no queue takes it, and a looped one has come back
+// to a queue that has forwarded it before.
 const (
 	Rejected DeathReason = iota
 	Expired
 	MaxLen
 	DeliveryLimit
+	Forwarded
+	Looped
 )
 
 func (d DeathReason) String() string {
-	return [...]string{"rejected", "expired", "maxlen", "delivery_limit"}[d]
+	return [...]string{"rejected", "expired", "maxlen", "delivery_limit", "forwarded", "looped"}[d]
 }
 
 // Delivery is one item on its way to one consumer. Item.Message is nil when its body must be read from the journal.
@@ -109,6 +117,7 @@ type Delivery struct {
 	Item
 	Tag         uint64
 	Annotations []byte // left by previous consumers; nil for none
+	Lock        *Lock  // nil for none
 }
 
 // Dead is an item that left without being accepted.
@@ -116,6 +125,14 @@ type Dead struct {
 	Item
 	Reason      DeathReason
 	Annotations []byte // left by previous consumers
+}
+
+// Buried returns the item that a dead one is in a sub-queue, where its Priority is the reason of its death.
+func (it *Item) Buried(why DeathReason) Item {
+	buried := *it
+	buried.Priority, buried.Expiry, buried.Key = uint8(why), 0, 0
+	buried.SetFlag(Deferred|Closes, false)
+	return buried
 }
 
 // markReturned marks the item as delivered before.

@@ -18,6 +18,8 @@ type Options struct {
 	DeliveryLimit uint32 // with HasDeliveryLimit: how often an item may come back
 	GroupBuckets  uint32 // items with a Key belong to groups, each of which goes to one consumer; zero is no groups
 
+	Work *WorkOptions // nil for a queue without them
+
 	HasMaxLength     bool
 	HasMaxBytes      bool
 	CountHeads       bool // whole messages count as their bodies; it never changes
@@ -34,9 +36,13 @@ type Options struct {
 	LastValue        bool // an item replaces the waiting one with its Key
 }
 
-// Configure changes the options of a live queue, except for its priorities.
+// Configure changes the options of a live queue, except for its priorities and exclusive groups.
 func (q *Queue) Configure(o Options) {
 	o.MaxPriority, o.FairPriority = q.options.MaxPriority, q.options.FairPriority
+	if q.HasExclusiveGroups() {
+		o.SingleActive, o.LastValue, o.GroupBuckets = false, false, 0
+		o.Overflow = max(o.Overflow, RejectPublish) // a group has no gaps
+	}
 	if o.SingleActive {
 		o.GroupBuckets = 0 // all of them belong to one consumer
 	}

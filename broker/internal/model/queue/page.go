@@ -38,11 +38,12 @@ const (
 	pagedReturned             // with pagedExtra
 )
 
-// Flags that are added to the QoS: the item was received, its key follows as eight bytes, and two of its Flags.
+// Flags that are added to the QoS: the item was received, it is scheduled, its key follows as eight bytes, and three of its Flags.
 const (
-	pagedReceived = 0x40
-	pagedKey      = 0x10
-	pagedFlags    = Shared | Closes
+	pagedScheduled = 0x80
+	pagedReceived  = 0x40
+	pagedKey       = 0x10
+	pagedFlags     = Shared | Closes | Deferred
 )
 
 // packer has the fields of the previous item.
@@ -95,6 +96,9 @@ func (p *packer) append(dst []byte, it *Item) []byte {
 		qos := it.QoS | uint8(it.Flags&pagedFlags)
 		if it.Received {
 			qos |= pagedReceived
+		}
+		if it.Has(Scheduled) {
+			qos |= pagedScheduled
 		}
 		if it.Key != 0 {
 			qos |= pagedKey
@@ -186,7 +190,8 @@ func unpack(dst []Item, data []byte) ([]Item, error) {
 			it.QoS, it.Priority = c.Byte(), c.Byte()
 			kind := it.QoS
 			it.Received, it.Flags = kind&pagedReceived != 0, Flags(kind)&pagedFlags
-			it.QoS &^= pagedReceived | pagedKey | uint8(pagedFlags)
+			it.SetFlag(Scheduled, kind&pagedScheduled != 0)
+			it.QoS &^= pagedScheduled | pagedReceived | pagedKey | uint8(pagedFlags)
 			it.Count = uint32(c.Uvarint())
 			if kind&pagedKey != 0 {
 				it.Key = c.Uint64()

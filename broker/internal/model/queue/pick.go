@@ -24,6 +24,8 @@ func (c *Consumer) currentTraits() (t traits) {
 		t |= repeating
 	}
 	switch {
+	case c.queue.HasExclusiveGroups():
+		t |= c.groupTraits()
 	case c.cursor == nil && c.hasRoom():
 		t |= awake
 	case c.cursor == nil:

@@ -4,6 +4,7 @@
 // A Queue is a value with methods: no goroutine, no lock, no clock, no I/O. Its owner (a shard, or a lock in package
 // shard) calls one method of it, of its parts or of its consumers at a time and afterwards takes the effects:
 // deliveries by consumer, items that are gone for good, items to dead-letter. Time arrives as an argument, in milliseconds since 1970.
+// Only locks and retries, which begin deep within a step, ask the owner for the time.
 package queue
 
 import (
@@ -25,6 +26,8 @@ type Queue struct {
 
 	// Effort limits the filters of the queue; nil for no limit.
 	Effort *Effort
+	// Clock returns the time. Only a queue that locks or retries needs it.
+	Clock func() int64
 	// MaybeDelivered is the ID below which items may have been delivered before a restart. They count as returned.
 	MaybeDelivered uint64
 	// OnHold makes the queue only store: it delivers nothing, lets nothing expire, and drops nothing over its limits.
@@ -33,14 +36,15 @@ type Queue struct {
 	favoured  favoured // with FairPriority
 	options   Options
 	levels    levels // nil while there was no item
-	ready     int
-	bytes     int64 // of ready items
-	held      int64 // of items that are in memory only: ready and unacked ones that are not durable
+	ready     int    // in levels
+	bytes     int64  // of ready items
+	held      int64  // of items that are in memory only: ready and unacked ones that are not durable
 	unacked   int
 	next      uint64 // ID of the next item
 	selection selection
 	refusals  refusals
 	groups    *groups // nil without groups
+	work      *work   // nil until the queue needs it
 }
 
 // Totals count items since the queue was made.
@@ -54,6 +58,9 @@ func (t *Totals) Add(published, delivered, settled uint64) {
 // New makes an empty queue.
 func New(o Options) *Queue {
 	q := &Queue{next: 1, options: Options{MaxPriority: o.MaxPriority, FairPriority: o.FairPriority}}
+	if o.work().ExclusiveGroups {
+		q.working().exclusive = newExclusive()
+	}
 	q.Configure(o)
 	return q
 }
@@ -61,20 +68,38 @@ func New(o Options) *Queue {
 // Emptied returns a queue with the same options and totals, without items and consumers.
 func (q *Queue) Emptied() *Queue {
 	empty := New(q.options)
-	empty.next, empty.Totals = q.next, q.Totals
+	empty.next, empty.Totals, empty.Clock = q.next, q.Totals, q.Clock
 	return empty
 }
 
 // Abandon is Emptied for a queue that has ended. It also drops the waiting items, since consumers may still refer to the queue.
 func (q *Queue) Abandon() *Queue {
 	q.levels, q.ready, q.bytes, q.OnHold = nil, 0, 0, true
+	if w := q.work; w != nil {
+		w.aside, w.groups = aside{}, groupTable{}
+		if x := w.exclusive; x != nil {
+			*x = exclusive{tenures: x.tenures, bySecret: x.bySecret, ends: x.ends}
+		}
+	}
 	return q.Emptied()
 }
 
-// Ready returns how many items wait, Unacked how many are with consumers, Bytes the size of those that wait.
-func (q *Queue) Ready() int   { return q.ready }
+// Ready returns how many items wait for a consumer.
+func (q *Queue) Ready() int {
+	if q.HasExclusiveGroups() {
+		return q.work.exclusive.ready.len()
+	}
+	return q.ready
+}
+
+// Unacked returns how many items are with consumers, or locked.
 func (q *Queue) Unacked() int { return q.unacked }
-func (q *Queue) Bytes() int64 { return q.bytes }
+
+// Bytes returns the size of the items that are ready or aside.
+func (q *Queue) Bytes() int64 {
+	_, aside := q.asideSize()
+	return q.bytes + aside
+}
 
 // MemoryBytes returns how much memory the items take that are in memory only, waiting or with consumers.
 func (q *Queue) MemoryBytes() int64 { return q.held + q.Annotations.bytes }
@@ -91,6 +116,9 @@ func (q *Queue) WouldKeep(size uint32, shared bool) bool {
 		r, bytes := c.roomNeeded(size)
 		return (c.noAck || c.forgets(shared)) && (r == nil || r.Fits(bytes))
 	}
+	if !q.isPlain() {
+		return true
+	}
 	if c := q.Consumers.only(); c != nil {
 		return q.ready > 0 || !passesOn(c) || c.selects() || !c.wants()
 	}
@@ -101,7 +129,7 @@ func (q *Queue) WouldKeep(size uint32, shared bool) bool {
 // It reports whether it took the item. The message is not kept, so it must stay valid only until Effects.Take.
 func (q *Queue) PassOn(it *Item) bool {
 	c := q.Consumers.only()
-	if c == nil || q.ready > 0 || q.OnHold || q.options.SingleActive || q.LastValues.newest != nil {
+	if c == nil || q.ready > 0 || q.OnHold || q.options.SingleActive || q.LastValues.newest != nil || !q.isPlain() {
 		return false
 	}
 	if !c.noAck && !c.forgets(it.Has(Shared)) || c.selects() || !c.wants() || !c.takeRoom(it.Size) {
@@ -115,7 +143,7 @@ func (q *Queue) PassOn(it *Item) bool {
 // PassOnStored is PassOn for a durable item and any consumer that takes it now. The consumer holds the item without its message, which
 // is read from the log if the item returns.
 func (q *Queue) PassOnStored(it *Item) bool {
-	if q.ready > 0 || q.OnHold || q.selection.cursors > 0 || q.LastValues.newest != nil {
+	if q.ready > 0 || q.OnHold || q.selection.cursors > 0 || q.LastValues.newest != nil || q.diverts(it) {
 		return false
 	}
 	c := q.Consumers.choose(nil, it.Size, q.options.SingleActive)
@@ -135,7 +163,7 @@ func (q *Queue) PassOnStored(it *Item) bool {
 // not wait. Otherwise it returns nil.
 func (q *Queue) SoleTaker() *Consumer {
 	c, o := q.Consumers.only(), &q.options
-	if c == nil || q.OnHold || o.SingleActive || o.HasTTL || o.keyed() || q.Full(0, 0) {
+	if c == nil || q.OnHold || o.SingleActive || o.HasTTL || o.keyed() || q.Full(0, 0) || !q.isPlain() {
 		return nil
 	}
 	if !c.Active() || c.selects() || c.limit != 0 || c.credit.counted {
@@ -152,6 +180,8 @@ func (q *Queue) Full(pending int, pendingBytes int64) bool {
 	if q.options.Overflow == DropHead {
 		return false
 	}
+	aside, asideBytes := q.asideSize()
+	pending, pendingBytes = pending+aside, pendingBytes+asideBytes
 	return q.options.HasMaxLength && int64(q.ready+pending-q.LastValues.spare) >= q.options.MaxLength ||
 		q.options.HasMaxBytes && q.bytes+pendingBytes-q.LastValues.spareBytes >= q.options.MaxBytes
 }
@@ -161,8 +191,9 @@ func (q *Queue) Full(pending int, pendingBytes int64) bool {
 // otherwise the queue keeps a clone of its message.
 func (q *Queue) Enqueue(now int64, it *Item) {
 	q.arrive(it)
-	if q.OnHold {
+	if q.OnHold || q.diverts(it) {
 		q.put(*it)
+		q.Pump(now)
 		return
 	}
 	if q.ready == 0 {
@@ -234,6 +265,10 @@ func (q *Queue) put(it Item) {
 	if q.options.CountHeads {
 		it.Head = 0
 	}
+	if it.Has(Scheduled|Deferred) || q.HasExclusiveGroups() {
+		q.putAside(it, 0)
+		return
+	}
 	if q.LastValues.newest != nil && it.Key != 0 && !q.LastValues.supersede(q, &it) {
 		return
 	}
@@ -292,6 +327,9 @@ func (q *Queue) Pump(now int64) {
 	if q.refusals.over() {
 		q.refusals.acceptAll(q)
 	}
+	if !q.isPlain() {
+		q.pumpWork(now)
+	}
 	q.expire(now)
 	if q.Consumers.root.subtreeTraits()&repeating != 0 {
 		q.Consumers.repeat()
@@ -307,7 +345,7 @@ func (q *Queue) Pump(now int64) {
 
 // serve gives the items at the heads to consumers that take them.
 func (q *Queue) serve(now int64) {
-	for q.ready > 0 {
+	for q.ready > 0 && !q.options.work().Forwards {
 		d := q.favoured.next(q.levels, &q.options)
 		if d.front().expired(now) {
 			if !q.Deaths.allowed() {
@@ -334,20 +372,19 @@ func (q *Queue) expire(now int64) {
 	}
 }
 
-// Deadline returns when Pump should be called next because an item at a head expires; zero is never. While deaths
-// are postponed, Deaths.Finish reports when.
-func (q *Queue) Deadline() int64 {
-	if q.Deaths.postponed || q.OnHold {
+// Deadline returns when Pump should be called next because an item at a head expires, a lock ends or a retry is due; zero is never.
+// While deaths are postponed, Deaths.Finish reports when items can expire.
+func (q *Queue) Deadline() (at int64) {
+	if q.OnHold {
 		return 0
 	}
-	at := int64(math.MaxInt64)
-	for i := range q.levels {
-		if d := &q.levels[i]; d.len() > 0 && d.front().Expiry != 0 {
-			at = min(at, d.front().Expiry)
+	if q.work != nil {
+		at = q.workDeadline()
+	}
+	for i := 0; i < len(q.levels) && !q.Deaths.postponed; i++ {
+		if d := &q.levels[i]; d.len() > 0 {
+			at = Earlier(at, d.front().Expiry)
 		}
-	}
-	if at == math.MaxInt64 {
-		return 0
 	}
 	return at
 }
@@ -365,7 +402,10 @@ func (c *Consumer) give(it *Item) {
 		return
 	}
 	q.unacked++
-	c.offer(it, c.hold(it))
+	tag := c.hold(it)
+	if d := c.offer(it, tag); c.locksDeliveries() {
+		d.Lock = c.lockHeld(it, tag)
+	}
 	if it.QoS == 2 && q.options.KeepSent && it.Durable && !it.Returned {
 		// The log marks the delivery as sent: after a crash it must not expire, be dropped or go to another member of its shared
 		// subscription. [MQTT5-4.3.3-7], [MQTT5-4.8.2-5]
@@ -384,7 +424,7 @@ func (q *Queue) leave(it *Item) {
 	}
 }
 
-// Purge removes ready items with IDs below before, at most limit, and returns how many there were. Removed items take
+// Purge removes items that are ready or aside, with IDs below before, at most limit, and returns how many there were. Removed items take
 // much more memory than ready ones, until the log has their settlement.
 func (q *Queue) Purge(before uint64, limit int) (n int) {
 	for i := range q.levels {
@@ -393,21 +433,36 @@ func (q *Queue) Purge(before uint64, limit int) (n int) {
 			q.leave(&it)
 		}
 	}
+	if q.work != nil && before > 0 {
+		for _, id := range q.work.aside.find(0, before-1, limit-n, nil) {
+			it := q.work.takeAside(id)
+			q.leave(&it)
+			n++
+		}
+	}
 	return n
 }
 
-// Remove removes ready items with IDs from first to last, which the log has as settled, and calls fn for each.
+// Remove removes the items with IDs from first to last that are ready or aside, which the log has as settled, and calls fn for each.
 func (q *Queue) Remove(first, last uint64, fn func(*Item)) {
+	removed := func(it *Item) {
+		q.forget(it)
+		if !it.Durable {
+			q.held -= it.held()
+		}
+		fn(it)
+	}
 	for i := range q.levels {
 		q.levels[i].removeRange(first, last, func(it *Item) {
 			q.ready--
 			q.bytes -= int64(it.BodySize())
-			q.forget(it)
-			if !it.Durable {
-				q.held -= it.held()
-			}
-			fn(it)
+			removed(it)
 		})
+	}
+	if q.work != nil {
+		for _, id := range q.work.aside.find(first, last, math.MaxInt, nil) {
+			removed(new(q.work.takeAside(id)))
+		}
 	}
 }
 
@@ -422,9 +477,10 @@ func (q *Queue) Each(fn func(*Item)) {
 	for i := range q.levels {
 		q.levels[i].each(fn)
 	}
-	for c := range q.Consumers.all() {
-		c.held.items(fn)
+	if q.work != nil {
+		eachAside(&q.work.aside.items, fn)
 	}
+	q.eachDelivered(fn)
 }
 
 // EachRef calls fn for the Ref of every durable item, waiting or with a consumer, in entries from first to last.
@@ -438,9 +494,10 @@ func (q *Queue) EachRef(first, last uint64, fn func(Ref)) {
 	for i := range q.levels {
 		q.levels[i].eachIn(first, last, within)
 	}
-	for c := range q.Consumers.all() {
-		c.held.items(within)
+	if q.work != nil {
+		q.work.aside.eachIn(first, last, within)
 	}
+	q.eachDelivered(within)
 }
 
 // Estimates of the memory that a stored item takes without its body, in bytes. Items that are not packed count as message.Overhead,
@@ -453,6 +510,12 @@ const (
 // IndexBytes estimates the memory of the places of the items, waiting or with consumers.
 func (q *Queue) IndexBytes() int64 {
 	n := int64(q.unacked) * unsettledBytes
+	if w := q.work; w != nil {
+		n += int64(w.aside.items.Len()*asideBytes+len(w.locks.byID)*lockBytes+w.groups.byKey.Len()*groupBytes) + w.groups.stateBytes
+		if w.exclusive != nil {
+			n += int64(len(w.exclusive.tenures)) * groupBytes
+		}
+	}
 	for i := range q.levels {
 		l := &q.levels[i]
 		unpacked := min(l.head.len()+l.tail.len(), 2*maxUnpacked) // more are not stored, and MemoryBytes has their places

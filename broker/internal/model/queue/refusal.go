@@ -41,11 +41,11 @@ func (r *refusals) leave(c *Consumer) {
 func (r *refusals) over() bool { return r.selecting && len(r.by) == 0 }
 
 // refuse records that a consumer must not get an item again, and returns the resulting outcome for the item.
-func (r *refusals) refuse(c *Consumer, it *Item, o Outcome) Outcome {
-	if !c.queue.options.NoDeadLetter {
+func (q *Queue) refuse(c *Consumer, it *Item, o Outcome) Outcome {
+	if !q.options.NoDeadLetter {
 		return Reject
 	}
-	if !c.gone {
+	if r := &q.refusals; c != nil && !c.gone && c.tenure == nil { // no item of an exclusive group is skipped
 		if r.by == nil {
 			r.by = make(map[uint64][]*Consumer)
 		}

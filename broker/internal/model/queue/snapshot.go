@@ -1,11 +1,16 @@
 package queue
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tidwall/btree"
+)
 
 // A Snapshot has the durable items of a queue at one moment. It shares the queue's packed pages, so that it costs
 // little to take; another goroutine may read it.
 type Snapshot struct {
 	levels []levelSnapshot
+	aside  *btree.Map[uint64, asideItem] // nil for none; it shares its nodes with the queue until that changes them
 	next   uint64
 }
 
@@ -32,8 +37,9 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 		}
 	}
 	add := func(it *Item) { s.levels[q.options.level(it.Priority)].add(it) }
-	for c := range q.Consumers.all() {
-		c.held.items(add)
+	q.eachDelivered(add)
+	if n, _ := q.asideSize(); n > 0 {
+		s.aside = q.work.aside.items.Copy()
 	}
 	for i := range others {
 		add(&others[i])
@@ -61,11 +67,20 @@ func (s *Snapshot) Each(fn func(*Item)) {
 			fn(&l.loose[k])
 		}
 	}
+	s.eachAside(fn)
+}
+
+func (s *Snapshot) eachAside(fn func(*Item)) {
+	eachAside(s.aside, func(it *Item) {
+		if it.Durable {
+			fn(it)
+		}
+	})
 }
 
 // Select returns the items whose IDs are wanted: the function reports whether one from first to last is.
 func (s *Snapshot) Select(wanted func(first, last uint64) bool) *Snapshot {
-	near := &Snapshot{levels: slices.Clone(s.levels)}
+	near := &Snapshot{levels: slices.Clone(s.levels), aside: s.aside}
 	for i := range near.levels {
 		l := &near.levels[i]
 		l.pages = slices.DeleteFunc(slices.Clone(l.pages), func(p *page) bool { return !wanted(p.first, p.last) })
@@ -79,7 +94,8 @@ func (s *Snapshot) Select(wanted func(first, last uint64) bool) *Snapshot {
 	return selected
 }
 
-// Blocks calls write for each block of the items, for RestoreBlock in the same order: that of IDs, level by level.
+// Blocks calls write for each block of the items, for RestoreBlock in the same order: that of IDs, level by level, and then
+// those that are aside.
 func (s *Snapshot) Blocks(write func([]byte)) {
 	for i := range s.levels {
 		l := &s.levels[i]
@@ -93,6 +109,14 @@ func (s *Snapshot) Blocks(write func([]byte)) {
 		}
 		writeItems(rest, write)
 	}
+	var chunk []Item
+	s.eachAside(func(it *Item) {
+		if chunk = append(chunk, *it); len(chunk) == pageItems {
+			writeItems(chunk, write)
+			chunk = chunk[:0]
+		}
+	})
+	writeItems(chunk, write)
 }
 
 func writeItems(items []Item, write func([]byte)) {
@@ -109,9 +133,9 @@ func (q *Queue) RestoreBlock(block []byte, fn func(*Item)) error {
 		return err
 	}
 	l := q.levels.of(&q.options, items[0].Priority)
-	whole := q.LastValues.newest == nil && l.takes(items[0].ID)
+	whole := q.LastValues.newest == nil && !q.HasExclusiveGroups() && l.takes(items[0].ID)
 	for i := range items { // the queue may have other priorities than when they were saved
-		whole = whole && q.levels.of(&q.options, items[i].Priority) == l
+		whole = whole && q.levels.of(&q.options, items[i].Priority) == l && !items[i].Has(Scheduled|Deferred)
 	}
 	if whole {
 		p := &page{first: items[0].ID, last: items[len(items)-1].ID, index: items[0].Ref.Index, n: len(items), data: block}

@@ -118,15 +118,23 @@ func (c *Consumer) Holdings() []Holding {
 func (c *Consumer) Claim(ids []uint64) {
 	q := c.queue
 	for _, id := range ids {
+		if q.isParked(id) {
+			continue
+		}
 		for _, it := range q.extract(id, id) {
 			if !it.Durable {
 				q.held += it.held()
+			}
+			if !it.Durable || !c.mayHold(&it) {
 				q.put(it)
 				continue
 			}
 			q.Effects.recordReturned(&it, &q.options)
 			q.unacked++
-			c.hold(&it)
+			if tag := c.hold(&it); c.locksDeliveries() {
+				c.lockHeld(&it, tag)
+			}
 		}
 	}
+	c.review()
 }

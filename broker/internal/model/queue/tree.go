@@ -30,6 +30,7 @@ const (
 	// Awake consumers include all that want an item and may take one. Others stay awake until a search finds them.
 	awake
 	looking // awake and selecting
+	seeking // it wants an exclusive group
 )
 
 // before reports whether a consumer precedes another one.

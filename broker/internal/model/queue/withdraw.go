@@ -7,19 +7,24 @@ import "slices"
 
 // Withdraw removes the deliveries of tags from to to that a consumer holds, and returns their items.
 func (c *Consumer) Withdraw(from, to uint64) (items []Item) {
-	q := c.queue
 	c.held.each(from, to, func(it *Item) {
-		q.unacked--
-		if !it.Durable {
-			q.held -= it.held()
-		}
-		if q.groups != nil && it.Key != 0 {
-			q.groups.settled(q, it.Key)
-		}
+		c.queue.withdrawn(it)
 		items = append(items, *it)
 	})
 	c.review()
 	return items
+}
+
+// withdrawn accounts for a delivery that the owner has taken.
+func (q *Queue) withdrawn(it *Item) {
+	q.unacked--
+	q.unlock(it.ID)
+	if !it.Durable {
+		q.held -= it.held()
+	}
+	if q.groups != nil && it.Key != 0 {
+		q.groups.settled(q, it.Key)
+	}
 }
 
 // FinishWithdrawn records that a withdrawn item is settled, and that the log has that if the item is durable. A dead letter keeps

@@ -10,7 +10,9 @@ type Totals struct {
 	Refused       Counter // messages that a full queue refused
 	Dropped       Counter // messages of QoS 0 that found no room or no connection
 	Overflowed    Counter // messages that were dropped because a queue was full
-	DeadLettered  Counter // messages sent to a dead-letter exchange
+	DeadLettered  Counter // messages sent to a dead-letter exchange or a sub-queue
+	Forwarded     Counter // messages that queues have passed on to their forward exchanges
+	Duplicates    Counter // messages that queues have dropped within their duplicate windows
 	ByShortcut    Counter // messages that were sent by a shortcut to the consumer of their queue
 	Parcelled     Counter // messages that were sent to another node for its clean sessions and exclusive queues
 	RetainRefused Counter // retained messages over the limit

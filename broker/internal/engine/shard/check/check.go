@@ -101,7 +101,7 @@ func (c *Check) ahead(base *checkpoint.State) *checkpoint.State {
 // applyAhead applies as much of a record as its proposer does before the commit.
 func (c *Check) applyAhead(r *state.Replica, rec record.Record) {
 	switch rec := rec.(type) {
-	case *record.Return, *record.Annotate, *record.Receive, *record.Dead, *record.DeleteQueue:
+	case *record.Return, *record.Annotate, *record.Receive, *record.Dead, *record.DeleteQueue, *record.SetAside, *record.Bury, *record.GroupState:
 		r.Apply(0, 0, rec)
 	case *record.InUse:
 		if q := c.own.Queues.Get(rec.Queue); q != nil && q.Used == rec.Used {
@@ -112,18 +112,34 @@ func (c *Check) applyAhead(r *state.Replica, rec record.Record) {
 			r.Apply(0, 0, rec)
 		}
 	case *record.Settle: // the proposer has the items in hand, where dead letters are like the others
-		if q := r.Queues.Get(rec.Queue); q != nil && q.Dead.Pending() != nil {
-			for _, run := range rec.Runs {
-				q.Dead.Pending().Remove(run.First, run.Last, func(it *queue.Item) { q.Items.Restore(*it) })
-			}
+		if q := r.Queues.Get(rec.Queue); q != nil {
+			takeInHand(q, rec.Runs)
+		}
+	}
+}
+
+// takeInHand makes pending dead letters and retrying items plain items.
+func takeInHand(q *state.Queue, runs []record.Run) {
+	for _, run := range runs {
+		var items []queue.Item
+		collect := func(it *queue.Item) { items = append(items, *it) }
+		if q.Dead.Pending() != nil {
+			q.Dead.Pending().Remove(run.First, run.Last, collect)
+		}
+		if q.Items.Aside().Retrying > 0 {
+			q.Items.Remove(run.First, run.Last, collect)
+		}
+		for _, it := range items {
+			q.Items.Restore(it)
 		}
 	}
 }
 
 // appendUnwritten appends the records that the queue's next effects write ahead of the log.
 func appendUnwritten(q *state.Queue, entry []byte) []byte {
-	returned, received := q.Items.Effects.Unwritten()
+	returned, aside, received := q.Items.Effects.Unwritten()
 	entry = record.AppendAnnotations(record.AppendReturn(entry, q.ID, returned), q.ID, returned)
+	entry = record.Append(entry, &record.SetAside{Queue: q.ID, Items: aside})
 	return record.AppendReceive(entry, q.ID, received)
 }
 

@@ -54,6 +54,11 @@ type ConsumerOptions struct {
 	// Browse shows the consumer the waiting messages and leaves them in the queue: its deliveries have the tag zero
 	// and are not settled.
 	Browse bool
+	// Locks gives each delivery a lock, which outlasts the consumer. The deliveries are settled by Work alone.
+	Locks bool
+	// Group is the secret of the GroupLock whose messages the consumer gets; zero for none. The lock ends with the consumer, and
+	// its sink is cancelled when the lock ends.
+	Group uint64
 	// Attachment is a value by which the caller recognizes the consumer.
 	Attachment any
 	// Origin is the connection, which must own an exclusive queue.
@@ -106,7 +111,7 @@ func (q *Queue) newConsumer(o ConsumerOptions) (*Consumer, shard.ConsumerOptions
 	c := &Consumer{Tag: o.Tag, queue: q, attachment: o.Attachment}
 	return c, shard.ConsumerOptions{
 		Options: shardrpc.Options{
-			Limit: o.Limit, Priority: o.Priority, Selector: o.Selector,
+			Limit: o.Limit, Priority: o.Priority, Selector: o.Selector, Locks: o.Locks, Group: o.Group,
 			Exclusive: o.Exclusive, Credited: o.Credited, Passive: o.Passive, Discard: o.Discard, Browse: o.Browse,
 		},
 		Sink: &linkSink{c, o.Sink}, NoAck: o.NoAck, Flow: o.Flow, Select: o.Select,
@@ -115,6 +120,9 @@ func (q *Queue) newConsumer(o ConsumerOptions) (*Consumer, shard.ConsumerOptions
 
 // Join adds a consumer, paused.
 func (q *Queue) Join(o ConsumerOptions) (*Consumer, error) {
+	if err := q.checkLevel(); err != nil && (o.Locks || o.Group != 0) {
+		return nil, err
+	}
 	c, options := q.newConsumer(o)
 	switch there, err := q.Shard().transport().join(q, c, options); {
 	case err != nil:

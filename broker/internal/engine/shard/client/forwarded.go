@@ -113,6 +113,8 @@ func (s *Shard) errorOf(q *shard.Queue, r shardrpc.Reason) error {
 		return shard.ErrAborted
 	case r == shardrpc.ReasonRevoked:
 		return shard.ErrRevoked
+	case r == shardrpc.ReasonLockLost:
+		return shardrpc.ErrLockLost
 	case r == shardrpc.ReasonMemberLeft:
 		return shard.ErrMemberLeft
 	case r == shardrpc.ReasonFenced:
@@ -173,6 +175,10 @@ func (forwarded) writePart(p *Part, prepare *state.Part, done chan<- error) {
 		r.Prepares, r.ID, r.Coordinator = true, prepare.ID, prepare.Coordinator
 	}
 	for _, settlement := range p.Settle {
+		if settlement.Consumer == nil {
+			r.Unlock = append(r.Unlock, shardrpc.LockedItems{Queue: settlement.Locked.Identity(), Tokens: settlement.Tokens})
+			continue
+		}
 		list := &r.Settle
 		if settlement.Outcome == queue.Reject {
 			list = &r.Reject
@@ -200,7 +206,9 @@ func wasAdmitted(refusals []sequence.Refusal) bool {
 // withdraw takes the deliveries of an admitted part from their consumers, as the leader has. After a rollback they are in their queues.
 func (p *Part) withdraw() {
 	for _, settlement := range p.Settle {
-		settlement.Consumer.remote.Withdraw(settlement.Ranges)
+		if settlement.Consumer != nil {
+			settlement.Consumer.remote.Withdraw(settlement.Ranges)
+		}
 	}
 }
 
@@ -233,6 +241,11 @@ func (forwarded) call(q *Queue, c shardrpc.Call) (r shard.Result, err error) {
 		r.Unlocked = again
 	}
 	return r, err
+}
+
+func (forwarded) startWork(q *Queue, c shardrpc.Call, done func(*shardrpc.Result)) {
+	c.Queue = q.Identity()
+	q.Shard().rpc.Start(c, done)
 }
 
 func (forwarded) join(q *Queue, c *Consumer, o shard.ConsumerOptions) (bool, error) {

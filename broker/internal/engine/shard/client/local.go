@@ -30,7 +30,11 @@ func (local) retain(h *Host, _ *Claim, m *message.Message, staging Staging, toke
 func (local) writePart(p *Part, prepare *state.Part, done chan<- error) {
 	o := &shard.PartOp{Part: &p.Part, Prepare: prepare, Done: done}
 	for _, s := range p.Settle {
-		o.Settle = append(o.Settle, s.Consumer.local.Settlement(s.Outcome, s.Ranges))
+		if s.Consumer == nil {
+			o.Settle = append(o.Settle, shard.Settlement{Queue: s.Locked.Unwrap(), Locks: s.Tokens})
+		} else {
+			o.Settle = append(o.Settle, s.Consumer.local.Settlement(s.Outcome, s.Ranges))
+		}
 	}
 	p.Shard.Post(o)
 }
@@ -55,6 +59,10 @@ func (local) write(s *Shard, _ *Claim, rec record.Record, done func(error)) {
 }
 
 func (local) call(q *Queue, c shardrpc.Call) (shard.Result, error) { return q.Unwrap().Call(c) }
+
+func (local) startWork(q *Queue, c shardrpc.Call, done func(*shardrpc.Result)) {
+	q.Unwrap().StartWork(c, done)
+}
 
 func (local) join(q *Queue, c *Consumer, o shard.ConsumerOptions) (bool, error) {
 	c.local = new(shard.Consumer)

@@ -23,12 +23,37 @@ type Settlement struct {
 	Consumer *Consumer
 	Outcome  queue.Outcome
 	Ranges   []Range
+
+	// Without a consumer it accepts the deliveries of a queue that have these tokens. The transaction fails if one of the locks is lost.
+	Locked *Queue
+	Tokens []queue.Token
+}
+
+// Queue returns the queue of the deliveries.
+func (s Settlement) Queue() *Queue {
+	if s.Consumer == nil {
+		return s.Locked
+	}
+	return s.Consumer.queue
+}
+
+// Apply settles the deliveries outside a transaction.
+func (s Settlement) Apply() {
+	if s.Consumer != nil {
+		s.Consumer.Settle(s.Outcome, s.Ranges...)
+		return
+	}
+	changes := make([]LockChange, len(s.Tokens))
+	for i, t := range s.Tokens {
+		changes[i].Token = t
+	}
+	s.Locked.Work().StartSettle(changes, func(func(int) bool, error) {})
 }
 
 // IsLogged reports whether the settlement is part of the transaction: in a shard it accepts, or in a cluster it rejects. Others follow
 // the commit.
 func (s Settlement) IsLogged() bool {
-	in := s.Consumer.queue.Shard()
+	in := s.Queue().Shard()
 	return s.Outcome == queue.Accept && in != nil || s.Outcome == queue.Reject && in.hasClaims()
 }
 

@@ -25,6 +25,8 @@ type transport interface {
 
 	// call makes a call about a queue, and waits for its result. The error is also the result's.
 	call(q *Queue, c shardrpc.Call) (shard.Result, error)
+	// startWork sends a call with shardrpc.Work. The rules of a Sink apply to done.
+	startWork(q *Queue, c shardrpc.Call, done func(*shardrpc.Result))
 	// join gives a consumer its link, and adds it to its queue. It returns false if the queue is gone.
 	join(q *Queue, c *Consumer, o shard.ConsumerOptions) (there bool, err error)
 	// attach is join for the queue of a session; see shard.SessionQueue.Attach.

@@ -35,10 +35,15 @@ type Letter struct {
 	had    int      // how many queues had it before this attempt
 	Has    []string // the queues that have it, beginning with those
 	Err    error    // why it is pending after the attempt; nil when it is done with
+	Final  bool     // with Err: no queue will take it soon, so a sub-queue should
+	Loops  bool     // with Final: its only destinations have had it before
 }
 
+// IsRefused reports whether the letter belongs into the sub-queue after its attempt.
+func (l *Letter) IsRefused() bool { return l.Err != nil && l.Final && len(l.Has) == 0 && l.ID != 0 }
+
 // Postpone leaves the letter pending. The queues to which this attempt has sent it get it again.
-func (l *Letter) Postpone(why error) { l.Err, l.Has = why, l.Has[:l.had] }
+func (l *Letter) Postpone(why error) { l.Err, l.Has, l.Final = why, l.Has[:l.had], false }
 
 // MaxBatch is how many dead letters are sent at once, MaxProbe how many pending ones while none of
 // them can be delivered.
@@ -109,6 +114,7 @@ func (b *Backlog) AddLogged(dead []queue.Dead) (list []Letter, durable []*Letter
 		l.Dead, l.epoch = dead[i], b.epoch
 		if l.Durable {
 			l.Priority, l.logged = uint8(l.Reason), true
+			l.SetFlag(queue.Deferred, false)
 			b.send(l.Item, true)
 			durable = append(durable, l)
 		}
@@ -139,7 +145,17 @@ func (b *Backlog) send(it queue.Item, pending bool) {
 // Restore adds a pending dead letter.
 func (b *Backlog) Restore(it queue.Item, why queue.DeathReason) {
 	it.Priority = uint8(why)
+	it.SetFlag(queue.Deferred, false)
 	b.begin().Restore(it)
+}
+
+// Take removes and returns a pending dead letter that no queue has, unless it is gone or in an attempt.
+func (b *Backlog) Take(id uint64) (items []queue.Item) {
+	if b.Pending() != nil {
+		b.pending.Remove(id, id, func(it *queue.Item) { items = append(items, *it) })
+		delete(b.partly, id)
+	}
+	return items
 }
 
 func (b *Backlog) begin() *queue.Queue {
@@ -172,7 +188,8 @@ type Result struct {
 	Pending        []*Letter    // durable ones that the log does not yet have as pending
 	Received, Void []Receipt    // to add to the log, and to remove from it
 	Died, Finished int          // counts of those in their first attempt: the ones in Settled, and the others
-	Published      int          // how many reached a queue
+	Published      int          // how many reached a queue as dead letters
+	Forwarded      int          // how many others did
 	FreedBytes     int64        // of durable bodies that left memory
 	Progress       bool         // a pending one is done with
 	NewReasons     []string     // reasons for pending ones, without repetitions of the last
@@ -182,7 +199,9 @@ type Result struct {
 func (b *Backlog) Finish(batch []Letter) (r Result) {
 	for i := range batch {
 		l := &batch[i]
-		if l.Err == nil && len(l.Has) > 0 {
+		if l.Err == nil && len(l.Has) > 0 && l.Reason == queue.Forwarded {
+			r.Forwarded++
+		} else if l.Err == nil && len(l.Has) > 0 {
 			r.Published++
 		}
 		if l.ID == 0 || l.epoch != b.epoch { // without an ID, a full queue refused it: it never was in the queue
@@ -192,7 +211,7 @@ func (b *Backlog) Finish(batch []Letter) (r Result) {
 		if l.again {
 			b.trying--
 			b.size -= int64(l.BodySize())
-			r.Progress = r.Progress || l.Err == nil
+			r.Progress = r.Progress || l.Err == nil || l.IsRefused()
 		}
 		switch {
 		case l.Err != nil:
@@ -231,7 +250,7 @@ func (b *Backlog) keep(l *Letter, r *Result) {
 	if len(kept.has)+len(kept.annotations) > 0 {
 		b.setPartly(it.ID, kept)
 	}
-	if reason := l.Err.Error(); reason != b.reason {
+	if reason := l.Err.Error(); reason != b.reason && !l.IsRefused() {
 		b.reason = reason
 		r.NewReasons = append(r.NewReasons, reason)
 	}

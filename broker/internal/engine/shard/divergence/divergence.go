@@ -95,10 +95,24 @@ func (s *Scope) add(index uint64, rec record.Record) bool {
 		for _, id := range rec.Items {
 			s.addItem(rec.Queue, id)
 		}
+	case *record.SetAside:
+		for _, it := range rec.Items {
+			s.addItem(rec.Queue, it.ID)
+		}
+	case *record.Bury:
+		s.addRuns(rec.Queue, rec.Runs...)
+		s.addRuns(record.SubQueueID(rec.Queue), rec.Runs...)
+	case *record.GroupState:
+		s.addRuns(rec.Queue)
+	case *record.Seen:
+		s.addRuns(rec.Queue)
+	case *record.ForgetSeen:
+		s.addRuns(rec.Queue)
 	case *record.InUse:
 		s.addRuns(rec.Queue)
 	case *record.DeleteQueue:
 		s.addRuns(rec.Queue, allItems)
+		s.addRuns(record.SubQueueID(rec.Queue), allItems)
 	case *record.Dedup:
 		s.Dedup[rec.DedupKey] = true
 	case *record.DedupShare:

@@ -110,6 +110,11 @@ func (a *agent) part(now int64, r *shardrpc.Part) {
 		o.Prepare = &state.Part{ID: r.ID, Coordinator: r.Coordinator}
 	}
 	o.Part.Add(a.itemsOf(&r.Enqueue))
+	for _, l := range r.Unlock {
+		if q := s.Queue(l.Queue); q != nil {
+			o.Settle = append(o.Settle, shard.Settlement{Queue: q, Locks: l.Tokens})
+		}
+	}
 	release, err := a.locate(r, o)
 	if err == nil && (r.Coordinator < 0 || r.Coordinator >= len(s.Store().Shards()) || len(r.Reject) > 0 && s.Level() < feature.Claims) {
 		err = shard.ErrAborted
@@ -296,9 +301,11 @@ func reasonOf(q *shard.Queue, err error) shardrpc.Reason {
 		return shardrpc.ReasonAborted
 	case errors.Is(err, shard.ErrRevoked):
 		return shardrpc.ReasonRevoked
+	case errors.Is(err, shardrpc.ErrLockLost):
+		return shardrpc.ReasonLockLost
 	case errors.Is(err, shard.ErrMemberLeft):
 		return shardrpc.ReasonMemberLeft
-	case q == nil:
+	case q == nil, errors.Is(err, shard.ErrUndecided):
 		return shardrpc.ReasonOther
 	case q.Sealed():
 		return shardrpc.ReasonSealed

@@ -56,6 +56,14 @@ func (c *remoteCall) Commit(s *shard.Shard, now int64, _ uint64) {
 		c.awaitShortcut(q)
 		return
 	}
+	if c.Operation.IsWork() {
+		q.Work(now, c.Call, func(r *shardrpc.Result) {
+			if c.result = *r; !c.void() {
+				c.answer()
+			}
+		})
+		return
+	}
 	c.make(q, now)
 	if c.made = c.result.Removed+c.result.Unreadable > 0; !c.made {
 		c.answer() // before the deliveries that follow from it

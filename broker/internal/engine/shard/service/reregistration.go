@@ -184,6 +184,10 @@ func (a *agent) continueConsumer(k *shardrpc.Registration) *consumer {
 		delete(a.consumers, k.Consumer)
 		return nil
 	}
+	if c != nil && c.State().IsRemoved() { // the lock of its group has ended
+		delete(a.consumers, k.Consumer)
+		return nil
+	}
 	if c != nil {
 		c.State().Rewind(k.NextTag)
 		c.State().SetLimit(k.Limit)
@@ -204,13 +208,16 @@ func (a *agent) continueConsumer(k *shardrpc.Registration) *consumer {
 func (a *agent) adoptConsumer(q *shard.Queue, k *shardrpc.Registration) *consumer {
 	c, err := a.addConsumer(q, k.Consumer, k.Order, k.Options, k.Stopped)
 	if err != nil {
-		if !errors.Is(err, claim.ErrLost) {
+		if !errors.Is(err, claim.ErrLost) && !errors.Is(err, shardrpc.ErrGroupLost) {
 			a.service.shard.Store().Logger().Warn("cannot continue a consumer of a peer", "vhost", q.VirtualHost(), "queue", q.Name(), "error", err)
 		}
 		return nil
 	}
 	if c.State().Active() && !k.Browse {
 		q.Removal().SetHadConsumer(true)
+	}
+	if k.Locks { // its node does not know which items it has
+		q.Items().EndRestore()
 	}
 	c.State().Adopt(k.Runs, k.NextTag)
 	return c

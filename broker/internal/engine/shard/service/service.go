@@ -159,7 +159,7 @@ func (a *agent) admit(now int64, e *shardrpc.Envelope) {
 	alone := needsOwnEntry(e.Request)
 	if alone {
 		v.shard.Propose(now)
-	} else if _, changes := shardrpc.Unwrap(e.Request).(*shardrpc.Change); changes || shardrpc.Stores(e.Request) {
+	} else if _, changes := shardrpc.Unwrap(e.Request).(*shardrpc.Change); changes || shardrpc.Stores(e.Request) || shardrpc.IsWork(e.Request) {
 		v.shard.MakeRoom(now, e.Request.Size())
 	}
 	stores := shardrpc.Stores(e.Request)
@@ -224,7 +224,7 @@ func (a *agent) refuse(token uint64, why shardrpc.Reason) {
 // otherwise. The id of a queue is the revision that has made it.
 func (v *service) lacks(r shardrpc.Request) (revision uint64) {
 	host := shardrpc.Needs(r, func(id uint64) {
-		if id > v.revision && !state.IsClientID(id) && v.shard.Queue(id) == nil {
+		if id = record.ParentID(id); id > v.revision && !state.IsClientID(id) && v.shard.Queue(id) == nil {
 			revision = max(revision, id)
 		}
 	})

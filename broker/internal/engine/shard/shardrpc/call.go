@@ -9,22 +9,33 @@ type call struct {
 	// apply changes a consumer by a successful result, under the client's lock, before later events; nil for none.
 	apply func(*Result)
 
-	result Result
-	err    error
-	done   chan struct{}
+	// done gets the outcome, under the client's lock. The error is also the result's.
+	done func(*Result, error)
 }
 
 // Call sends a call, and waits for its result for Timeout at most. The error is also that of the result.
 func (c *Client) Call(r Call) (Result, error) { return c.call(r, nil) }
 
-func (c *Client) call(r Call, apply func(*Result)) (Result, error) {
-	k := c.beginCall(r, apply)
-	<-k.done
-	return k.result, k.err
+func (c *Client) call(r Call, apply func(*Result)) (result Result, err error) {
+	answered := make(chan struct{})
+	c.beginCall(r, apply, func(r *Result, failure error) {
+		result, err = *r, failure
+		close(answered)
+	})
+	<-answered
+	return result, err
+}
+
+// Start is Call that does not wait. The rules of a Sink apply to done, whose result has any error.
+func (c *Client) Start(r Call, done func(*Result)) {
+	c.beginCall(r, nil, func(r *Result, err error) {
+		r.Fail(err)
+		done(r)
+	})
 }
 
 // beginCall sends a call, and does not wait for it.
-func (c *Client) beginCall(r Call, apply func(*Result)) *call {
+func (c *Client) beginCall(r Call, apply func(*Result), done func(*Result, error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.Operation == DiscardWhenEmpty {
@@ -33,15 +44,22 @@ func (c *Client) beginCall(r Call, apply func(*Result)) *call {
 		}
 	}
 	c.lastID++
-	r.ID = c.lastID
-	k := &call{request: r, since: c.o.Now(), apply: apply, err: c.failure, done: make(chan struct{})}
-	if k.err != nil {
-		close(k.done)
-		return k
+	if r.ID = c.lastID; c.failure != nil {
+		done(new(Result), c.failure)
+		return
 	}
-	c.calls[r.ID] = k
+	if c.calls[r.ID] = (&call{request: r, since: c.o.Now(), apply: apply, done: done}); r.isPatient() {
+		c.patient++
+	}
 	c.addCall(r)
-	return k
+}
+
+// endCall removes a call, and gives it its outcome; mu is held.
+func (c *Client) endCall(k *call, r *Result, err error) {
+	if delete(c.calls, k.request.ID); k.request.isPatient() {
+		c.patient--
+	}
+	k.done(r, err)
 }
 
 // addCall queues a call for the present epoch; mu is held. Before the first epoch, beginEpoch will.
@@ -56,24 +74,24 @@ func (c *Client) answer(id uint64, r *Result) {
 	if k == nil {
 		return
 	}
-	delete(c.calls, id)
-	if k.result, k.err = *r, r.Err(); k.err == nil && !r.Gone && !r.Busy && k.apply != nil {
-		k.apply(&k.result)
+	result, err := *r, r.Err()
+	if err == nil && !r.Gone && !r.Busy && k.apply != nil {
+		k.apply(&result)
 	}
-	close(k.done)
+	c.endCall(k, &result, err)
 }
 
 // expireCalls ends the calls that have waited for Timeout, and all after a failure; mu is held. A new epoch keeps the leader from
 // making them later, or undoes what they did to consumers.
 func (c *Client) expireCalls(now time.Duration) {
 	before := len(c.calls)
-	for id, k := range c.calls {
-		if k.err = c.failure; k.err == nil && now-k.since >= Timeout {
-			k.err = c.errTimeout()
+	for _, k := range c.calls {
+		err := c.failure
+		if err == nil && now-k.since >= Timeout {
+			err = c.errTimeout()
 		}
-		if k.err != nil {
-			delete(c.calls, id)
-			close(k.done)
+		if err != nil {
+			c.endCall(k, new(Result), err)
 		}
 	}
 	if len(c.calls) < before && c.leader != 0 {

@@ -63,6 +63,7 @@ type Client struct {
 	consumers map[uint64]*Consumer
 	byQueue   map[uint64][]*Consumer // the same consumers
 	calls     map[uint64]*call
+	patient   int               // how many of the calls may take long although the leader responds
 	discards  map[uint64]bool   // queues with DiscardWhenEmpty, which is the leader's state
 	passed    map[uint64]uint64 // by queue: messages of shortcuts that the leader has not counted
 	scratch   scratch

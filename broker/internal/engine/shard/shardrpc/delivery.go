@@ -79,6 +79,8 @@ func (k *Consumer) take(d *queue.Delivery, u *Update) {
 		if i := slices.Index(k.progress.Again, tag); i >= 0 {
 			k.progress.Again = k.progress.Again[i+1:]
 		}
+	case k.options.Locks:
+		k.nextTag = tag + 1
 	case k.noAck:
 		k.nextTag, d.Tag = tag+1, 0
 		u.Runs = queue.AppendRun(u.Runs, queue.Run{Tag: tag, ID: d.ID, Length: 1})

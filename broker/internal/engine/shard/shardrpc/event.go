@@ -76,6 +76,7 @@ type Result struct {
 	NextTag                   uint64      // likewise
 	Standby                   []uint64    // the caller's consumers that wait behind a single active one
 	Shortcut                  Shortcut    // OpenShortcut; zero for none
+	Work                      *WorkResult // nil for other operations, and after some errors
 }
 
 // Fail sets the error of a result; nil leaves it as it is.

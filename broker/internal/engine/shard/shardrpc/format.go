@@ -200,9 +200,15 @@ func (r *Retain) code(c *coder) {
 func (r *Part) code(c *coder) {
 	r.Enqueue.code(c)
 	list(c, &r.Settle, func(c *coder, s *Settlement) { s.code(c) })
-	rejects := len(r.Reject) > 0
-	if c.Flags(&r.IsMove, &r.IgnoreLimits, &r.Prepares, &rejects); rejects {
+	rejects, unlocks := len(r.Reject) > 0, len(r.Unlock) > 0
+	if c.Flags(&r.IsMove, &r.IgnoreLimits, &r.Prepares, &rejects, &unlocks); rejects {
 		list(c, &r.Reject, func(c *coder, s *Settlement) { s.code(c) })
+	}
+	if unlocks {
+		list(c, &r.Unlock, func(c *coder, l *LockedItems) {
+			number(c, &l.Queue)
+			list(c, &l.Tokens, codeToken)
+		})
 	}
 	for i := range r.ID {
 		number(c, &r.ID[i])
@@ -348,10 +354,13 @@ func codeMarks(c *coder, marks *queue.Marks) {
 
 func (o *Options) code(c *coder) {
 	numbers(c, &o.Limit, &o.Priority)
-	leased := o.Lease != 0
-	c.Flags(&o.Exclusive, &o.Credited, &o.Passive, &o.Discard, &o.Browse, &leased)
+	leased, grouped := o.Lease != 0, o.Group != 0
+	c.Flags(&o.Exclusive, &o.Credited, &o.Passive, &o.Discard, &o.Browse, &leased, &o.Locks, &grouped)
 	if c.Bytes(&o.Selector); leased {
 		number(c, &o.Lease)
+	}
+	if grouped {
+		number(c, &o.Group)
 	}
 }
 
@@ -362,7 +371,12 @@ func (r *Call) code(c *coder) {
 	r.Options.code(c)
 	list(c, &r.Numbers, number[uint64])
 	number(c, &r.Without)
-	c.Flags(&r.Unused, &r.On)
+	if c.Flags(&r.Unused, &r.On); r.Operation.IsWork() {
+		if c.Reads() {
+			r.Work = new(Work)
+		}
+		r.Work.code(c)
+	}
 }
 
 func (c *coder) stamp(shard *int, s *Stamp) {
@@ -432,11 +446,18 @@ func codeDelivery(c *coder, d *queue.Delivery) {
 	numbers(c, &d.Count, &d.Size)
 	numbers(c, &d.Priority, &d.QoS)
 	c.time(&d.Expiry)
-	retained, shared := d.Has(queue.Retained), d.Has(queue.Shared)
-	c.Flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received)
+	retained, shared, locked := d.Has(queue.Retained), d.Has(queue.Shared), d.Lock != nil
+	c.Flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received, &locked)
 	if c.Reads() {
 		d.SetFlag(queue.Retained, retained)
 		d.SetFlag(queue.Shared, shared)
+		if d.Lock = nil; locked {
+			d.Lock = new(queue.Lock)
+		}
+	}
+	if locked {
+		number(c, &d.Lock.Secret)
+		c.time(&d.Lock.Until)
 	}
 	c.Bytes(&d.Annotations)
 	c.message(d.Message)
@@ -446,7 +467,8 @@ func (r *Result) code(c *coder) {
 	number(c, &r.Code)
 	c.Text(&r.Text)
 	delivers, permits := r.Delivery.Message != nil, r.Shortcut != Shortcut{}
-	c.Flags(&r.Gone, &r.Busy, &r.OK, &delivers, &permits)
+	works := r.Work != nil
+	c.Flags(&r.Gone, &r.Busy, &r.OK, &delivers, &permits, &works)
 	numbers(c, &r.Ready, &r.Unacked, &r.Consumers, &r.Removed, &r.Unreadable)
 	numbers(c, &r.Before, &r.Order, &r.NextTag)
 	c.Require(r.NextTag <= math.MaxInt64)
@@ -454,6 +476,12 @@ func (r *Result) code(c *coder) {
 	list(c, &r.Standby, number[uint64])
 	if s := &r.Shortcut; permits {
 		numbers(c, &s.Member, &s.Consumer, &s.Permit)
+	}
+	if works && c.Reads() {
+		r.Work = new(WorkResult)
+	}
+	if works {
+		r.Work.code(c)
 	}
 	if !delivers {
 		return

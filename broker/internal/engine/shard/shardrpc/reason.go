@@ -17,6 +17,7 @@ const (
 	ReasonDeleted
 	ReasonUnforwarded
 	ReasonUnretained
+	ReasonLockLost
 )
 
 // WholeRequest is the token of a refusal that concerns all items. The token of an item is its index plus one.

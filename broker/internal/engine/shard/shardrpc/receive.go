@@ -141,7 +141,7 @@ func (r *reception) end() {
 func (c *Client) advanced() {
 	c.failure = nil
 	c.room.Broadcast()
-	if c.sender.Len() == 0 && len(c.calls) == 0 {
+	if c.sender.Len() == 0 && len(c.calls) == c.patient {
 		c.waiting.Store(0)
 	} else {
 		c.waiting.Store(int64(c.heard))

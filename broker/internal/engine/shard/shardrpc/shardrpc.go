@@ -85,6 +85,7 @@ type Retain struct {
 type Part struct {
 	Enqueue
 	Settle, Reject       []Settlement
+	Unlock               []LockedItems // it accepts them; from feature.Locks on
 	IsMove, IgnoreLimits bool
 
 	Prepares    bool // otherwise it is the whole transaction
@@ -207,6 +208,10 @@ type Options struct {
 	Exclusive, Credited, Passive, Discard, Browse bool
 	Selector                                      []byte
 	Lease                                         uint64 // of the claim of a session; see Leased. Zero for none
+
+	// From feature.Locks on; see queue.ConsumerOptions. With Locks the node holds no deliveries: they are settled by their tokens.
+	Locks bool
+	Group uint64
 }
 
 // A Call is a request whose caller waits for a Result. It is repeated in each epoch until it has one.
@@ -221,6 +226,7 @@ type Call struct {
 	Unused  bool     // Lock
 	Without uint8    // Lock
 	On      bool     // Lock: not only check; DiscardWhenEmpty
+	Work    *Work    // nil unless the operation IsWork
 }
 
 // An Operation is the kind of a Call. The values are on the wire.
@@ -245,6 +251,20 @@ const (
 	AwaitWills
 	OpenShortcut // from feature.Parameters on, like the next; see shortcut.go
 	CountPassed
+
+	// From feature.Locks on, with these fields of Work. They are named after methods of client.Work.
+	Peek            // View; Group if Named
+	TakeDeferred    // IDs, Locked, Secret
+	SettleLocks     // Locks
+	RenewLocks      // Locks
+	CancelScheduled // IDs
+	CountAll
+	LockGroup     // Secret; Group if Named
+	RenewGroup    // Secret
+	UnlockGroup   // Secret
+	GetGroupState // Group, Secret
+	SetGroupState // Group, Secret, State
+	ListGroups    // From and Count of View
 
 	operations
 )
@@ -271,7 +291,7 @@ func (r *Write) Size() int    { return requestOverhead }
 func (r *Change) Size() int   { return requestOverhead + len(r.Entry) }
 func (r *Update) Size() int   { return requestOverhead + runBytes*len(r.Runs) + len(r.Annotations) }
 func (r *Register) Size() int { return requestOverhead * (1 + len(r.Consumers)) }
-func (r *Call) Size() int     { return requestOverhead }
+func (r *Call) Size() int     { return requestOverhead + r.Work.size() }
 
 // Needs calls fn for the queues that a request names, and returns its virtual host, if it names one.
 func Needs(r Request, fn func(queue uint64)) Host {

@@ -39,18 +39,26 @@ func (p *permits) revoke()                { p.void = max(p.void, p.last) }
 func (p *permits) has(permit uint64) bool { return p.void < permit && permit <= p.last }
 
 // A ShortcutRequest is a call of OpenShortcut.
-type ShortcutRequest struct{ call *call }
+type ShortcutRequest struct {
+	done     chan struct{}
+	shortcut Shortcut
+}
 
 // RequestShortcut asks for a shortcut to the consumer of a queue. It does not block.
 func (c *Client) RequestShortcut(queueID uint64) *ShortcutRequest {
-	return &ShortcutRequest{c.beginCall(Call{Operation: OpenShortcut, Queue: queueID}, nil)}
+	r := &ShortcutRequest{done: make(chan struct{})}
+	c.Start(Call{Operation: OpenShortcut, Queue: queueID}, func(result *Result) {
+		r.shortcut = result.Shortcut
+		close(r.done)
+	})
+	return r
 }
 
 // Done returns a channel that is closed when the request has ended, within Timeout.
-func (r *ShortcutRequest) Done() <-chan struct{} { return r.call.done }
+func (r *ShortcutRequest) Done() <-chan struct{} { return r.done }
 
 // Shortcut returns the result after Done. It is zero if there is none.
-func (r *ShortcutRequest) Shortcut() Shortcut { return r.call.result.Shortcut }
+func (r *ShortcutRequest) Shortcut() Shortcut { return r.shortcut }
 
 // Pass gives the messages of a shortcut to its consumer on this node: all of them, or none. They are valid during the call.
 func (c *Client) Pass(to Shortcut, ds []queue.Delivery) (taken bool) {

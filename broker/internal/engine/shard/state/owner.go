@@ -14,6 +14,8 @@ type Owner interface {
 	// NewQueue returns the queue of a session, or with a nil session a queue that the catalogue does not have in this shard.
 	// Home is the declared queue with the same id in another shard, or nil.
 	NewQueue(h *Host, s *Session, home *Queue) *Queue
+	// NewSubQueue returns the sub-queue of a declared queue, with an id.
+	NewSubQueue(parent *Queue, id uint64) *Queue
 	// CountLive adds to the bytes of an entry that the replica needs.
 	CountLive(index uint64, bytes int64)
 	// CountStep reports that a long restore makes progress.
@@ -49,6 +51,8 @@ type QueueOwner interface {
 	// Clearing reports that Replica.Replace is about to drop the items, and Replaced that it has restored them.
 	Clearing()
 	Replaced()
+	// Inherited reports that another queue has taken the contents of this orphan.
+	Inherited()
 	// Dropped reports that the queue is gone.
 	Dropped()
 }
@@ -69,6 +73,10 @@ func (noOwner) NewQueue(h *Host, s *Session, _ *Queue) *Queue {
 	return &Queue{Host: h, Session: s, Owner: noOwner{}, Items: queue.New(QueueOptions(s))}
 }
 
+// NewSubQueue is not called: all queues are orphans.
+func (noOwner) NewSubQueue(*Queue, uint64) *Queue { return nil }
+
+func (noOwner) Inherited()                                                      {}
 func (noOwner) Read(queue.Ref) (*message.Message, error)                        { return nil, raftgroup.ErrReleased }
 func (noOwner) CountLive(uint64, int64)                                         {}
 func (noOwner) CountStep()                                                      {}

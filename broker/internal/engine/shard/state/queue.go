@@ -25,7 +25,9 @@ type Queue struct {
 	Settling   queue.Settling // their settlement is on its way to the log
 	Dead       deadletter.Backlog
 	Unreadable []queue.Item // their bodies cannot be read
+	Seen       *Window      // nil while it has no IDs
 
+	Stateful bool // the log has had the state of one of its groups
 	Declared bool // immutable; the queue is an object of the catalogue
 	Used     bool // an auto-delete queue has had a consumer; see record.InUse
 	Deleted  bool // the catalogue has deleted the queue while its shard followed
@@ -69,6 +71,7 @@ func (q *Queue) eachRef(first, last uint64, fn func(queue.Ref)) {
 }
 
 func (q *Queue) capture(c *checkpoint.State) {
+	q.captureWork(c)
 	items := q.Items.Snapshot(slices.Concat(q.Settling.Items(), q.Items.Effects.Departed(), q.Dead.FirstAttempts(), q.Unreadable))
 	c.Queues = append(c.Queues, checkpoint.Queue{ID: q.ID, Next: max(items.Next(), q.LastID+1), Items: items})
 	if q.Used {
@@ -94,7 +97,7 @@ func (q *Queue) BytesOf(n int) int64 {
 }
 
 // IsBlank reports whether the queue is declared, and no record of the log has changed it.
-func (q *Queue) IsBlank() bool { return q.Declared && q.LastID == 0 && !q.Used }
+func (q *Queue) IsBlank() bool { return q.Declared && q.LastID == 0 && !q.Used && !q.Stateful }
 
 // inherit gives a new queue the contents of the orphan with its id. Their live bytes stay as they are.
 func (q *Queue) inherit(orphan *Queue) {
@@ -103,6 +106,7 @@ func (q *Queue) inherit(orphan *Queue) {
 	q.Items.SkipIDs(orphan.Items.NextID())
 	q.Items.MaybeDelivered = orphan.Items.MaybeDelivered
 	q.LastID, q.Dead, q.Used = orphan.LastID, orphan.Dead, orphan.Used
+	q.inheritWork(orphan)
 	orphan.Closed = true
 }
 

@@ -36,6 +36,9 @@ func (qs *Queues) Add(q *Queue) (orphan *Queue) {
 	if qs.byID[q.ID] = q; orphan != nil {
 		q.inherit(orphan)
 		qs.replica.Transactions.replaceQueue(orphan, q)
+		if !record.IsSubQueueID(q.ID) && qs.byID[record.SubQueueID(q.ID)] != nil {
+			qs.SubQueue(q)
+		}
 	}
 	return orphan
 }
@@ -52,6 +55,9 @@ func (qs *Queues) getOrMake(id uint64) *Queue {
 	r.Clients.sawID(id)
 	if q := qs.byID[id]; q != nil || IsClientID(id) || bugs.IgnoreUnknownQueues {
 		return q
+	}
+	if parent := qs.byID[record.ParentID(id)]; parent != nil {
+		return qs.SubQueue(parent)
 	}
 	home := r.declaredElsewhere(id)
 	if home == nil {
@@ -78,6 +84,9 @@ func (qs *Queues) Drop(q *Queue) {
 	delete(qs.byID, q.ID)
 	delete(qs.homes, q)
 	q.Owner.Dropped()
+	if sub := qs.byID[record.SubQueueID(q.ID)]; sub != nil && !IsClientID(q.ID) {
+		qs.Drop(sub)
+	}
 }
 
 // MarkMaybeDelivered makes all present items count as redelivered. The mark is not in checkpoints: a replica that cannot know
@@ -203,7 +212,7 @@ func (qs *Queues) apply(e entry, rec record.Record) bool {
 	case *record.MaybeDelivered:
 		qs.MarkMaybeDelivered()
 	default:
-		return false
+		return qs.applyWork(e, rec)
 	}
 	return true
 }
@@ -322,6 +331,7 @@ func (qs *Queues) restore(c *checkpoint.State) error {
 			return err
 		}
 	}
+	qs.restoreWork(c)
 	return nil
 }
 
@@ -331,6 +341,7 @@ func (qs *Queues) clear(next *checkpoint.State) {
 	for id, q := range qs.byID {
 		q.Owner.Clearing()
 		q.Items, q.Settling, q.Unreadable, q.Used, q.Ending = q.Items.Emptied(), queue.Settling{}, nil, false, false
+		q.Seen = nil
 		q.Dead.Clear()
 		if q.Session == nil && !present[id] && (q.IsOrphan() || q.Deleted) {
 			qs.Drop(q)

@@ -10,15 +10,15 @@
 //	members.go        the feature level, and the requests, fences and claims of the nodes
 //	clients.go        MQTT sessions and producers
 //	dedup.go          deduplication entries
-//	queues.go         the items of queues
+//	queues.go         the items of queues, with work.go and window.go
 //	retained.go       retained messages
 //	transactions.go   prepared parts and decisions
 //	delays.go         delayed messages
 //	wills.go          wills
 //
-// The records Settle, Receive, Return, Annotate, Dead, Due, InUse and DeleteQueue describe a change that the leader makes in advance,
-// so that consumers need not wait for the log. Only a replay makes these changes here. Digests check that both ways lead to the
-// same state.
+// The records Settle, Receive, Return, Annotate, SetAside, Dead, Bury, GroupState, Due, InUse and DeleteQueue describe a change that the
+// leader makes in advance, so that consumers need not wait for the log. Only a replay makes these changes here. Digests check that both
+// ways lead to the same state.
 package state
 
 import (

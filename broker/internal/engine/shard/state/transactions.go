@@ -73,6 +73,16 @@ func (ts *Transactions) FirstPrepared(q *Queue) (id uint64) {
 	return id
 }
 
+// IsPrepared reports whether a prepared part enqueues an item.
+func (ts *Transactions) IsPrepared(q *Queue, item uint64) bool {
+	for _, p := range ts.Prepared {
+		if slices.ContainsFunc(p.Enqueues, func(e ProposedItem) bool { return e.Queue == q && e.Item.ID == item }) {
+			return true
+		}
+	}
+	return false
+}
+
 // EachSettlement calls fn for the durable settled items of each queue, and again where they change between accepted and rejected.
 func (p *Part) EachSettlement(fn func(q *Queue, items []queue.Item, rejected bool)) {
 	for i := 0; i < len(p.Settled); {
@@ -206,6 +216,7 @@ func (ts *Transactions) rollBack(now int64, p *Part, applied bool) {
 		}
 		if applied && e.Item.Durable && !e.Queue.Closed {
 			r.RemoveLive(e.Item.Ref)
+			e.Queue.unsee(e.Item.ID)
 		}
 	}
 	for _, e := range p.delays {
@@ -276,6 +287,7 @@ func (p *Part) capture(c *checkpoint.State) {
 		if e.Item.Durable && !e.Queue.Closed {
 			items := part.Items(e.Queue.ID)
 			items.Enqueued = append(items.Enqueued, e.Item)
+			c.HasWork = c.HasWork || e.Item.Has(queue.Scheduled)
 		}
 	}
 	for _, s := range p.Settled {

@@ -171,7 +171,7 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 			after = append(after, s)
 			continue
 		}
-		part := h.parts.Part(s.Consumer.Queue().Shard())
+		part := h.parts.Part(s.Queue().Shard())
 		part.Settle = append(part.Settle, s)
 	}
 	remote, err := b.reserveRemote(h.remote)
@@ -185,7 +185,7 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 	b.commitDirect(&h.direct)
 	b.host.DelayTransient(h.transientDelays)
 	for _, s := range after {
-		s.Consumer.Settle(s.Outcome, s.Ranges...)
+		s.Apply()
 	}
 	return nil
 }

@@ -82,9 +82,5 @@ func Delay(annotations frame.Map) time.Duration {
 // milliseconds returns an annotation that is a number or a timestamp; zero when it is none.
 func milliseconds(annotations frame.Map, name string) int64 {
 	v, _ := annotations.Lookup(name)
-	if n, ok := v.Int(); ok {
-		return n
-	}
-	n, _ := v.Uint()
-	return int64(min(n, math.MaxInt64))
+	return mapping.Milliseconds(v)
 }

@@ -74,7 +74,7 @@ func (e *End) own(ctx context.Context, q *hub.Queue) error {
 		return err
 	}
 	spec := q.Spec()
-	for _, name := range []string{"x-dead-letter-exchange", "x-dead-letter-routing-key"} { // only a declaration checks the rights for these
+	for _, name := range []string{"x-dead-letter-exchange", "x-dead-letter-routing-key", object.ForwardExchange, object.ForwardRoutingKey} { // only a declaration checks the rights for these
 		if spec.Arguments[name] != e.End.QueueArguments[name] {
 			return fmt.Errorf("queue %q has another %s than the link asks for: delete the queue, and the link makes a new one", e.Buffer, name)
 		}

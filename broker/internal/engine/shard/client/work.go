@@ -1,0 +1,183 @@
+package client
+
+import (
+	"cmp"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+)
+
+// Work has the requests about the messages of a queue that need no consumer. They work on any node. After a change of the queue's leader
+// all locks are lost, and a request that was under way may report a lost lock although it has taken effect.
+type Work struct{ queue *Queue }
+
+// Work returns the queue's requests by ID, token or group.
+func (q *Queue) Work() Work { return Work{q} }
+
+// SubQueue is shard.Queue.SubQueue.
+func (q *Queue) SubQueue() *Queue { return QueueOf(q.Unwrap().SubQueue()) }
+
+// Types of the requests.
+type (
+	LockChange = shardrpc.LockChange
+	Tally      = shardrpc.Tally
+)
+
+// A GroupLock is the exclusive right to a group of a queue.
+type GroupLock struct {
+	Group string
+	queue.Lock
+}
+
+// checkLevel returns an error while the cluster may have a member that does not know work queues.
+func (q *Queue) checkLevel() error {
+	if s := q.Shard(); s != nil && s.store.Forwards() && s.store.FeatureLevel() < feature.Locks {
+		return errcode.Errorf(errcode.Unavailable, "the request needs feature level %d: upgrade all members first", feature.Locks)
+	}
+	return nil
+}
+
+// start sends a call. The rules of a Sink apply to done, whose result is never nil.
+func (w Work) start(op shardrpc.Operation, args *shardrpc.Work, done func(*shardrpc.WorkResult, error)) {
+	q := w.queue
+	if err := q.checkLevel(); err != nil {
+		done(new(shardrpc.WorkResult), err)
+		return
+	}
+	q.Shard().transport().startWork(q, shardrpc.Call{Operation: op, Work: args}, func(r *shardrpc.Result) {
+		err := r.Err()
+		if r.Gone {
+			err = errcode.Wrapf(errcode.NotFound, ErrGone, "no queue '%s' in vhost '%s'", q.Name(), q.VirtualHost())
+		}
+		done(cmp.Or(r.Work, new(shardrpc.WorkResult)), err)
+	})
+}
+
+// ErrGone is the cause of the error of a request whose queue was deleted.
+var ErrGone = errcode.Errorf(errcode.NotFound, "the queue was deleted")
+
+// call is start that waits for the result.
+func (w Work) call(op shardrpc.Operation, args *shardrpc.Work) (r *shardrpc.WorkResult, err error) {
+	answered := make(chan struct{})
+	w.start(op, args, func(result *shardrpc.WorkResult, failure error) {
+		r, err = result, failure
+		close(answered)
+	})
+	<-answered
+	return r, err
+}
+
+// Peek returns messages in the order of their IDs without changing them, and the ID from which another call may find more; zero for none.
+// A group, unless it is nil, selects among exclusive groups. There may be fewer messages than the view asks for, or none, though more follow.
+func (w Work) Peek(v queue.View, group *string) (found []queue.Peeked, next uint64, err error) {
+	args := &shardrpc.Work{View: v}
+	if group != nil {
+		args.Group, args.Named = *group, true
+	}
+	r, err := w.call(shardrpc.Peek, args)
+	return r.Items, r.Next, err
+}
+
+// TakeDeferred takes deferred messages by their IDs: with locks, or else for good. It takes none if one is missing, and leaves out those that
+// have expired. Unless the secret is zero, they must belong to its locked group.
+func (w Work) TakeDeferred(ids []uint64, locked bool, secret uint64) ([]queue.Peeked, error) {
+	r, err := w.call(shardrpc.TakeDeferred, &shardrpc.Work{IDs: ids, Locked: locked, Secret: secret})
+	return r.Items, err
+}
+
+// StartSettle settles locked messages, and keeps the changes. When that is durable, it calls done with a function that reports whether the
+// lock of a change was lost. The rules of a Sink apply to done.
+func (w Work) StartSettle(changes []LockChange, done func(lost func(i int) bool, err error)) {
+	w.start(shardrpc.SettleLocks, &shardrpc.Work{Locks: changes}, func(r *shardrpc.WorkResult, err error) {
+		done(func(i int) bool { return i >= len(r.Until) || r.Until[i] == 0 }, err)
+	})
+}
+
+// Settle is StartSettle that waits. It returns the tokens whose locks were lost.
+func (w Work) Settle(changes []LockChange) (lost []queue.Token, err error) {
+	r, err := w.call(shardrpc.SettleLocks, &shardrpc.Work{Locks: changes})
+	for i := 0; i < len(changes) && err == nil; i++ {
+		if i >= len(r.Until) || r.Until[i] == 0 {
+			lost = append(lost, changes[i].Token)
+		}
+	}
+	return lost, err
+}
+
+// Renew extends locks, and returns their deadlines; zero for a lock that is lost.
+func (w Work) Renew(tokens []queue.Token) (until []int64, err error) {
+	args := &shardrpc.Work{Locks: make([]LockChange, len(tokens))}
+	for i, t := range tokens {
+		args.Locks[i].Token = t
+	}
+	r, err := w.call(shardrpc.RenewLocks, args)
+	until = make([]int64, len(tokens))
+	copy(until, r.Until)
+	return until, err
+}
+
+// Cancel removes scheduled messages, and returns how many of the IDs belonged to one.
+func (w Work) Cancel(ids []uint64) (int, error) {
+	r, err := w.call(shardrpc.CancelScheduled, &shardrpc.Work{IDs: ids})
+	return r.Tally.Scheduled, err
+}
+
+// Count returns the counts that the queue's leader has.
+func (w Work) Count() (Tally, error) {
+	r, err := w.call(shardrpc.CountAll, new(shardrpc.Work))
+	return r.Tally, err
+}
+
+// LockGroup locks a group, also one without messages. It fails with errcode.Locked if another client has it.
+func (w Work) LockGroup(group string) (GroupLock, error) {
+	l, _, err := w.lockGroup(&shardrpc.Work{Group: group, Named: true})
+	return l, err
+}
+
+// LockNextGroup locks the free group with the oldest message. It waits some seconds for one, and then returns false.
+func (w Work) LockNextGroup() (l GroupLock, ok bool, err error) {
+	return w.lockGroup(new(shardrpc.Work))
+}
+
+func (w Work) lockGroup(args *shardrpc.Work) (l GroupLock, ok bool, err error) {
+	args.Secret = queue.NewSecret()
+	r, err := w.call(shardrpc.LockGroup, args)
+	if err != nil || len(r.Groups) == 0 || len(r.Until) == 0 {
+		return l, false, err
+	}
+	return GroupLock{r.Groups[0], queue.Lock{Secret: args.Secret, Until: r.Until[0]}}, true, nil
+}
+
+// RenewGroup extends the lock of a group. Like the other requests with a secret, it fails with errcode.Precondition if the lock is lost.
+func (w Work) RenewGroup(secret uint64) (until int64, err error) {
+	r, err := w.call(shardrpc.RenewGroup, &shardrpc.Work{Secret: secret})
+	if len(r.Until) > 0 {
+		until = r.Until[0]
+	}
+	return until, err
+}
+
+// UnlockGroup ends the lock of a group. It does not wait: after a failure the lock expires.
+func (w Work) UnlockGroup(secret uint64) {
+	w.start(shardrpc.UnlockGroup, &shardrpc.Work{Secret: secret}, func(*shardrpc.WorkResult, error) {})
+}
+
+// GroupState returns the state of a group, which the caller must not change; nil for none. Unless the secret is zero, it must lock the group.
+func (w Work) GroupState(group string, secret uint64) ([]byte, error) {
+	r, err := w.call(shardrpc.GetGroupState, &shardrpc.Work{Group: group, Named: true, Secret: secret})
+	return r.State, err
+}
+
+// SetGroupState stores the state of a group durably, and keeps the slice. Nil removes the state. The secret is as in GroupState.
+func (w Work) SetGroupState(group string, secret uint64, state []byte) error {
+	_, err := w.call(shardrpc.SetGroupState, &shardrpc.Work{Group: group, Named: true, Secret: secret, State: state})
+	return err
+}
+
+// Groups returns at most n names of groups with ready messages or a state, in a fixed order of which the first ones are skipped.
+func (w Work) Groups(skip uint64, n int) ([]string, error) {
+	r, err := w.call(shardrpc.ListGroups, &shardrpc.Work{View: queue.View{From: skip, Count: n}})
+	return r.Groups, err
+}

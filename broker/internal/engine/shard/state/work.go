@@ -1,0 +1,128 @@
+package state
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+)
+
+// The state of work queues beside their items: retries, the states of groups, the IDs for duplicate detection, and sub-queues.
+// A sub-queue is a queue of the same shard whose id follows from its parent's. It begins when it is first needed, and ends with its parent.
+
+// applyWork is apply for the records of work queues.
+func (qs *Queues) applyWork(e entry, rec record.Record) bool {
+	switch rec := rec.(type) {
+	case *record.SetAside:
+		if q := qs.changing(rec.Queue); q != nil {
+			for _, change := range rec.Items {
+				q.Items.RestoreAside(change)
+			}
+		}
+	case *record.Bury:
+		qs.bury(rec)
+	case *record.GroupState:
+		if q := qs.changingAny(e, rec.Queue); q != nil {
+			q.Items.SetGroupState(rec.Name, rec.Data)
+			q.Stateful = true
+		}
+	case *record.Seen:
+		if q := qs.changingAny(e, rec.Queue); q != nil {
+			q.see(rec)
+		}
+	case *record.ForgetSeen:
+		if q := qs.changing(rec.Queue); q != nil {
+			q.forgetSeen(rec.Before)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+// changingAny is changing for a record that may be the first one of its queue. A proposer lacks the queue only if it has deleted it since.
+func (qs *Queues) changingAny(e entry, id uint64) *Queue {
+	if !e.proposed {
+		qs.getOrMake(id)
+	}
+	return qs.changing(id)
+}
+
+// SubQueue returns the sub-queue of a queue, which it makes if need be.
+func (qs *Queues) SubQueue(parent *Queue) *Queue {
+	id := record.SubQueueID(parent.ID)
+	sub := qs.byID[id]
+	switch {
+	case parent.IsOrphan() && sub == nil:
+		return qs.make(id, parent.Host, nil, nil)
+	case parent.IsOrphan() || sub != nil && !sub.IsOrphan():
+		return sub
+	}
+	sub = qs.replica.owner.NewSubQueue(parent, id)
+	if orphan := qs.Add(sub); orphan != nil {
+		orphan.Owner.Inherited()
+	}
+	return sub
+}
+
+func (qs *Queues) bury(rec *record.Bury) {
+	q := qs.changing(rec.Queue)
+	if q == nil {
+		return
+	}
+	sub := qs.SubQueue(q)
+	sub.Owner.Changed()
+	move := func(it *queue.Item) {
+		q.Bury(sub, &queue.Dead{Item: *it, Reason: rec.Reason, Annotations: q.Items.Annotations.Of(it.ID)})
+	}
+	for _, run := range rec.Runs {
+		q.Items.Remove(run.First, run.Last, move)
+		if q.Dead.Pending() != nil {
+			q.Dead.Pending().Remove(run.First, run.Last, move)
+		}
+	}
+}
+
+// Bury gives an item that has left the queue to its sub-queue.
+func (q *Queue) Bury(sub *Queue, d *queue.Dead) {
+	q.Items.Annotations.Trim(d.ID)
+	sub.Items.Bury(d)
+}
+
+func (q *Queue) captureWork(c *checkpoint.State) {
+	if retries := q.Items.Retries(); len(retries) > 0 {
+		c.Retries = append(c.Retries, record.SetAside{Queue: q.ID, Items: retries})
+	}
+	for _, s := range q.Items.GroupStates() {
+		c.GroupStates = append(c.GroupStates, record.GroupState{Queue: q.ID, GroupState: *s})
+	}
+	c.Seen = q.appendSeen(c.Seen)
+	c.HasWork = c.HasWork || q.Items.HasWork() || record.IsSubQueueID(q.ID)
+}
+
+func (qs *Queues) restoreWork(c *checkpoint.State) {
+	for _, r := range c.Retries {
+		if q := qs.byID[r.Queue]; q != nil {
+			q.Items.RestoreRetries(r.Items)
+		}
+	}
+	for _, s := range c.GroupStates {
+		if q := qs.byID[s.Queue]; q != nil {
+			q.Items.SetGroupState(s.Name, s.Data)
+			q.Stateful = true
+		}
+	}
+	for i := range c.Seen {
+		if q := qs.byID[c.Seen[i].Queue]; q != nil {
+			q.see(&c.Seen[i])
+		}
+	}
+}
+
+// inheritWork is the part of inherit for a work queue.
+func (q *Queue) inheritWork(orphan *Queue) {
+	q.Items.RestoreRetries(orphan.Items.Retries())
+	for _, s := range orphan.Items.GroupStates() {
+		q.Items.SetGroupState(s.Name, s.Data)
+	}
+	q.Seen, q.Stateful = orphan.Seen, orphan.Stateful
+}

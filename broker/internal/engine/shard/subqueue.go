@@ -1,0 +1,180 @@
+package shard
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A sub-queue has the dead letters of a durable queue that no exchange takes. It is in the same shard, so one record moves an item there,
+// with its ID, its count and its body in place. Nothing else can add to it.
+
+// SubQueue returns the sub-queue of a durable queue; nil if the queue is gone. It may send a request, and wait for it.
+func (q *Queue) SubQueue() *Queue {
+	if q.related.Load() == nil {
+		q.send(localStep(func(*Queue, int64) { q.subQueueNow() }), wait)
+	}
+	return q.ExistingSubQueue()
+}
+
+// subQueueNow is SubQueue for the queue's owner.
+func (q *Queue) subQueueNow() *Queue { return QueueOf(q.shard.Replica.Queues.SubQueue(&q.log)) }
+
+// ExistingSubQueue returns the queue's sub-queue if anything has needed it so far; otherwise nil. It is safe for concurrent use.
+func (q *Queue) ExistingSubQueue() *Queue {
+	if q.IsSubQueue() {
+		return nil
+	}
+	return q.related.Load()
+}
+
+// Parent returns the queue of a sub-queue; nil for other queues. It is safe for concurrent use.
+func (q *Queue) Parent() *Queue {
+	if !q.IsSubQueue() {
+		return nil
+	}
+	return q.related.Load()
+}
+
+// IsSubQueue reports whether the queue has the dead letters of another one.
+func (q *view) IsSubQueue() bool { return record.IsSubQueueID(q.log.ID) }
+
+func (s replicaOwner) NewSubQueue(of *state.Queue, id uint64) *state.Queue {
+	parent := QueueOf(of)
+	q := parent.host.newQueue(parent.name + object.DeadLetterSuffix)
+	q.log.ID, q.shard, q.exclusive = id, s.Shard, parent.exclusive
+	q.related.Store(parent)
+	q.begin()
+	q.Items().OnHold = parent.Items().OnHold
+	parent.related.Store(q)
+	return &q.log
+}
+
+// buries reports whether the queue has a sub-queue for its dead letters.
+func (q DeadLetters) buries() bool { return q.work != nil && q.work.Buries }
+
+// buryUntaken moves the dead items for which the queue has no exchange to the sub-queue, and returns the others.
+func (q DeadLetters) buryUntaken(dead []queue.Dead) (others []queue.Dead) {
+	var buried []queue.Dead
+	for i := range dead {
+		if q.deadLetter != nil && q.deadLetter.Takes(dead[i].Reason) {
+			others = append(others, dead[i])
+		} else {
+			q.Items().RecordAnnotations(&dead[i])
+			buried = append(buried, dead[i])
+		}
+	}
+	if len(buried) == 0 {
+		return others
+	}
+	if q.writeReturned(); q.Items().Effects.HasReturned() { // those records must precede the move
+		q.keepPending(buried)
+	} else {
+		q.bury(buried)
+	}
+	q.shard.OnLazyCommit(&burialAction{q.Queue, len(buried)})
+	return others
+}
+
+// keepPending makes dead items pending dead letters, which a later step buries.
+func (q DeadLetters) keepPending(dead []queue.Dead) {
+	var durable []*deadletter.Letter
+	for i := range dead {
+		if q.log.Dead.Restore(dead[i].Item, dead[i].Reason); dead[i].Durable {
+			durable = append(durable, &deadletter.Letter{Dead: dead[i]})
+		}
+	}
+	if len(durable) > 0 {
+		entry, _ := q.shard.Write(q.host.store.Now(), q.durability)
+		*entry = deadletter.AppendPending(*entry, q.log.ID, durable)
+	}
+	q.later(func(*Queue, int64) { q.try(true) })
+}
+
+// bury moves items that have left the queue to its sub-queue.
+func (q DeadLetters) bury(dead []queue.Dead) {
+	now, sub := q.host.store.Now(), q.subQueueNow()
+	slices.SortFunc(dead, func(a, b queue.Dead) int { return cmp.Or(cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.ID, b.ID)) })
+	var durable []queue.Item
+	for i := range dead {
+		if q.log.Bury(&sub.log, &dead[i]); dead[i].Durable {
+			durable = append(durable, dead[i].Item)
+		}
+		if last := i+1 == len(dead) || dead[i+1].Reason != dead[i].Reason; last && len(durable) > 0 {
+			entry, _ := q.shard.Write(now, q.durability)
+			*entry, durable = record.AppendBury(*entry, q.log.ID, dead[i].Reason, durable), durable[:0]
+		}
+	}
+	q.host.store.Stats().DeadLettered.Add(uint64(len(dead)))
+	sub.Resume(now)
+}
+
+// buryPending moves pending dead letters to the sub-queue.
+func (q DeadLetters) buryPending(items []queue.Item) {
+	dead := make([]queue.Dead, len(items))
+	for i, it := range items {
+		dead[i] = queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: q.Items().Annotations.Of(it.ID)}
+	}
+	if len(dead) > 0 {
+		q.bury(dead)
+	}
+}
+
+// buryAllPending is drop for a queue with a sub-queue.
+func (q DeadLetters) buryAllPending() {
+	if !q.Items().Effects.HasReturned() {
+		q.shard.removeReceipts(q.log.ID, q.log.Dead.TakeReceipts())
+		q.buryPending(q.log.Dead.Pending().TakeNext(0, MaxPurged))
+	}
+	if q.log.Dead.CanRetry() {
+		q.later(func(*Queue, int64) { q.try(true) })
+	}
+}
+
+// buryForwarded moves those pending items to the sub-queue that were to be forwarded, and returns the others.
+func (q DeadLetters) buryForwarded(items []queue.Item) (others []queue.Item) {
+	isForwarded := func(it queue.Item) bool { return queue.DeathReason(it.Priority) == queue.Forwarded }
+	q.buryPending(slices.DeleteFunc(slices.Clone(items), func(it queue.Item) bool { return !isForwarded(it) }))
+	return slices.DeleteFunc(items, isForwarded)
+}
+
+// buryRefused moves the letters of an attempt to the sub-queue that no queue has taken, or will. They are pending.
+func (q DeadLetters) buryRefused(batch []deadletter.Letter) {
+	if q.Items().Effects.HasReturned() {
+		return // the next attempt does it
+	}
+	var items []queue.Item
+	for i := range batch {
+		if l := &batch[i]; l.IsRefused() && q.log.Dead.Sent(batch[i:i+1]) {
+			for _, it := range q.log.Dead.Take(l.ID) {
+				if l.Loops && l.Reason == queue.Forwarded {
+					it.Priority = uint8(queue.Looped)
+				}
+				items = append(items, it)
+			}
+		}
+	}
+	q.buryPending(items)
+}
+
+// burialAction lets more items of a queue die when the log has the move of some.
+type burialAction struct {
+	queue *Queue
+	n     int
+}
+
+func (a *burialAction) Commit(*Shard, int64, uint64) {
+	(&settleAction{queue: a.queue, died: a.n}).finish()
+}
+
+func (a *burialAction) Fail(s *Shard, err error) {
+	if commit.Repeats(err) { // Refused has written the record again
+		s.OnLazyCommit(a)
+	}
+}

@@ -1,0 +1,98 @@
+package hub
+
+import (
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// HasWorkQueues reports whether all members of the cluster know work queues. Until then their settings have no effect.
+func (h *Hub) HasWorkQueues() bool { return !h.node.AwaitsLevel(feature.Locks) }
+
+// addWorkSettings adds the settings of a work queue from its arguments. Those that need the log have no effect on a transient queue.
+func (qs *Queues) addWorkSettings(s *shard.Settings, q *Queue, a object.Arguments) {
+	if !qs.hub.HasWorkQueues() && !s.Exclusive { // such a queue is from that level, and cannot get its groups later
+		return
+	}
+	if q.Durable() {
+		s.Schedules, _, _ = a.Bool(object.Scheduling)
+		s.DuplicateWindow, _, _ = a.Int(object.DuplicateWindow)
+		s.Buries, _, _ = a.Bool(object.DeadLetterQueue)
+		s.NoDeadLetter = s.NoDeadLetter && !s.Buries
+		s.Heeded = ignored.Heeded(s.Schedules, s.DuplicateWindow > 0)
+	}
+	if s.Work = arguments.WorkOptions(a); s.Work != nil {
+		s.Work.Forwards, s.Work.RetryAt = s.Work.Forwards && q.Durable(), qs.hub.retryAt
+		s.CountReturns = s.CountReturns || s.Work.RetriesFailed || s.Work.RetriesReturned
+	}
+}
+
+// subQueueSettings returns the settings of a queue's sub-queue. Its messages have locks like the parent's, and stay until they are consumed.
+func (qs *Queues) subQueueSettings(parent *Queue) shard.Settings {
+	of := qs.settings(parent)
+	w := &queue.WorkOptions{FixedCounts: true}
+	if of.Work != nil {
+		w.LockMillis = of.Work.LockMillis
+	}
+	return shard.Settings{Options: queue.Options{NoDeadLetter: true, Work: w}, Durability: of.Durability, Timeout: of.Timeout}
+}
+
+// subQueue returns the sub-queue with a name; nil unless its parent has the setting, or has left messages in it.
+func (qs *Queues) subQueue(name string) *Queue {
+	of, is := strings.CutSuffix(name, object.DeadLetterSuffix)
+	if !is {
+		return nil
+	}
+	parent := qs.Lookup(of)
+	if parent == nil || !parent.Durable() {
+		return nil
+	}
+	if has, _, _ := qs.PoliciesOf(parent).Arguments.Bool(object.DeadLetterQueue); has && qs.hub.HasWorkQueues() || usedSubQueue(parent) != nil {
+		return parent.SubQueue()
+	}
+	return nil
+}
+
+// usedSubQueue returns the sub-queue of a queue if that has messages or consumers; otherwise nil.
+func usedSubQueue(parent *Queue) *Queue {
+	sub := client.QueueOf(parent.Unwrap().ExistingSubQueue())
+	if sub == nil || sub.Stats() == (QueueStats{}) && sub.Metrics().Total() == 0 {
+		return nil
+	}
+	return sub
+}
+
+// AppendWithSubQueues is Append with the sub-queues that have messages or consumers.
+func (qs *Queues) AppendWithSubQueues(dst []*Queue) []*Queue {
+	first := len(dst)
+	dst = qs.Append(dst)
+	for _, q := range dst[first:] {
+		if sub := usedSubQueue(q); sub != nil {
+			dst = append(dst, sub)
+		}
+	}
+	return dst
+}
+
+// LookupAny is Lookup that also finds sub-queues. It may wait for a shard.
+func (qs *Queues) LookupAny(name string) *Queue {
+	if q := qs.Lookup(name); q != nil {
+		return q
+	}
+	return qs.subQueue(name)
+}
+
+// followFeatureLevel gives the queues the settings that have waited for a feature level.
+func (h *Hub) followFeatureLevel() {
+	for _, v := range h.VirtualHosts() {
+		for _, q := range v.Queues.Append(nil) {
+			q.Unwrap().Reconfigure()
+		}
+	}
+}

@@ -1,0 +1,147 @@
+package queue
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// A State says where an item is. The values are on the wire.
+type State uint8
+
+// The states.
+const (
+	StateReady State = iota
+	StateDelivered
+	StateRetrying
+	StateDeferred
+	StateScheduled
+)
+
+func (s State) String() string {
+	return [...]string{"ready", "delivered", "retrying", "deferred", "scheduled"}[s]
+}
+
+// States is a set of states. The empty set stands for all.
+type States uint8
+
+// StatesOf returns a set.
+func StatesOf(all ...State) (set States) {
+	for _, s := range all {
+		set |= 1 << s
+	}
+	return set
+}
+
+func (set States) has(s State) bool { return set == 0 || set&(1<<s) != 0 }
+
+// A View selects the items of Peek.
+type View struct {
+	From   uint64 // the lowest ID
+	Count  int    // at most so many
+	States States
+	Group  uint64 // the key of an exclusive group; zero for all items
+}
+
+// Peeked is an item as Peek shows it.
+type Peeked struct {
+	Delivery
+	State State
+	Due   int64 // when a retrying or scheduled item becomes ready
+}
+
+// maxPeekWork is how many items that are aside one Peek examines.
+const maxPeekWork = 1 << 14
+
+// Peek returns items in the order of their IDs, wherever they are, and changes nothing. Next is the ID from which another call may find
+// more; zero if there are none.
+func (q *Queue) Peek(now int64, v View) (found []Peeked, next uint64) {
+	end := uint64(math.MaxUint64) // some source was not examined from this ID on
+	add := func(it *Item, s State, due int64) bool {
+		if it.ID < v.From || !v.States.has(s) || v.Group != 0 && it.Key != v.Group || s == StateReady && it.expired(now) {
+			return false
+		}
+		p := Peeked{State: s, Due: due}
+		p.set(q, it, 0)
+		found = append(found, p)
+		return true
+	}
+	// source returns the function that examines the items of one ordered source, and returns false when it has enough.
+	source := func() func(*asideItem) bool {
+		added, examined := 0, 0
+		return func(e *asideItem) bool {
+			if examined++; added >= v.Count || examined > maxPeekWork {
+				end = min(end, e.ID)
+				return false
+			}
+			if s, due := e.state(); add(&e.Item, s, due) {
+				added++
+			}
+			return true
+		}
+	}
+	q.peekLevels(v, source)
+	q.peekAside(v, source)
+	if v.States.has(StateDelivered) {
+		q.eachDelivered(func(it *Item) { add(it, StateDelivered, 0) })
+	}
+	slices.SortFunc(found, func(a, b Peeked) int { return cmp.Compare(a.ID, b.ID) })
+	if len(found) > v.Count {
+		end = min(end, found[v.Count].ID)
+	}
+	found = slices.DeleteFunc(found, func(p Peeked) bool { return p.ID >= end })
+	if end == math.MaxUint64 {
+		return found, 0
+	}
+	return found, end
+}
+
+func (e *asideItem) state() (_ State, due int64) {
+	switch {
+	case e.Has(Scheduled):
+		return StateScheduled, e.Expiry
+	case e.Has(Deferred):
+		return StateDeferred, 0
+	case e.due != 0:
+		return StateRetrying, e.due
+	}
+	return StateReady, 0
+}
+
+func (q *Queue) peekLevels(v View, source func() func(*asideItem) bool) {
+	var e asideItem
+	for i := 0; i < len(q.levels) && v.States.has(StateReady); i++ {
+		examine := source()
+		q.levels[i].sift(v.From, func(it *Item) verdict {
+			if e.Item = *it; examine(&e) {
+				return leave
+			}
+			return stop
+		})
+	}
+}
+
+func (q *Queue) peekAside(v View, source func() func(*asideItem) bool) {
+	if q.work == nil {
+		return
+	}
+	items, x := &q.work.aside.items, q.work.exclusive
+	var at asideItem
+	if x == nil || v.Group == 0 {
+		examine := source()
+		items.Ascend(v.From, func(_ uint64, e asideItem) bool { at = e; return examine(&at) })
+		return
+	}
+	for _, members := range [...]*pairs{&x.ready, &x.others} {
+		examine := source()
+		members.ascend(v.Group, v.From, func(id uint64) bool { at, _ = items.Get(id); return examine(&at) })
+	}
+}
+
+// eachDelivered calls fn for the items that are with consumers or locked.
+func (q *Queue) eachDelivered(fn func(*Item)) {
+	for c := range q.Consumers.all() {
+		c.held.items(fn)
+	}
+	q.eachLocked(fn)
+}
