@@ -31,9 +31,13 @@ type Config struct {
 	DataDir string `json:"dataDir,omitempty"`
 	// Listeners are URLs such as mqtt://HOST:PORT. The schemes are mqtt, mqtts, ws, wss, amqp and amqps, http and https for the
 	// admin API and metrics, metrics for metrics and health checks alone, without a login, and tcp, tls and unix:///PATH, which
-	// serve MQTT and AMQP by a client's first bytes. peer is for the other members of a cluster. Port 0 picks a free one.
+	// serve MQTT and AMQP by a client's first bytes. sb adds the HTTP of Service Bus to that, with and without TLS.
+	// peer is for the other members of a cluster. Port 0 picks a free one.
 	Listeners []string `json:"listeners,omitempty"`
-	TLS       TLS      `json:"tls,omitzero"`
+	// Dialect is the broker that this one stands in for: servicebus, for the emulator of Azure Service Bus. It turns the amqp listeners
+	// into sb listeners, adds port 5300, and accepts the emulator's key from this machine.
+	Dialect string `json:"dialect,omitempty" hash:"set"`
+	TLS     TLS    `json:"tls,omitzero"`
 	// ProxyProtocol names the load balancers that are trusted to report the addresses of their clients.
 	ProxyProtocol ProxyProtocol `json:"proxyProtocol,omitzero"`
 	WebSocket     WebSocket     `json:"webSocket,omitzero"`
@@ -42,6 +46,7 @@ type Config struct {
 	Auth          Auth          `json:"auth,omitzero"`
 	MQTT          MQTT          `json:"mqtt,omitzero"`
 	AMQP          AMQP          `json:"amqp,omitzero"`
+	ServiceBus    ServiceBus    `json:"serviceBus,omitzero"`
 	Links         Links         `json:"links,omitzero" live:"true"`
 	Limits        Limits        `json:"limits,omitzero" live:"true"`
 	Storage       Storage       `json:"storage,omitzero"`
@@ -53,7 +58,7 @@ type Config struct {
 	DrainSeconds int `json:"drainSeconds,omitempty" live:"true"`
 }
 
-// TLS names the files that serve every mqtts, wss, amqps and https listener. They are read again when they change.
+// TLS names the files that serve every mqtts, wss, amqps, https and sb listener. They are read again when they change.
 type TLS struct {
 	// CertFile is the certificate of the broker, in PEM form, with its intermediate authorities.
 	CertFile string `json:"certFile,omitempty"`
@@ -127,6 +132,9 @@ type Auth struct {
 	CertificateUsers string    `json:"certificateUsers,omitempty" live:"true"`
 	Flapping         Flapping  `json:"flapping,omitzero" live:"true"`
 	PageLogin        PageLogin `json:"pageLogin,omitzero" live:"true"`
+	// EncryptionKeyFile has the secret, of 32 bytes or more, under which shared access keys are stored. All members of a cluster need the
+	// same one. A single node generates encryption.key in its data directory by default.
+	EncryptionKeyFile string `json:"encryptionKeyFile,omitempty" hash:"set"`
 	// BootstrapUsers are created in a new data directory: a list of name, passwordFile, tags and virtualHosts. They end guest and
 	// anonymous access. Administrators among them get the new password when their file changes.
 	BootstrapUsers []BootstrapUser `json:"bootstrapUsers,omitempty"`

@@ -18,7 +18,7 @@ import (
 )
 
 // Schemes are the listeners that exist.
-var Schemes = []string{"mqtt", "mqtts", "ws", "wss", "amqp", "amqps", "http", "https", "metrics", "tcp", "tls", "unix", PeerScheme}
+var Schemes = []string{"mqtt", "mqtts", "ws", "wss", "amqp", "amqps", "http", "https", "metrics", "tcp", "tls", "unix", ServiceBusScheme, PeerScheme}
 
 // Secure reports whether a scheme needs the TLS files.
 func Secure(scheme string) bool {
@@ -45,7 +45,7 @@ func (c Config) Validate() error {
 	errs.addIf(c.TLS.CRLFile != "" && c.TLS.ClientCAFile == "", "tls.crlFile: needs tls.clientCAFile")
 	for i, l := range c.TLS.Certificates {
 		switch {
-		case !slices.Contains(Schemes, l.Listener) || !Secure(l.Listener):
+		case !slices.Contains(Schemes, l.Listener) || !Secure(l.Listener) && l.Listener != ServiceBusScheme:
 			wrong("tls.certificates: %q is no listener with TLS, such as mqtts", l.Listener)
 		case slices.ContainsFunc(c.TLS.Certificates[:i], func(o ListenerCertificate) bool { return o.Listener == l.Listener }):
 			wrong("tls.certificates: %s is there twice", l.Listener)
@@ -72,6 +72,11 @@ func (c Config) Validate() error {
 			wrong("%s: %q is not one of %v", key, value, allowed)
 		}
 	}
+	if c.Dialect != "" {
+		oneOf("dialect", c.Dialect, DialectServiceBus)
+	}
+	oneOf("serviceBus.emulatorKey", c.EmulatorKey(), EmulatorKeyNever, EmulatorKeyLoopback, EmulatorKeyAlways)
+	c.ServiceBus.validate(&errs)
 	oneOf("tls.minVersion", c.TLS.MinVersion, "1.2", "1.3")
 	oneOf("log.format", c.Log.Format, "text", "json")
 	oneOf("log.level", c.Log.Level, "debug", "info", "warn", "error")

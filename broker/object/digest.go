@@ -42,6 +42,7 @@ func canonical[T any](o Object) ([]byte, error) {
 	switch s := any(&spec).(type) { // passwords are never returned nor compared
 	case *UserSpec:
 		s.Password, s.PasswordHash, s.Scram, s.NoPassword, s.OverlapSeconds, s.Previous = "", "", nil, false, 0, nil
+		s.PrimaryKey, s.SecondaryKey, s.NoKeys, s.SealedKeys = "", "", false, SealedKeys{}
 	case *LinkSpec:
 		s.HideSecrets()
 	}

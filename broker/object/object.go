@@ -220,7 +220,13 @@ type UserSpec struct {
 	OverlapSeconds int64 `json:"overlapSeconds,omitempty"`
 	// Previous is the stored form of the former password while it is valid. The broker alone writes it.
 	Previous *PreviousPassword `json:"previous,omitempty"`
-	Tags     []string          `json:"tags,omitempty"` // only the four in the variable Tags grant something
+	// PrimaryKey and SecondaryKey, in a request, set the user's shared access keys. A request without one leaves that key, unless it has NoKeys.
+	PrimaryKey   string `json:"primaryKey,omitempty"`
+	SecondaryKey string `json:"secondaryKey,omitempty"`
+	NoKeys       bool   `json:"noKeys,omitempty"`
+	// SealedKeys is the stored form of the keys. It is never returned, and takes no part in digests and comparisons.
+	SealedKeys SealedKeys `json:"sealedKeys,omitzero"`
+	Tags       []string   `json:"tags,omitempty"` // only the four in the variable Tags grant something
 	// Limits of the user's connections and of the messages that come over them.
 	Limits UserLimits `json:"limits,omitzero"`
 	// ClientIDs are patterns of the MQTT client ids that the user may have; none is any.

@@ -65,6 +65,7 @@ type user struct {
 	previous      *storedPassword
 	previousUntil time.Time
 	clients       clientPatterns
+	keys          object.SealedKeys
 
 	limits  object.UserLimits
 	account *rate.Limiter // the same for as long as the user exists
@@ -202,7 +203,7 @@ func newUser(o *object.Object, before *user) *user {
 	s := catalog.Stored[object.UserSpec](o)
 	u := &user{name: o.Name, id: o.ID, identity: newIdentity(o.ID, o.Name), tags: s.Tags, limits: s.Limits, clients: newClientPatterns(s.ClientIDs, o.Name)}
 	u.storedPassword = storedPassword{hash: s.PasswordHash, scram: s.Scram, isDefault: isDefaultHash(o.Name, s.PasswordHash)}
-	u.disabled, u.keptGuest = s.Disabled, isKeptGuest(o.Name, s.PasswordHash)
+	u.disabled, u.keptGuest, u.keys = s.Disabled, isKeptGuest(o.Name, s.PasswordHash), s.SealedKeys
 	if p := s.Previous; p != nil {
 		u.previous, u.previousUntil = &storedPassword{hash: p.Hash, scram: p.Scram, isDefault: isDefaultHash(o.Name, p.Hash)}, time.Unix(p.Until, 0)
 	}

@@ -11,6 +11,8 @@ import (
 //	user/ID/NAME           a user, with the id of its object: a user that was deleted and made again is another user
 //	cert/NAME              the bearers of certificates with a name that is no user
 //	external/SOURCE/NAME   a user of a login source
+//	key/NAME               a shared access key of a queue or topic
+//	emulator               the well-known key of the emulator of Service Bus
 //	guest                  the guest of a broker without users
 //	anonymous              clients without a user name, all of them
 //
@@ -23,6 +25,8 @@ type Identity string
 const (
 	guestIdentity     Identity = "guest"
 	anonymousIdentity Identity = "anonymous"
+	emulatorIdentity  Identity = "emulator"
+	keyIdentity                = "key/"
 	userIdentity               = "user/"
 	bearerIdentity             = "cert/"
 	externalIdentity           = "external/"
@@ -41,6 +45,10 @@ func (a *Access) Identity() Identity {
 		return guestIdentity
 	case anonymous:
 		return anonymousIdentity
+	case emulator:
+		return emulatorIdentity
+	case entityKey:
+		return Identity(keyIdentity + p.name)
 	case bearer:
 		return Identity(bearerIdentity + p.name)
 	case external:
@@ -103,6 +111,11 @@ func (i Identity) principal() (_ Principal, source string) {
 		return guestPrincipal(true), ""
 	case anonymousIdentity:
 		return anonymousPrincipal(true), ""
+	case emulatorIdentity:
+		return Principal{kind: emulator, name: EmulatorKeyName, loopback: true}, ""
+	}
+	if name, ok := strings.CutPrefix(string(i), keyIdentity); ok {
+		return Principal{kind: entityKey, name: name}, ""
 	}
 	if name, ok := strings.CutPrefix(string(i), bearerIdentity); ok {
 		return Principal{kind: bearer, name: name}, ""

@@ -15,9 +15,10 @@ import (
 //
 // Decisions do not know the kinds of principals. They read a standing.
 type Principal struct {
-	name     string // empty for anonymous clients
-	id       uint64 // of the user in the catalogue
-	login    *login // nil unless an entry of auth.sources has admitted the peer
+	name     string       // empty for anonymous clients
+	id       uint64       // of the user in the catalogue
+	login    *login       // nil unless an entry of auth.sources has admitted the peer
+	scope    *entityScope // of the kind entityKey; nil while its peer is away
 	kind     kind
 	loopback bool // where the rule of the kind depends on the peer's address
 }
@@ -29,15 +30,18 @@ const (
 	named kind = iota + 1 // a user of the catalogue
 	theGuest
 	anonymous
-	bearer   // of a certificate whose name is no user
-	external // a user of a login source, with the rights of its login
+	bearer    // of a certificate whose name is no user
+	external  // a user of a login source, with the rights of its login
+	emulator  // has the well-known key of the emulator of Service Bus
+	entityKey // has a key of a queue or topic
 )
 
 // is reports whether two principals are the same peer, from the same source.
 func (p Principal) is(o Principal) bool {
 	sameSource := p.login.sourceName() == o.login.sourceName()
-	p.login, o.login = nil, nil
-	return sameSource && p == o
+	sameScope := p.scope.is(o.scope)
+	p.login, o.login, p.scope, o.scope = nil, nil, nil, nil
+	return sameSource && sameScope && p == o
 }
 
 func (u *user) principal() Principal { return Principal{kind: named, name: u.name, id: u.id} }
@@ -117,6 +121,12 @@ func (a *Authority) standingByKindLocked(p Principal) standing {
 		}
 	case bearer:
 		return standing{admitted: a.admitsBearers() && a.users[p.name] == nil && catalog.CheckName(p.name) == nil, grantee: p.name}
+	case emulator:
+		rule := a.config().EmulatorKey()
+		reaches := rule == config.EmulatorKeyAlways || rule == config.EmulatorKeyLoopback && p.loopback
+		return standing{admitted: reaches && a.users[p.name] == nil, unrestricted: true}
+	case entityKey:
+		return standing{admitted: a.users[p.name] == nil}
 	case theGuest:
 		u := a.users[GuestName]
 		kept, reaches := u != nil && u.keptGuest && !u.disabled, p.loopback || a.config().Auth.DefaultPasswords == config.DefaultPasswordsAlways
@@ -147,6 +157,10 @@ func (a *Authority) permissionLocked(p Principal, host string) *permission {
 		return nil
 	case s.source != nil && (!s.source.ServesVirtualHost(host) || slices.Contains(p.login.barred, host)):
 		return nil
+	case p.kind == emulator && host != a.config().ServiceBus.DefaultVirtualHost():
+		return nil
+	case p.kind == entityKey:
+		return p.scope.permissionIn(host)
 	case s.rights != nil:
 		return a.permissionOfLocked(s.rights, host)
 	case s.unrestricted:
@@ -164,7 +178,7 @@ func (a *Authority) limiterOf(p Principal) (_ *rate.Limiter, hasName bool) {
 		return u.account, true
 	case p.kind == theGuest:
 		return a.guest, true
-	case p.kind == bearer || p.kind == external:
+	case p.kind == bearer || p.kind == external || p.kind == emulator || p.kind == entityKey:
 		return a.clients.account(clientKey{user: p.name}), true
 	}
 	return a.anonymousRate, false

@@ -36,6 +36,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
@@ -80,6 +81,8 @@ type Options struct {
 	Peers *Peers
 	// Version is the program's version, which the other members show.
 	Version string
+	// EncryptionKey is sas.Options.Secret.
+	EncryptionKey func(create bool) ([]byte, error)
 }
 
 func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
@@ -103,6 +106,7 @@ type Hub struct {
 	deadLetter     func(*message.Message, Death) Dead
 	attributes     func(*message.Message) router.Attributes
 	authority      *auth.Authority
+	sharedAccess   *sas.Verifier
 	parameters     *budget.Account // of global parameters and bans; it belongs to no virtual host
 	permissions    chan struct{}   // has room for one: permissions have changed
 	closing        chan struct{}   // closed by Close
@@ -228,6 +232,9 @@ func newHub(o Options) (*Hub, error) {
 	}, h.metadata.Ask, node.NewShutdownMarker(o.FS, o.Dir))
 	h.running = h.store.Running()
 	h.authority = auth.New(h.Configuration)
+	h.sharedAccess = sas.New(sas.Options{
+		Authority: h.authority, Config: h.Configuration, Logger: o.Logger, Secret: o.EncryptionKey, Lookup: keyring{h}.lookUp, IsQueue: keyring{h}.isQueue,
+	})
 	h.parameters = h.Budget().Open(budget.Objects, "")
 	h.node = member.New(member.Options{Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})
 	if o.Peers != nil {

@@ -23,6 +23,12 @@ var ErrCompacted = metadata.ErrCompacted
 // Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
 // durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
+	if slices.ContainsFunc(changes, isUser) {
+		var err error
+		if changes, err = (keyring{h}).seal(changes); err != nil {
+			return nil, err
+		}
+	}
 	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun}
 	if !o.DryRun && (slices.ContainsFunc(changes, isUser) || changesOnlyGuest(changes)) {
 		return h.editor().applyToUsers(ctx, r, o.KeepGuest)

@@ -131,7 +131,7 @@ func (a Actor) Applied(changes []object.Change, results []object.Result, err err
 	}
 }
 
-// detailsOf describes a change without its passwords, and without the value of a global parameter, in which tools keep anything.
+// detailsOf describes a change without its passwords and keys, and without the value of a global parameter, in which tools keep anything.
 func detailsOf(c object.Change) []any {
 	details := []any{"kind", string(c.Kind), "vhost", c.VirtualHost, "name", c.Name, "ref", c.Ref}
 	spec, err := c.Canonical()
@@ -139,7 +139,14 @@ func detailsOf(c object.Change) []any {
 		return details
 	}
 	if c.Kind == object.KindUser {
-		switch u, _ := object.Decode[object.UserSpec](c.Object); { // as Canonical has
+		u, _ := object.Decode[object.UserSpec](c.Object) // as Canonical has
+		switch {
+		case u.PrimaryKey != "" || u.SecondaryKey != "":
+			details = append(details, "keys", "set")
+		case u.NoKeys:
+			details = append(details, "keys", "removed")
+		}
+		switch {
 		case u.NoPassword:
 			details = append(details, "password", "removed")
 		case u.Password != "" || u.PasswordHash != "":

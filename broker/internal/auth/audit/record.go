@@ -18,12 +18,12 @@ const (
 const Hidden = "[hidden]"
 
 // secrets matches the secrets that have a form, wherever a client has put them: signed and encrypted JSON Web Tokens, also in lower case or
-// cut off, and the password in a URL.
-var secrets = regexp.MustCompile(`e[yw][\w-]{12,}\.e[yw][\w-]{8,}[\w.-]*|\bey[Jj][\w-]{17,}[\w.-]*|//[^/:@\s"]*:[^/@\s"]+@`)
+// cut off, the password in a URL, and shared access signatures and keys in their usual forms.
+var secrets = regexp.MustCompile(`e[yw][\w-]{12,}\.e[yw][\w-]{8,}[\w.-]*|\bey[Jj][\w-]{17,}[\w.-]*|//[^/:@\s"]*:[^/@\s"]+@|SharedAccessSignature s[^\s"\\]+|SharedAccessKey=[^;\s"\\]+`)
 
 // WithoutSecrets returns a text with Hidden in the place of tokens and of passwords in URLs.
 func WithoutSecrets(text string) string {
-	if !strings.Contains(text, "ey") && !strings.Contains(text, ".ew") && !strings.Contains(text, "@") {
+	if !strings.Contains(text, "ey") && !strings.Contains(text, ".ew") && !strings.Contains(text, "@") && !strings.Contains(text, "SharedAccess") {
 		return text
 	}
 	return secrets.ReplaceAllLiteralString(text, Hidden)

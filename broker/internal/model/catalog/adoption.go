@@ -7,7 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// differences returns the fields in which an object would change; before is nil when it does not exist. Of passwords
+// differences returns the fields in which an object would change; before is nil when it does not exist. Of passwords and keys
 // it reports only that another is set.
 func differences(before *object.Object, wanted object.Object) []object.Difference {
 	var was object.Object
@@ -20,6 +20,9 @@ func differences(before *object.Object, wanted object.Object) []object.Differenc
 	}
 	if wanted.Kind == object.KindUser && before != nil && Stored[object.UserSpec](before).PasswordHash != Stored[object.UserSpec](&wanted).PasswordHash {
 		out = append(out, object.Difference{Field: "password", Old: `"(one)"`, New: `"(another)"`})
+	}
+	if wanted.Kind == object.KindUser && before != nil && Stored[object.UserSpec](before).SealedKeys != Stored[object.UserSpec](&wanted).SealedKeys {
+		out = append(out, object.Difference{Field: "keys", Old: `"(one)"`, New: `"(another)"`})
 	}
 	if wanted.Kind == object.KindLink && before != nil && len(out) == 0 && !bytes.Equal(before.Spec, wanted.Spec) {
 		out = append(out, object.Difference{Field: "secrets", Old: `"(one)"`, New: `"(another)"`})

@@ -189,6 +189,9 @@ func checkUser(s *object.UserSpec) error {
 	if err := checkScram(s); err != nil {
 		return err
 	}
+	if err := checkKeys(s); err != nil {
+		return err
+	}
 	if err := s.CheckLogin(); err != nil {
 		return err
 	}
@@ -201,6 +204,17 @@ func checkUser(s *object.UserSpec) error {
 		return fmt.Errorf("limits.%w", err)
 	}
 	return checkTexts(s.DisplayName, s.Description)
+}
+
+// checkKeys refuses a shared access key in clear. The hub has sealed the valid ones.
+func checkKeys(s *object.UserSpec) error {
+	if key := cmp.Or(s.PrimaryKey, s.SecondaryKey); key != "" {
+		return fmt.Errorf("primaryKey and secondaryKey: %w", cmp.Or(object.CheckAccessKey(key), errors.New("only a running broker can encrypt a key")))
+	}
+	if len(s.SealedKeys.Primary) > longestUserEntry || len(s.SealedKeys.Secondary) > longestUserEntry {
+		return fmt.Errorf("sealedKeys must not be longer than %d bytes", longestUserEntry)
+	}
+	return nil
 }
 
 func checkTexts(displayName, description string) error {

@@ -29,6 +29,9 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 			return feature.Parameters, "tags or tracing of a virtual host"
 		}
 	case object.KindUser:
+		if hasField(o, "sealedKeys") {
+			return feature.Locks, "the shared access keys of a user"
+		}
 		if hasField(o, "disabled", "displayName", "description") {
 			return feature.Parameters, "disabled, displayName or description of a user"
 		}

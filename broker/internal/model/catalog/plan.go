@@ -354,7 +354,8 @@ func (d *Draft) locksOut(before, wanted *object.Object) bool {
 func hasPassword(user *object.Object) bool { return Stored[object.UserSpec](user).PasswordHash != "" }
 
 // setPassword replaces the password in a user's spec by its stored forms: the present ones if they are of the same
-// password, or if the spec has no password. Keys never outlive their hash.
+// password, or if the spec has no password. Keys of SCRAM never outlive their hash. Shared access keys stay unless the spec replaces or
+// removes them.
 func (d *Draft) setPassword(o *object.Object, present object.UserSpec) (err error) {
 	u := Stored[object.UserSpec](o)
 	switch {
@@ -376,7 +377,10 @@ func (d *Draft) setPassword(o *object.Object, present object.UserSpec) (err erro
 		return fmt.Errorf("hash password of user %q: %w", o.Name, err)
 	}
 	u.Previous = d.previous(u, present)
-	u.Password, u.NoPassword, u.OverlapSeconds = "", false, 0
+	if keys := &u.SealedKeys; !u.NoKeys {
+		keys.Primary, keys.Secondary = cmp.Or(keys.Primary, present.SealedKeys.Primary), cmp.Or(keys.Secondary, present.SealedKeys.Secondary)
+	}
+	u.Password, u.NoPassword, u.OverlapSeconds, u.NoKeys = "", false, 0, false
 	o.Spec = encode(u)
 	return nil
 }
