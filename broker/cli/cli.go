@@ -153,12 +153,14 @@ func showVersion(b Build, stdout io.Writer) *cobra.Command {
 
 // flags are the values of serve's flags; an empty one is not set.
 type flags struct {
-	config, data, user           string
-	listen                       []string
-	tlsCert, tlsKey, tlsClients  string
-	logFormat, logLevel          string
-	name, peerAddress, peerCerts string
-	join                         bool
+	config, data, user                   string
+	listen                               []string
+	tlsCert, tlsKey, tlsClients          string
+	logFormat, logLevel                  string
+	name, peerAddress, peerCerts         string
+	join                                 bool
+	dialect, emulatorKey, emulatorConfig string
+	encryptionKeyFile                    string
 
 	first      firstUser // of the environment
 	asRabbitMQ bool      // the program was started as rabbitmq-server
@@ -175,7 +177,7 @@ func serve(b Build, stderr io.Writer) *cobra.Command {
 			"TURNSTONE_DEFAULT_USER, _PASS, _PASS_FILE and _VHOST, or RABBITMQ_DEFAULT_…, name the first user.\n\n" +
 			"Without --config it reads the files of RabbitMQ that RABBITMQ_CONFIG_FILE and its kin name, or that are in " + variableRabbitMQ + ",\n" +
 			"or else the mosquitto.conf that " + variableMosquitto + " names.",
-		RunE: func(*cobra.Command, []string) error { return f.serve(b, stderr) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.serve(b, cmd.OutOrStdout(), stderr) },
 	}
 	cmd.Flags().StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE`; it is read again when it changes and on SIGHUP")
 	f.define(cmd)
@@ -186,11 +188,15 @@ func serve(b Build, stderr io.Writer) *cobra.Command {
 func (f *flags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.data, "data", "", "data `DIR` (default \"data\")")
-	set.StringArrayVar(&f.listen, "listen", nil, "listener `URL`: mqtt, mqtts, ws, wss, amqp, amqps, http, https, metrics or peer://HOST:PORT; repeatable, and replaces the default listeners")
+	set.StringArrayVar(&f.listen, "listen", nil, "listener `URL`: mqtt, mqtts, ws, wss, amqp, amqps, sb, http, https, metrics or peer://HOST:PORT; repeatable, and replaces the default listeners")
 	set.StringVar(&f.user, "user", "", "`NAME:PASSWORD` of an administrator of virtual host / to create when there is no user yet")
 	set.StringVar(&f.tlsCert, "tls-cert", "", "certificate `FILE` of every …s:// listener")
 	set.StringVar(&f.tlsKey, "tls-key", "", "key `FILE` of the certificate")
 	set.StringVar(&f.tlsClients, "tls-client-ca", "", "`FILE` with the authorities of client certificates")
+	set.StringVar(&f.dialect, "dialect", "", "`NAME` of the broker to stand in for: servicebus, for the emulator of Azure Service Bus")
+	set.StringVar(&f.emulatorKey, "emulator-key", "", "from `WHERE` the emulator's well-known key is accepted: never, loopback or always (default loopback with the dialect)")
+	set.StringVar(&f.emulatorConfig, "emulator-config", "", "the emulator's Config.json `FILE` (default $"+variableEmulatorConfig+" with the dialect)")
+	set.StringVar(&f.encryptionKeyFile, "encryption-key-file", "", "`FILE` with the secret that encrypts shared access keys; the same on all members of a cluster")
 	set.StringVar(&f.name, "name", "", "`NAME` of the node in its cluster (default the host name)")
 	set.StringVar(&f.peerAddress, "peer-address", "", "`HOST:PORT` at which other members reach the peer listener (default its own address)")
 	set.StringVar(&f.peerCerts, "peer-certs", "", "`DIR` with the certificates of the peer listener; see peer-certs")
@@ -206,7 +212,7 @@ func (f *flags) defineStopped(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE` of the broker")
 }
 
-func (f *flags) serve(b Build, stderr io.Writer) error {
+func (f *flags) serve(b Build, stdout, stderr io.Writer) error {
 	c, err := f.load()
 	if err != nil {
 		return manage.Usage(err)
@@ -219,6 +225,7 @@ func (f *flags) serve(b Build, stderr io.Writer) error {
 	defer signal.Stop(reload)
 	if c.Audit.Stdout {
 		signal.Ignore(syscall.SIGPIPE) // or a reader of the audit log that ends would end the broker
+		stdout = stderr                // that reader expects nothing but records
 	}
 	stayWithin(config.ProcessMemory())
 	keepHeadroom()
@@ -227,7 +234,7 @@ func (f *flags) serve(b Build, stderr io.Writer) error {
 	defer cancel()
 	o := server.Options{
 		Config: c, ConfigFile: f.config, Override: f.override, Reload: reload, GeneratedUser: f.generatedUser(c),
-		Version: b.Version, Commit: b.Commit, LogTo: stderr,
+		Version: b.Version, Commit: b.Commit, LogTo: stderr, PrintTo: stdout,
 		Notify: tellSystemd, Fatal: func() { os.Exit(exitFailed) }, Crashed: func() { os.Exit(exitCrash) },
 		Declared: f.foreign.declared, ControlSocket: os.Getenv(variableControl), Stop: cancel, OnStart: f.foreign.report,
 	}
@@ -324,6 +331,8 @@ func (f *flags) override(c config.Config) config.Config {
 	if len(f.listen) > 0 {
 		c.Listeners = f.listen
 	}
+	c.Auth.EncryptionKeyFile = cmp.Or(f.encryptionKeyFile, c.Auth.EncryptionKeyFile)
+	c = f.overrideDialect(c)
 	if name, password, ok := strings.Cut(f.user, ":"); ok {
 		first := config.BootstrapUser{Name: name, Password: password, Tags: []string{catalog.TagAdministrator}}
 		c.Auth.BootstrapUsers = append([]config.BootstrapUser{first}, c.Auth.BootstrapUsers...)
@@ -335,4 +344,18 @@ func (f *flags) override(c config.Config) config.Config {
 		}
 	}
 	return c
+}
+
+// variableEmulatorConfig is the emulator's own variable for its Config.json. Other programs use the name too, so it needs the dialect.
+const variableEmulatorConfig = "CONFIG_PATH"
+
+// overrideDialect is the part of override that concerns the dialect, whose listeners replace those that are chosen by then.
+func (f *flags) overrideDialect(c config.Config) config.Config {
+	c.Dialect = cmp.Or(f.dialect, c.Dialect)
+	c.ServiceBus.EmulatorKey = cmp.Or(f.emulatorKey, c.ServiceBus.EmulatorKey)
+	c.ServiceBus.EmulatorConfig = cmp.Or(f.emulatorConfig, c.ServiceBus.EmulatorConfig)
+	if c.Dialect == config.DialectServiceBus {
+		c.ServiceBus.EmulatorConfig = cmp.Or(c.ServiceBus.EmulatorConfig, os.Getenv(variableEmulatorConfig))
+	}
+	return c.WithDialect()
 }

@@ -173,7 +173,7 @@ func rabbitServer(b Build, stderr io.Writer) *cobra.Command {
 	f := flags{config: os.Getenv("TURNSTONE_CONFIG"), asRabbitMQ: true}
 	return &cobra.Command{
 		Use: "rabbitmq-server", Short: "Run the broker with RabbitMQ's files and variables", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return f.serve(b, stderr) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.serve(b, cmd.OutOrStdout(), stderr) },
 	}
 }
 

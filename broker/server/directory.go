@@ -30,6 +30,17 @@ const (
 	journalFolder = backup.JournalFolder
 	passwordsFile = "passwords.json"
 	restoreFile   = "restore.json"
+
+	encryptionKeyFile = "encryption.key"
+	clientEnvFile     = "client.env"
+	selfSignedFile    = "servicebus.crt"
+	selfSignedKeyFile = "servicebus.key"
+)
+
+// The modes of those files.
+const (
+	privateFile fs.FileMode = 0o600
+	publicFile  fs.FileMode = 0o644 // for clients, which may run as another user
 )
 
 // holder is the process that uses a data directory; it is the content of the lock file.
@@ -176,12 +187,24 @@ func makeIdentity(dir string) (string, error) {
 
 // writeRecord puts a file of JSON into place whole, or not at all.
 func writeRecord(dir, name string, record any) error {
+	content, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	return writeFile(dir, name, append(content, '\n'), privateFile)
+}
+
+// writeFile puts a file into place whole, or not at all.
+func writeFile(dir, name string, content []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(dir, name+".*")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // it was renamed, unless something failed that is reported
-	if err := json.NewEncoder(f).Encode(record); err != nil {
+	defer os.Remove(f.Name())                                         //nolint:errcheck // it was renamed, unless something failed that is reported
+	if _, err = f.Write(content); err == nil && mode != privateFile { // which a temporary file has
+		err = f.Chmod(mode)
+	}
+	if err != nil {
 		return errors.Join(err, f.Close())
 	}
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {

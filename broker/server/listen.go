@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -35,17 +36,37 @@ func answersHealth(scheme string) bool {
 // listenAdmin opens the listeners of the admin API and of metrics, so that health is answered while the broker recovers.
 func (s *Server) listenAdmin(ctx context.Context) error { return s.listen(ctx, answersHealth) }
 
-// listenClients opens the other listeners.
+// listenClients opens the other listeners, except for those of listenServiceBus.
 func (s *Server) listenClients(ctx context.Context) error {
 	s.sockets.Attach(s.hub, s.frontEnds)
 	s.onStop(s.sockets.CloseSilent)
-	return s.listen(ctx, func(scheme string) bool { return !answersHealth(scheme) && scheme != config.PeerScheme })
+	return s.listen(ctx, func(scheme string) bool {
+		return !answersHealth(scheme) && scheme != config.PeerScheme && scheme != config.ServiceBusScheme
+	})
 }
 
 // loadCertificates reads the TLS files for the first time, when they must be right.
 func (s *Server) loadCertificates(context.Context) error {
 	_, err := s.sockets.Certificates.Load()
 	return err
+}
+
+// bind opens the socket of an entry of config.Config.Listeners.
+func (s *Server) bind(ctx context.Context, raw string) (net.Listener, error) {
+	u, err := config.ParseListener(raw)
+	if err != nil {
+		return nil, err
+	}
+	network, address := "tcp", u.Host
+	if u.Scheme == "unix" {
+		network, address = "unix", u.Path
+	}
+	l, err := listener.Listen(ctx, network, address)
+	if err != nil {
+		return nil, fmt.Errorf("listen on %s: %w", raw, err)
+	}
+	s.bound = append(s.bound, client.Listener{Scheme: u.Scheme, Address: l.Addr().String()})
+	return l, nil
 }
 
 func (s *Server) listen(ctx context.Context, which func(scheme string) bool) error {
@@ -57,15 +78,10 @@ func (s *Server) listen(ctx context.Context, which func(scheme string) bool) err
 		if !which(u.Scheme) {
 			continue
 		}
-		network, address := "tcp", u.Host
-		if u.Scheme == "unix" {
-			network, address = "unix", u.Path
-		}
-		l, err := listener.Listen(ctx, network, address)
+		l, err := s.bind(ctx, raw)
 		if err != nil {
-			return fmt.Errorf("listen on %s: %w", raw, err)
+			return err
 		}
-		s.bound = append(s.bound, client.Listener{Scheme: u.Scheme, Address: l.Addr().String()})
 		switch {
 		case listener.Administrative(u.Scheme):
 			s.onStop(s.sockets.ServeRequests(u.Scheme, l, httpapi.OnListener(raw, &s.api), "h2", "http/1.1"))

@@ -55,6 +55,8 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_reload_failures_total", "Changed TLS or configuration files that could not be used.", m.server.reloadFailures.Load)
 	m.Gauge("turnstone_tls_certificate_not_after_seconds", "When the current certificate expires, in seconds since 1970; 0 without TLS.", m.server.sockets.Certificates.NotAfter)
 	m.Counter("turnstone_authentication_failures_total", "Logins with a wrong name, password or certificate.", m.hub.Authority().Failures)
+	m.Counter("turnstone_access_tokens_accepted_total", "Signatures, keys and tokens of Service Bus clients that were accepted.", m.hub.SharedAccess().Accepted.Load)
+	m.Counter("turnstone_access_tokens_refused_total", "Signatures, keys and tokens of Service Bus clients that were refused.", m.hub.SharedAccess().Refused.Load)
 	m.Counter("turnstone_password_verifications_total", "Passwords verified against a hash; cached ones are not counted.", m.hub.Authority().Verifications)
 	m.Counter("turnstone_rates_slowed_total", "Times that a rate limit slowed a publisher.", stats.RateSlowed.Load)
 	m.Counter("turnstone_rates_dropped_total", "Messages that were dropped or refused because of a rate.", stats.RateDropped.Load)

@@ -49,6 +49,8 @@ type Options struct {
 	Version       string
 	Commit        string
 	LogTo         io.Writer
+	// PrintTo gets the variables with which the clients of a dialect connect; nil is allowed.
+	PrintTo io.Writer
 	// Notify is called with true when every listener accepts or the node waits to join a cluster, and with false when the stop begins; nil is allowed.
 	Notify func(ready bool)
 	// Declared objects are brought into force at every start.
@@ -74,6 +76,7 @@ type Server struct {
 	level       *slog.LevelVar
 	settings    *settings
 	passwords   passwordFiles
+	encryption  *encryptionKey
 	provisioner provisioner
 	peers       *peers                  // nil for a single node
 	expelled    *expulsion              // which ended the previous server of this process; nil for the first
@@ -179,7 +182,7 @@ func (s *Server) notify(ready bool) {
 }
 
 func newServer(o Options) *Server {
-	s := &Server{options: o, level: new(slog.LevelVar)}
+	s := &Server{options: o, level: new(slog.LevelVar), encryption: newEncryptionKey(o.Config)}
 	s.logger = newLogger(o.LogTo, o.Config.Log, s.level)
 	s.settings, s.passwords.server, s.provisioner.server = &settings{server: s}, s, s
 	s.sockets = listener.New(listener.Options{
@@ -225,6 +228,7 @@ func (s *Server) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		s.takeDirectory,
 		s.loadCertificates,
+		s.encryption.check,
 		s.listenControl,
 		s.listenAdmin,
 		s.listenPeers,
@@ -246,6 +250,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.startManagement,
 		s.serveAdmin,
 		s.listenClients,
+		s.listenServiceBus,
 		s.watchFiles,
 		s.startSys,
 		s.startBans,
@@ -307,7 +312,7 @@ func (s *Server) openHub(ctx context.Context) error {
 	h, err := hub.Open(hub.Options{
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
 		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, Formats: formats, Selector: filter.Compiler(formats),
-		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version,
+		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version, EncryptionKey: s.encryption.read,
 	})
 	if err != nil {
 		return s.refusal(err)

@@ -18,8 +18,7 @@ import (
 
 // ServeRequests runs an HTTP server. Its stop lets requests end. Protocols are the names for ALPN.
 func (s *Set) ServeRequests(scheme string, l net.Listener, h http.Handler, protocols ...string) (stop func() error) {
-	server := s.newServer(scheme, s.trusted.forwarded(h))
-	server.IdleTimeout, server.ConnState = 2*time.Minute, followState
+	server := s.newRequestServer(scheme, h)
 	counted := &countedListener{l, s, scheme}
 	serve := func() error { return server.Serve(counted) }
 	if config.Secure(scheme) {
@@ -29,6 +28,17 @@ func (s *Set) ServeRequests(scheme string, l net.Listener, h http.Handler, proto
 		}
 		serve = func() error { return server.ServeTLS(counted, "", "") }
 	}
+	return s.runServer(scheme, server, serve)
+}
+
+// newRequestServer returns a server for connections of the type countedConn.
+func (s *Set) newRequestServer(scheme string, h http.Handler) *http.Server {
+	server := s.newServer(scheme, s.trusted.forwarded(h))
+	server.IdleTimeout, server.ConnState = 2*time.Minute, followState
+	return server
+}
+
+func (s *Set) runServer(scheme string, server *http.Server, serve func() error) (stop func() error) {
 	s.running.Go(func() { // ends when the server is shut down
 		if err := serve(); !errors.Is(err, http.ErrServerClosed) {
 			s.Logger.Error("listener ended", "scheme", scheme, "error", err)

@@ -88,7 +88,7 @@ func (c *countedConn) admit(from net.Addr) error {
 	}
 	c.account = b.OpenArrival(from)
 	err := c.account.Take(httpBytes, "a connection")
-	if err == nil && config.Secure(c.listener.scheme) {
+	if err == nil && (config.Secure(c.listener.scheme) || endpoint.TLSState(c.Conn) != nil) {
 		c.account.Add(endpoint.WrappedBytes)
 	}
 	return err

@@ -78,7 +78,7 @@ type Set struct {
 
 // New returns a set without listeners.
 func New(o Options) *Set {
-	s := &Set{Options: o, Certificates: newCertificates(o.Config.TLS), trusted: newTrusted(o.Config.ProxyProtocol.TrustedNetworks)}
+	s := &Set{Options: o, Certificates: NewCertificates(o.Config.TLS), trusted: newTrusted(o.Config.ProxyProtocol.TrustedNetworks)}
 	s.left = s.leave
 	s.SetLimit(o.Config.Limits.Connections)
 	return s
@@ -124,10 +124,7 @@ func (s *Set) ServeClients(ctx context.Context, name string, l net.Listener) (st
 	}
 	p := s.newPort(scheme)
 	p.name = name
-	s.running.Go(func() { // ends when the listener is closed
-		for p.accept(ctx, l) {
-		}
-	})
+	p.start(ctx, l)
 	return l.Close
 }
 
@@ -152,8 +149,15 @@ type port struct {
 	*Set
 	name   string // in the configuration
 	scheme string
-	own    []Route     // of the protocols that have the scheme; none for tcp, tls and unix, which serve all
+	own    []Route     // of the protocols that have the scheme; none for tcp, tls, unix and sb, which serve all
 	secure *tls.Config // nil without TLS
+	// requests takes the connections of HTTP. It is nil except for sb, where each client chooses whether it has TLS.
+	requests *handover
+}
+
+// A receiver takes connections over, as an endpoint.FrontEnd does.
+type receiver interface {
+	Serve(conn net.Conn, listener string, ended func())
 }
 
 func (s *Set) newPort(scheme string) *port {
@@ -164,13 +168,24 @@ func (s *Set) newPort(scheme string) *port {
 		}
 	}
 	if config.Secure(scheme) {
-		var names []string // clients that name no protocol are served, too
-		for _, r := range p.served() {
-			names = append(names, r.ALPN...)
-		}
-		p.secure = s.paced(s.Certificates.server(scheme, slices.Compact(names)...))
+		p.secure = s.paced(s.Certificates.server(scheme, p.protocolNames()...))
 	}
 	return p
+}
+
+// protocolNames returns the names for ALPN. Clients that name no protocol are served, too.
+func (p *port) protocolNames() (names []string) {
+	for _, r := range p.served() {
+		names = append(names, r.ALPN...)
+	}
+	return slices.Compact(names)
+}
+
+func (p *port) start(ctx context.Context, l net.Listener) {
+	p.running.Go(func() { // ends when the listener is closed
+		for p.accept(ctx, l) {
+		}
+	})
 }
 
 // served returns the routes that connections of the port may take.
@@ -213,7 +228,7 @@ func (p *port) welcome(ctx context.Context, socket net.Conn) {
 
 // prepare reads the header of the PROXY protocol, the TLS handshake and the first bytes, as far as the port needs them, and counts the
 // memory of the connection meanwhile. It returns no front end, and closes the connection, if a step fails.
-func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to endpoint.FrontEnd) {
+func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to receiver) {
 	account := p.hub.Budget().OpenArrival(conn.RemoteAddr())
 	defer func() {
 		if account.Close(); to == nil {
@@ -225,7 +240,16 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to endpo
 	}
 	timeout := p.hub.Limits().ConnectTimeout()
 	conn = p.trusted.unwrap(conn, timeout)
-	if p.secure != nil {
+	secure := p.secure != nil
+	if p.requests != nil {
+		sniffed, isTLS, err := p.sniffTLS(conn, timeout)
+		if err != nil {
+			p.logUndetected(conn, err)
+			return nil, nil
+		}
+		conn, secure = sniffed, isTLS
+	}
+	if secure {
 		account.Add(endpoint.WrappedBytes)
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
@@ -246,9 +270,13 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to endpo
 	}
 	sniffed, to, err := p.sniff(conn, timeout)
 	if err != nil {
-		p.Logger.Log(context.Background(), turnedAway(err), "cannot detect protocol of connection", "scheme", p.scheme, "peer", conn.RemoteAddr(), "error", err)
+		p.logUndetected(conn, err)
 	}
 	return sniffed, to
+}
+
+func (p *port) logUndetected(conn net.Conn, err error) {
+	p.Logger.Log(context.Background(), turnedAway(err), "cannot detect protocol of connection", "scheme", p.scheme, "peer", conn.RemoteAddr(), "error", err)
 }
 
 // turnedAway returns the level at which the log reports a connection that was not served: a client with the wrong port or

@@ -2,6 +2,7 @@ package listener
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -15,8 +16,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
-// sniff waits for the first bytes of a connection, which stay to be read. It returns the connection to continue with, and its front end.
-func (p *port) sniff(conn net.Conn, timeout time.Duration) (net.Conn, endpoint.FrontEnd, error) {
+// awaitFirst is peek within a time, or until CloseSilent.
+func (p *port) awaitFirst(conn net.Conn, timeout time.Duration, enough func(first []byte) bool) (first []byte, _ net.Conn, err error) {
 	p.silent.Store(conn, nil)
 	defer p.silent.Delete(conn)
 	if p.closing.Load() {
@@ -25,19 +26,39 @@ func (p *port) sniff(conn net.Conn, timeout time.Duration) (net.Conn, endpoint.F
 	if err := conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, nil, err
 	}
+	if first, conn, err = peek(conn, enough); err != nil {
+		return nil, nil, err
+	}
+	return first, conn, conn.SetReadDeadline(time.Time{})
+}
+
+// sniffTLS reports whether a connection begins with a TLS handshake. It returns the connection to continue with.
+func (p *port) sniffTLS(conn net.Conn, timeout time.Duration) (_ net.Conn, isTLS bool, err error) {
+	const handshakeRecord = 22 // RFC 8446 §5.1
+	first, conn, err := p.awaitFirst(conn, timeout, func([]byte) bool { return true })
+	if err != nil {
+		return nil, false, err
+	}
+	if isTLS = first[0] == handshakeRecord; isTLS && p.secure == nil {
+		return nil, false, errors.New("the client begins with TLS, which needs tls.certFile and tls.keyFile")
+	}
+	return conn, isTLS, nil
+}
+
+// sniff waits for the first bytes of a connection, which stay to be read. It returns the connection to continue with, and its receiver.
+func (p *port) sniff(conn net.Conn, timeout time.Duration) (net.Conn, receiver, error) {
 	var to endpoint.FrontEnd
-	first, conn, err := peek(conn, func(first []byte) (enough bool) {
+	first, conn, err := p.awaitFirst(conn, timeout, func(first []byte) (enough bool) {
 		to, enough = detect(p.served(), first)
 		return enough
 	})
-	if err == nil {
-		err = conn.SetReadDeadline(time.Time{})
-	}
 	switch {
 	case err != nil:
 		return nil, nil, err
 	case to != nil:
 		return conn, to, nil
+	case p.requests != nil && 'A' <= first[0] && first[0] <= 'Z': // a method
+		return conn, p.requests, nil
 	case p.own != nil: // the last protocol of the scheme tells the client what it expects
 		return conn, p.own[len(p.own)-1].FrontEnd, nil
 	}

@@ -26,7 +26,8 @@ type Certificates struct {
 	seen [][]byte // the contents that were tried last, nil when a file could not be read; guarded by mu
 }
 
-func newCertificates(files config.TLS) *Certificates {
+// NewCertificates returns the certificates of some files, which the caller loads.
+func NewCertificates(files config.TLS) *Certificates {
 	c := &Certificates{files: files, others: map[string]*Certificates{}}
 	for _, l := range files.Certificates {
 		files.CertFile, files.KeyFile = l.CertFile, l.KeyFile

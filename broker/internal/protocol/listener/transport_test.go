@@ -372,7 +372,7 @@ func TestCertificateOfAListener(t *testing.T) {
 	c.TLS.CertFile, c.TLS.KeyFile = issue("common")
 	certFile, keyFile := issue("public")
 	c.TLS.Certificates = []config.ListenerCertificate{{Listener: "mqtts", CertFile: certFile, KeyFile: keyFile}}
-	certs := newCertificates(c.TLS)
+	certs := NewCertificates(c.TLS)
 	if _, err := certs.Load(); err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package listener
 import (
 	"bufio"
 	"crypto/tls"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -16,7 +17,6 @@ import (
 
 // webSocket upgrades requests and serves the subprotocol that they name.
 func (s *Set) webSocket(listener string) http.Handler {
-	settings := s.Config.WebSocket
 	var names []string
 	byName := make(map[string]endpoint.FrontEnd)
 	for _, r := range s.routes {
@@ -26,12 +26,21 @@ func (s *Set) webSocket(listener string) http.Handler {
 	}
 	last := len(names) - 1
 	refusal := "subprotocol must be " + strings.Join(names[:last], ", ") + " or " + names[last]
-	slices.Sort(names)
+	upgrade := s.upgrade(listener, byName, refusal, func(*http.Request) bool { return false })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if settings.Path != "" && r.URL.Path != settings.Path {
+		if path := s.Config.WebSocket.Path; path != "" && r.URL.Path != path {
 			http.NotFound(w, r)
 			return
 		}
+		upgrade.ServeHTTP(w, r)
+	})
+}
+
+// upgrade returns a handler that passes WebSockets to the front ends of their subprotocols, and closes others with a refusal. A loopback
+// address does not count for a request that isRelayed.
+func (s *Set) upgrade(listener string, byName map[string]endpoint.FrontEnd, refusal string, isRelayed func(*http.Request) bool) http.Handler {
+	settings, names := s.Config.WebSocket, slices.Sorted(maps.Keys(byName))
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		upgrade := &hijacker{ResponseWriter: w}
 		ws, err := websocket.Accept(upgrade, r, &websocket.AcceptOptions{
 			Subprotocols: names, // [MQTT-6.0.0-4]
@@ -51,7 +60,9 @@ func (s *Set) webSocket(listener string) http.Handler {
 			conn.closeWith(websocket.StatusPolicyViolation, refusal) //nolint:errcheck // refused
 			return
 		}
-		to.Serve(newWebSocketConn(conn, r, settings.Origins), listener, func() {}) // which cannot be parked: it returns with the end
+		client := newWebSocketConn(conn, r, settings.Origins)
+		client.foreign = client.foreign || isRelayed(r)
+		to.Serve(client, listener, func() {}) // which cannot be parked: it returns with the end
 	})
 }
 

@@ -1,0 +1,175 @@
+package listener
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/crowd"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+)
+
+// A connection string of Service Bus has one port for AMQP and HTTP, and the clients differ in which of the two they encrypt. So an sb
+// listener looks at the first bytes twice: for a TLS handshake, and then for the protocol.
+
+const (
+	serviceBusWebSocketPath = "/$servicebus/websocket"
+	serviceBusHealthPath    = "/health"
+
+	// How long a request to an sb listener may take to arrive, and until its response is written.
+	requestTimeout  = 30 * time.Second
+	responseTimeout = 2 * time.Minute
+)
+
+// ServiceBus is what an sb listener serves beside the front ends.
+type ServiceBus struct {
+	// Certificates are nil if the listener has no TLS.
+	Certificates *Certificates
+	// Problems returns why the broker does not serve now, for the health check.
+	Problems func() []string
+	// API gets the other requests; see Credentials.
+	API http.Handler
+}
+
+// ServeServiceBus is ServeClients for an sb listener.
+func (s *Set) ServeServiceBus(ctx context.Context, name string, l net.Listener, o ServiceBus) (stop func() error) {
+	p := s.newPort(config.ServiceBusScheme)
+	p.name = name
+	p.requests = &handover{counted: countedListener{l, s, p.scheme}, conns: make(chan net.Conn), closed: make(chan struct{})}
+	if o.Certificates != nil {
+		p.secure = s.paced(o.Certificates.server(p.scheme, append(p.protocolNames(), "http/1.1")...))
+	}
+	server := s.newRequestServer(p.scheme, s.serviceBusRequests(name, o))
+	server.ReadTimeout, server.WriteTimeout = requestTimeout, responseTimeout
+	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return context.WithValue(ctx, tlsStateKey{}, endpoint.TLSState(conn.(*countedConn).Conn))
+	}
+	stopRequests := s.runServer(p.scheme, server, func() error { return server.Serve(p.requests) })
+	p.start(ctx, pausingListener{l, s.AcceptPause, crowd.NewLine()})
+	return func() error { return errors.Join(l.Close(), stopRequests()) }
+}
+
+// A handover is the listener of an HTTP server whose connections a port has accepted, counted and decrypted.
+type handover struct {
+	counted countedListener
+	conns   chan net.Conn // without a buffer: a connection waits for the server, or for closed
+	closed  chan struct{}
+	once    sync.Once
+}
+
+// Serve passes a connection to the server. The connection returns its place when it is closed.
+func (h *handover) Serve(conn net.Conn, _ string, _ func()) {
+	counted := &countedConn{Conn: conn, listener: &h.counted}
+	select {
+	case h.conns <- counted:
+	case <-h.closed:
+		counted.Close() //nolint:errcheck // refused
+	}
+}
+
+func (h *handover) Accept() (net.Conn, error) {
+	select {
+	case conn := <-h.conns:
+		return conn, nil
+	case <-h.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (h *handover) Close() error {
+	h.once.Do(func() { close(h.closed) })
+	return nil
+}
+
+func (h *handover) Addr() net.Addr { return h.counted.Addr() }
+
+// The keys in the context of a request to an sb listener.
+type (
+	tlsStateKey    struct{} // of a *tls.ConnectionState, which is nil without TLS
+	credentialsKey struct{}
+)
+
+// Credentials returns the Peer, Listener and Certificate of a request to ServiceBus.API. The peer is zero if its loopback address does not count.
+func Credentials(r *http.Request) auth.Credentials {
+	c, _ := r.Context().Value(credentialsKey{}).(auth.Credentials)
+	return c
+}
+
+// serviceBusRequests returns the handler of an sb listener.
+func (s *Set) serviceBusRequests(listener string, o ServiceBus) http.Handler {
+	byName := make(map[string]endpoint.FrontEnd)
+	for _, r := range s.routes {
+		if slices.Contains(r.Subprotocols, "amqp") {
+			byName["amqp"], byName["AMQPWSB10"] = r.FrontEnd, r.FrontEnd
+		}
+	}
+	machine, _ := os.Hostname() // empty if it is unknown
+	isRelayed := func(r *http.Request) bool { return isRelayed(r, machine) }
+	webSocket := s.upgrade(listener, byName, "subprotocol must be AMQPWSB10 or amqp", isRelayed)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = r.WithContext(r.Context()) // a copy
+		r.TLS, _ = r.Context().Value(tlsStateKey{}).(*tls.ConnectionState)
+		switch {
+		case strings.TrimSuffix(r.URL.Path, "/") == serviceBusWebSocketPath:
+			webSocket.ServeHTTP(w, r)
+		case isHealthCheck(r):
+			answerHealth(w, o.Problems())
+		default:
+			c := credentialsOf(r, s.Config.WebSocket.Origins, isRelayed(r))
+			c.Listener = listener
+			o.API.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), credentialsKey{}, c)))
+		}
+	})
+}
+
+// credentialsOf returns the address and the certificate of a request, as far as they count; see ambientCredentials.
+func credentialsOf(r *http.Request, origins []string, relayed bool) (c auth.Credentials) {
+	certificate, loopback := ambientCredentials(r, origins)
+	address, _ := netip.ParseAddrPort(r.RemoteAddr) // zero for none
+	if peer := address.Addr().Unmap(); !peer.IsLoopback() || loopback && !relayed {
+		c.Peer = peer
+	}
+	if r.TLS != nil && certificate {
+		c.Certificate = auth.PeerCertificate(*r.TLS)
+	}
+	return c
+}
+
+// isRelayed reports whether a request from a loopback address may have begun elsewhere: behind a proxy, or in a page whose owner has pointed
+// its name at this machine. A browser sends no Origin with such a page's GET.
+func isRelayed(r *http.Request, machine string) bool {
+	host := strings.ToLower((&url.URL{Host: r.Host}).Hostname())
+	isLocal := isLoopbackName(host) || strings.EqualFold(host, machine)
+	return !isLocal || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != ""
+}
+
+// isHealthCheck tells the emulator's health check from a request about a queue named health.
+func isHealthCheck(r *http.Request) bool {
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return reads && r.URL.Path == serviceBusHealthPath && r.Header["Authorization"] == nil && !r.URL.Query().Has("api-version")
+}
+
+func answerHealth(w http.ResponseWriter, problems []string) {
+	answer := struct {
+		Status  string `json:"status"`
+		Message string `json:"message"`
+	}{"healthy", "broker is ready"}
+	w.Header().Set("Content-Type", "application/json")
+	if len(problems) > 0 {
+		answer.Status, answer.Message = "unhealthy", strings.Join(problems, "; ")
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	json.NewEncoder(w).Encode(answer) //nolint:errcheck // the peer is gone
+}

@@ -1,0 +1,80 @@
+package server
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+const (
+	// selfSignedLifetime is below the 825 days beyond which macOS trusts no certificate.
+	selfSignedLifetime = 800 * 24 * time.Hour
+	// selfSignedRenewal is how long before its expiry a start replaces the certificate.
+	selfSignedRenewal = 30 * 24 * time.Hour
+)
+
+// ensureSelfSigned leaves a certificate for some listeners in a directory, with its key. A present one stays while it has their ports.
+// It is no authority, so trusting it gives its key no power over other names.
+func ensureSelfSigned(dir string, addresses []netip.AddrPort) error {
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, selfSignedFile), filepath.Join(dir, selfSignedKeyFile))
+	lacks := func(a netip.AddrPort) bool { return !slices.Contains(pair.Leaf.DNSNames, withPort("localhost", a)) }
+	if err == nil && time.Until(pair.Leaf.NotAfter) > selfSignedRenewal && !slices.ContainsFunc(addresses, lacks) {
+		return nil
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	template := selfSignedTemplate(addresses)
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return err
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
+	if err := writeFile(dir, selfSignedKeyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), privateFile); err != nil {
+		return err
+	}
+	return writeFile(dir, selfSignedFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), publicFile)
+}
+
+func selfSignedTemplate(addresses []netip.AddrPort) *x509.Certificate {
+	hosts := []string{"localhost"}
+	if name, err := os.Hostname(); err == nil && name != "" && !strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
+		hosts = slices.Compact(append(hosts, strings.ToLower(name)))
+	}
+	c := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: "Turnstone on localhost"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(selfSignedLifetime),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
+		DNSNames: slices.Clone(hosts), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+	}
+	for _, a := range addresses {
+		for _, host := range hosts {
+			c.DNSNames = append(c.DNSNames, withPort(host, a)) // Microsoft's Go client verifies the name with its port
+		}
+		if ip := net.IP(a.Addr().AsSlice()); !ip.IsUnspecified() && !slices.ContainsFunc(c.IPAddresses, ip.Equal) {
+			c.IPAddresses = append(c.IPAddresses, ip)
+		}
+	}
+	return c
+}
+
+func withPort(host string, of netip.AddrPort) string {
+	return host + ":" + strconv.Itoa(int(of.Port()))
+}

@@ -1,0 +1,130 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// serviceBusAPI returns the handler of the administration API on sb listeners. listener.Credentials has the origin of its requests.
+func (s *Server) serviceBusAPI() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "the administration API of Service Bus is not implemented", http.StatusNotImplemented)
+	})
+}
+
+// listenServiceBus opens the sb listeners. They serve when all ports are known, since a generated certificate names them.
+func (s *Server) listenServiceBus(ctx context.Context) error {
+	s.hub.SharedAccess().SetAudit(s.audit.Load())
+	names := slices.DeleteFunc(slices.Clone(s.options.Config.Listeners), func(l string) bool { return !config.IsServiceBus(l) })
+	if len(names) == 0 {
+		return nil
+	}
+	var sockets []net.Listener
+	var addresses []netip.AddrPort
+	abandon := func(err error) error {
+		for _, l := range sockets {
+			err = errors.Join(err, l.Close())
+		}
+		return err
+	}
+	for _, name := range names {
+		l, err := s.bind(ctx, name)
+		if err != nil {
+			return abandon(err)
+		}
+		sockets, addresses = append(sockets, l), append(addresses, l.Addr().(*net.TCPAddr).AddrPort())
+	}
+	certificates, generated, err := s.serviceBusCertificates(addresses)
+	if err == nil && s.options.Config.Dialect == config.DialectServiceBus {
+		err = s.tellClients(addresses, generated)
+	}
+	if err != nil {
+		return abandon(err)
+	}
+	s.warnOfEmulatorKey()
+	o := listener.ServiceBus{Certificates: certificates, Problems: s.problems, API: s.serviceBusAPI()}
+	for i, l := range sockets {
+		s.onStop(s.sockets.ServeServiceBus(ctx, names[i], l, o))
+	}
+	return nil
+}
+
+// serviceBusCertificates returns the certificates of the sb listeners, nil for none, and the file of a generated certificate.
+func (s *Server) serviceBusCertificates(addresses []netip.AddrPort) (_ *listener.Certificates, generated string, err error) {
+	c := s.options.Config
+	isOwn := func(l config.ListenerCertificate) bool { return l.Listener == config.ServiceBusScheme }
+	switch {
+	case c.TLS.CertFile != "" || slices.ContainsFunc(c.TLS.Certificates, isOwn):
+		return s.sockets.Certificates, "", nil
+	case c.Dialect != config.DialectServiceBus:
+		return nil, "", nil
+	}
+	dir, err := filepath.Abs(c.DataDir)
+	if err == nil {
+		err = ensureSelfSigned(dir, addresses)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("generate a certificate for the sb listeners: %w", err)
+	}
+	files := c.TLS
+	files.CertFile, files.KeyFile, files.Certificates = filepath.Join(dir, selfSignedFile), filepath.Join(dir, selfSignedKeyFile), nil
+	certificates := listener.NewCertificates(files)
+	_, err = certificates.Load()
+	return certificates, files.CertFile, err
+}
+
+// tellClients prints the variables with which clients connect, and writes them into the data directory.
+func (s *Server) tellClients(addresses []netip.AddrPort, certificate string) error {
+	var lines strings.Builder
+	set := func(name, value string) {
+		lines.WriteString(name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'\n")
+	}
+	if s.hub.Configuration().EmulatorKey() != config.EmulatorKeyNever {
+		const plain = true
+		set("SERVICEBUS_CONNECTION_STRING", object.ConnectionString(endpointOf(addresses), auth.EmulatorKeyName, sas.EmulatorKey, plain))
+	}
+	if certificate != "" {
+		set("SERVICEBUS_CA_FILE", certificate)
+	}
+	if err := writeFile(s.options.Config.DataDir, clientEnvFile, []byte(lines.String()), publicFile); err != nil {
+		s.logger.Warn("cannot write "+clientEnvFile, "error", err) // a broker on a full disk has to start
+	}
+	if s.options.PrintTo == nil {
+		return nil
+	}
+	_, err := io.WriteString(s.options.PrintTo, lines.String())
+	return err
+}
+
+// endpointOf returns the host and port by which a client on this machine reaches one of some listeners. It leaves the default port out.
+func endpointOf(addresses []netip.AddrPort) string {
+	portOf := func(a netip.AddrPort) string { return strconv.Itoa(int(a.Port())) }
+	a := addresses[max(0, slices.IndexFunc(addresses, func(a netip.AddrPort) bool { return portOf(a) == config.ServiceBusPort }))]
+	host := a.Addr().Unmap().String()
+	if a.Addr().Unmap().IsUnspecified() || host == "127.0.0.1" || host == "::1" {
+		host = "localhost"
+	}
+	return strings.TrimSuffix(net.JoinHostPort(host, portOf(a)), ":"+config.ServiceBusPort)
+}
+
+func (s *Server) warnOfEmulatorKey() {
+	if c := s.hub.Configuration(); c.EmulatorKey() == config.EmulatorKeyAlways {
+		s.logger.Warn("the emulator's well-known key is accepted from every address: whoever reaches an sb listener can read, write and delete everything in the virtual host",
+			"vhost", c.ServiceBus.DefaultVirtualHost())
+	}
+}
