@@ -33,6 +33,8 @@ type userToAdd struct {
 	administrator  bool
 	vhost          string
 	grant          bool // grant the virtual host also to an existing user
+	withKey        bool // a generated shared access key takes the place of the password
+	endpoint       manage.Endpoint
 }
 
 func addUser(stdout io.Writer) *cobra.Command {
@@ -54,13 +56,19 @@ func addUser(stdout io.Writer) *cobra.Command {
 	r.target.AddFlags(cmd)
 	cmd.Flags().BoolVar(&u.administrator, "administrator", false, "let the user manage the broker, too")
 	cmd.Flags().StringVar(&u.vhost, "vhost", object.DefaultVirtualHost, "virtual host `NAME` in which the user may do everything")
+	cmd.Flags().BoolVar(&u.withKey, "key", false, "generate a shared access key instead of setting a password, and print its connection string")
+	u.endpoint.AddFlags(cmd.Flags())
 	return cmd
 }
 
 // read takes name and password from an argument, or the password from standard input.
 func (u *userToAdd) read(arg string, stdin io.Reader) error {
 	var given bool
-	if u.name, u.password, given = strings.Cut(arg, ":"); !given {
+	u.name, u.password, given = strings.Cut(arg, ":")
+	if u.withKey && !given && u.name != "" {
+		return nil
+	}
+	if !given {
 		line, err := bufio.NewReader(stdin).ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
@@ -78,7 +86,9 @@ func (u *userToAdd) add(ctx context.Context, c *client.Client, stdout io.Writer)
 	if err != nil {
 		return err
 	}
-	spec.Password = u.password
+	if spec.Password = u.password; u.withKey {
+		spec.PrimaryKey = object.NewAccessKey()
+	}
 	if u.administrator && !slices.Contains(spec.Tags, catalog.TagAdministrator) {
 		spec.Tags = append(spec.Tags, catalog.TagAdministrator)
 	}
@@ -86,7 +96,11 @@ func (u *userToAdd) add(ctx context.Context, c *client.Client, stdout io.Writer)
 	if err != nil {
 		return err
 	}
-	return applyChanges(ctx, c, stdout, changes)
+	if err := applyChanges(ctx, c, stdout, changes); err != nil || !u.withKey {
+		return err
+	}
+	_, err = fmt.Fprintln(stdout, u.endpoint.ConnectionString(u.name, spec.PrimaryKey))
+	return err
 }
 
 // applyChanges applies changes and prints the outcome of each. A change that failed is an error.

@@ -27,7 +27,7 @@ var userTable = layout[entry[object.UserSpec]]{
 
 func users() verb {
 	v := subject("users", "List, add, change and delete users",
-		userTable.list("users", entries[object.UserSpec](object.KindUser), nil), showUser(), addUser(), changePassword(), setUser(),
+		userTable.list("users", entries[object.UserSpec](object.KindUser), nil), showUser(), addUser(), changePassword(), setKey(), setUser(),
 		deleteObject(ofKind(object.KindUser), "USER", "Delete a user with its permissions, and close its connections", "rm"), clearCache())
 	v.long = "A new user has no permissions: see \"turnstone permissions\"."
 	return v

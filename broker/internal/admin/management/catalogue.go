@@ -3,6 +3,7 @@ package management
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"unsafe"
@@ -45,11 +46,25 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 }
 
 // shown returns an object as the caller may have it: only administrators get the hashes and keys of passwords, and the secrets of links.
+// No caller gets the shared access keys of a user.
 func (c *Caller) shown(o object.Object) object.Object {
-	if c.Has(Administrator) {
+	if !c.Has(Administrator) {
+		return WithoutPasswords(o)
+	}
+	if o.Kind != object.KindUser {
 		return o
 	}
-	return WithoutPasswords(o)
+	u := catalog.Stored[object.UserSpec](&o)
+	if u.SealedKeys == (object.SealedKeys{}) {
+		return o
+	}
+	u.SealedKeys = object.SealedKeys{}
+	spec, err := json.Marshal(u)
+	if err != nil {
+		return WithoutPasswords(o)
+	}
+	o.Spec = spec
+	return o
 }
 
 // WithoutPasswords returns an object without the fields from which a password could be guessed, and with the secrets of a link hidden.
