@@ -39,7 +39,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long image kills-long soak-long exhaustion cluster-long cluster-random; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus image kills-long soak-long exhaustion cluster-long cluster-random; }
 tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -196,7 +196,7 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server
   hack/rabbitmq
   hack/tool -path versitygw
-  in_test ./conformance/...
+  in_test -skip '^Test(Go|JavaScript)SDK' ./conformance/...   # those are the step servicebus
 }
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
@@ -206,6 +206,11 @@ step_cluster-clients() { ## some of the clients' tests on three nodes
 step_cluster-clients-long() { ## all of them
   client_libraries
   in_test -parallel 8 ./conformance/{amqp091,amqp10,mqtt,login,link} -args -conformance.cluster
+}
+step_servicebus() { ## the live tests of the Go SDK for Service Bus and scenarios of the JavaScript SDK, on one node and on three
+  node_modules test/conformance/servicebus/js --ignore-scripts
+  in_test -p 1 -timeout 1h ./conformance/servicebus/...
+  in_test -p 1 -timeout 1h ./conformance/servicebus/... -args -conformance.cluster
 }
 step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
   in_test ./health
