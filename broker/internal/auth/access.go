@@ -130,6 +130,12 @@ func (a *Access) Configure(r Resource, name string) error {
 	return nil
 }
 
+// ConfiguresFreely reports whether Configure is known to allow every name.
+func (a *Access) ConfiguresFreely() bool {
+	p := a.permission()
+	return p == everything || p != nil && len(p.roles) == 0 && matchesAll(p.spec.Configure)
+}
+
 // Write reports whether the peer may publish to an exchange, or bind to an exchange or a queue.
 func (a *Access) Write(r Resource, name string) error {
 	if p := a.permission(); p == nil || !p.write(resourceName(name)) {

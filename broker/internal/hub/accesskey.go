@@ -18,29 +18,25 @@ func (h *Hub) SharedAccess() *sas.Verifier { return h.sharedAccess }
 // keyring is the hub as it finds and stores shared access keys.
 type keyring struct{ *Hub }
 
-// lookUp is a sas.Lookup by exact names.
+// lookUp is a sas.Lookup.
 func (h keyring) lookUp(vhost, path string) (name string, metadata map[string]any, ok bool) {
 	v, err := h.VirtualHost(vhost)
 	if err != nil {
 		return "", nil, false
 	}
-	exchange, ok := v.router.Exchange(path)
-	arguments := exchange.Arguments
-	if q := v.Queues.Lookup(path); q != nil && !ok {
-		arguments, ok = q.Spec().Arguments, true
-	}
-	metadata, _ = arguments[object.Metadata].(map[string]any)
-	return path, metadata, ok
+	n, _, ok := v.lookUpAnyCase(path)
+	metadata, _ = n.Arguments[object.Metadata].(map[string]any)
+	return n.Name, metadata, ok
 }
 
-// isQueue reports whether an entity is a queue. An exchange of the same name comes first, as in lookUp.
+// isQueue reports whether an entity is a queue.
 func (h keyring) isQueue(vhost, name string) bool {
 	v, err := h.VirtualHost(vhost)
 	if err != nil {
 		return false
 	}
-	_, isExchange := v.router.Exchange(name)
-	return !isExchange && v.Queues.Lookup(name) != nil
+	n, _, _ := v.lookUpAnyCase(name)
+	return n.Queue != nil
 }
 
 // seal returns changes in which the keys of users are encrypted, so that they reach no other node and no log in clear. It leaves invalid

@@ -18,6 +18,11 @@ import (
 // everyTopic is the filter of messages whose routing keys are not known.
 const everyTopic = "#"
 
+// MayForwardAll reports whether a user may have messages with any topic forwarded to an exchange.
+func (v *VirtualHost) MayForwardAll(access *auth.Access, exchange string) error {
+	return v.mayForward(access, exchange, everyTopic)
+}
+
 // mayForward reports whether a user may have messages forwarded to an exchange; filter, in MQTT form, matches their topics.
 func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) error {
 	if err := access.Write(auth.OnExchange, exchange); err != nil {

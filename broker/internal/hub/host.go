@@ -31,6 +31,7 @@ type VirtualHost struct {
 	router     *routerTable
 	policies   policy.Set
 	objects    *budget.Account // see size.go
+	directory  directory
 
 	policyChanges atomic.Uint64 // see Queues.makeInMemory
 	connections   atomic.Int64  // counted by Connect

@@ -60,8 +60,10 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 	v.objects.Add(storedSize(c.After) - storedSize(c.Before))
 	switch o.Kind {
 	case object.KindExchange:
+		v.directory.follow(c)
 		return v.Exchanges.install(c, o)
 	case object.KindQueue:
+		v.directory.follow(c)
 		return v.Queues.install(c, o)
 	case object.KindBinding:
 		return v.Exchanges.installBinding(c, o)
@@ -135,6 +137,8 @@ func (xs *Exchanges) install(c catalog.Change, o *object.Object) error {
 		xs.expect(spec)
 		xs.postChange(c, func(r *routerTable) error { return r.Declare(o.Name, spec) })
 		xs.followPolicies(o.Name, spec)
+	default:
+		xs.host.router.Post(func(r *routerTable) { r.SetArguments(o.Name, spec.Arguments) })
 	}
 	return nil
 }

@@ -193,6 +193,13 @@ func (s *Store) Get(k object.Key) (object.Object, bool) {
 	return s.state.Get(k)
 }
 
+// GetAnyCase is catalog.State.GetAnyCase.
+func (s *Store) GetAnyCase(vhost, name string) (object.Object, bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.state.GetAnyCase(vhost, name)
+}
+
 // IDOf returns the id of an object, which may be transient; zero if there is none.
 func (s *Store) IDOf(k object.Key) uint64 {
 	s.mu.RLock()

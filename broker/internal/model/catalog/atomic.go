@@ -14,9 +14,10 @@ func IsAtomic(changes []object.Change) bool {
 
 // planAtomically plans all changes, or gives all of them the first refusal.
 func (d *Draft) planAtomically(a Arrangement) ([]object.Result, error) {
-	if i := slices.IndexFunc(a.Changes, d.isOutdated); i >= 0 {
+	if i := slices.IndexFunc(a.Changes, func(c object.Change) bool { return d.isOutdated(c, a.Changes) }); i >= 0 {
 		return a.refuseAll(refused(a.Changes[i].Key, object.ReasonChanged, "it does not have the expected revision: read it again")), nil
 	}
+	a.DeleteLast()
 	trial := *d // its slices only grow
 	trial.changed, trial.lifetimes, trial.created = maps.Clone(d.changed), maps.Clone(d.lifetimes), maps.Clone(d.created)
 	trial.queues, trial.admins = maps.Clone(d.queues), maps.Clone(d.admins)
@@ -42,14 +43,14 @@ func (a Arrangement) refuseAll(cause object.Result) []object.Result {
 	return a.Results
 }
 
-// isOutdated reports whether a change expects another revision of its object.
-func (d *Draft) isOutdated(c object.Change) bool {
+// isOutdated reports whether one of some changes expects another revision of its object, or would create a namesake.
+func (d *Draft) isOutdated(c object.Change, all []object.Change) bool {
 	if c.IfRevision == nil {
 		return false
 	}
 	o := d.get(c.Key)
 	if o == nil {
-		return *c.IfRevision != 0
+		return *c.IfRevision != 0 || c.Delete == "" && d.hasNamesake(&c.Object, all)
 	}
 	return d.changed[c.Key] != nil || o.Revision != *c.IfRevision
 }

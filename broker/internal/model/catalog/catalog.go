@@ -31,6 +31,7 @@ type State struct {
 	children map[object.Key]map[object.Key]struct{}
 	queues   map[string]int // count by virtual host, without transient ones
 	admins   map[string]struct{}
+	aliases  map[object.Key][]*object.Object // sorted; see alias.go
 
 	digests *digests
 }
@@ -45,6 +46,7 @@ func New() *State {
 		queues:    make(map[string]int),
 		digests:   new(digests),
 		admins:    make(map[string]struct{}),
+		aliases:   make(map[object.Key][]*object.Object),
 	}
 }
 
@@ -108,6 +110,7 @@ func (s *State) link(o *object.Object, life *Lifetime) {
 		s.byKind[o.Kind] = make(map[*object.Object]*Lifetime)
 	}
 	s.objects[o.Key], s.byKind[o.Kind][o] = o, life
+	s.linkAlias(o)
 	for _, p := range parents(o) {
 		if s.children[p] == nil {
 			s.children[p] = make(map[object.Key]struct{})
@@ -130,6 +133,7 @@ func (s *State) link(o *object.Object, life *Lifetime) {
 func (s *State) unlink(o *object.Object) {
 	delete(s.objects, o.Key)
 	delete(s.byKind[o.Kind], o)
+	s.unlinkAlias(o)
 	for _, p := range parents(o) {
 		delete(s.children[p], o.Key)
 		if len(s.children[p]) == 0 {

@@ -368,7 +368,11 @@ func CheckExchange(s object.ExchangeSpec, strict Strictness) error {
 		return fmt.Errorf("an exchange of type %s needs the argument %q, a number from 1", s.Type, object.FederationMaxHops)
 	}
 	for name := range s.Arguments {
-		if strict == RefuseUnknown && strings.HasPrefix(name, "x-") && name != object.DelayedType && s.Type != object.ExchangeFederation {
+		if name == object.Metadata {
+			if err := table(s.Arguments, name); err != nil {
+				return err
+			}
+		} else if strict == RefuseUnknown && strings.HasPrefix(name, "x-") && name != object.DelayedType && s.Type != object.ExchangeFederation {
 			return fmt.Errorf("argument %q of exchanges is not supported: leave it out", name)
 		}
 	}

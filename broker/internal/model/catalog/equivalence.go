@@ -39,11 +39,12 @@ var uncompared = map[string][]string{
 	},
 }
 
-// Exchange returns the first argument, in the order of names, in which two declarations of an exchange differ.
+// Exchange returns the first argument, in the order of names, in which two declarations of an exchange differ. Its object.Metadata
+// changes in place, and does not count.
 func (e Equivalence) Exchange(received, current object.Arguments) (name string, differ bool) {
 	return received.DifferIn(current, func(name string) bool {
 		ignored := e.Redeclaration && name != object.AlternateExchange
-		return e.Strict == RefuseUnknown || slices.Contains(object.ExchangeArguments, name) && !ignored
+		return e.Strict == RefuseUnknown && name != object.Metadata || slices.Contains(object.ExchangeArguments, name) && !ignored
 	})
 }
 
@@ -80,7 +81,7 @@ func UnknownQueueArguments(a object.Arguments) []string {
 // UnknownExchangeArguments returns the names of those arguments that begin with x- and that exchanges do not know.
 func UnknownExchangeArguments(a object.Arguments) []string {
 	return unknown(a, func(name string) bool {
-		return slices.Contains(object.ExchangeArguments, name) || name == internalPurpose
+		return slices.Contains(object.ExchangeArguments, name) || name == internalPurpose || name == object.Metadata
 	})
 }
 

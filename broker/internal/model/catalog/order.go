@@ -43,7 +43,7 @@ func Arrange(changes []object.Change) Arrangement {
 	return a
 }
 
-// DeleteLast moves the deletions of virtual hosts and their topology behind the wanted objects, for an order that is cut into portions.
+// DeleteLast moves the deletions of virtual hosts and their topology behind the wanted objects, for an order that takes effect step by step.
 // An exchange whose bindings are replaced would otherwise drop messages in between, or be deleted with its last binding.
 func (a Arrangement) DeleteLast() {
 	rank := func(i int) int {

@@ -199,6 +199,17 @@ func (t *Table[T]) SetAlternate(name, alternate string) {
 	}
 }
 
+// SetArguments replaces the arguments of an exchange by ones that route in the same way. An exchange that does not exist is ignored.
+func (t *Table[T]) SetArguments(name string, args object.Arguments) {
+	t.lock()
+	defer t.unlock()
+	if x := t.exchanges[name]; x != nil {
+		t.account.Add(ExchangeSize(name, args) - ExchangeSize(name, x.spec.Arguments))
+		x.spec.Arguments = args
+		t.generation.Add(1)
+	}
+}
+
 func (t *Table[T]) add(name string, spec object.ExchangeSpec, alternate string) {
 	x := &exchange[T]{endpoint: endpoint[T]{name: name}, spec: spec, alternate: alternate, index: newIndex[T](spec)}
 	x.exchange = x
