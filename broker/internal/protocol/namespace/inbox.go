@@ -1,7 +1,9 @@
 package namespace
 
 import (
+	"cmp"
 	"context"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -17,21 +19,53 @@ func (ns Namespace) ExistingInbox(topic *Entity) *hub.Queue {
 	return ns.Host.Queues.Lookup(topic.Name + inboxSuffix)
 }
 
+func isInbox(name string) bool { return strings.HasSuffix(name, inboxSuffix) }
+
 // Inbox returns the inbox of a topic, which it declares if need be. The caller has checked that the user may send to the topic.
 func (ns Namespace) Inbox(ctx context.Context, topic *Entity) (*hub.Queue, error) {
 	if q := ns.ExistingInbox(topic); q != nil {
 		return q, nil
 	}
-	a := object.Arguments{object.Scheduling: true, object.ForwardExchange: topic.Name}
-	if ms, _, _ := topic.metadata().Int(keyDuplicateWindow); ms > 0 {
-		a[object.DuplicateWindow] = ms
-	}
-	o, err := object.New(object.KindQueue, ns.Host.Name(), topic.Name+inboxSuffix, object.QueueSpec{Durable: true, Arguments: a})
+	err := retry(ctx, func() error {
+		exchange, ok := ns.stored(object.KindExchange, topic.Name)
+		if !ok {
+			return ErrNotFound(topic.Name)
+		}
+		if ns.ExistingInbox(topic) != nil {
+			return nil
+		}
+		spec, err := object.Decode[object.ExchangeSpec](exchange)
+		if err != nil {
+			return err
+		}
+		inbox := object.QueueSpec{Durable: true, Arguments: object.Arguments{object.Scheduling: true, object.ForwardExchange: topic.Name}}
+		followWindow(inbox.Arguments, spec.Arguments)
+		// The revision of the exchange keeps the inbox from outliving its topic, and from having an old window.
+		return ns.edit(ctx, hub.Edit{Changes: []object.Change{replacement(exchange, spec), ns.creation(object.KindQueue, topic.Name+inboxSuffix, inbox)}})
+	})
 	if err != nil {
 		return nil, err
 	}
-	if _, err := ns.Hub.Apply(ctx, "", []object.Change{{Object: o}}, hub.ApplyOptions{}); err != nil {
-		return nil, err
+	return ns.Host.Queues.Get(topic.Name+inboxSuffix, 0)
+}
+
+// followWindow gives the arguments of an inbox the duplicate window in the arguments of its topic.
+func followWindow(inbox, topic object.Arguments) {
+	delete(inbox, object.DuplicateWindow)
+	if ms, _, _ := (&Entity{Arguments: topic}).metadata().Int(keyDuplicateWindow); ms > 0 {
+		inbox[object.DuplicateWindow] = ms
 	}
-	return ns.Host.Queues.Get(o.Name, 0)
+}
+
+// inboxChange returns the change that keeps the inbox of a topic, if there is one, in step with the topic's new arguments.
+func (ns Namespace) inboxChange(topic string, a object.Arguments) (object.Change, error) {
+	inbox, ok := ns.stored(object.KindQueue, topic+inboxSuffix)
+	if !ok {
+		return absence(inbox.Key), nil
+	}
+	spec, err := object.Decode[object.QueueSpec](inbox)
+	if spec.Arguments != nil {
+		followWindow(spec.Arguments, a)
+	}
+	return replacement(inbox, spec), cmp.Or(err, checkUnowned(inbox))
 }

@@ -25,6 +25,14 @@ type Namespace struct {
 	Hub    *hub.Hub
 	Host   *hub.VirtualHost
 	Access *auth.Access
+
+	own      bool          // see Own
+	recorder auth.Recorder // of an own namespace
+}
+
+// Own returns a virtual host as the broker's own configuration sees it: no permission applies. The recorder may be nil.
+func Own(h *hub.Hub, host *hub.VirtualHost, recorder auth.Recorder) Namespace {
+	return Namespace{Hub: h, Host: host, own: true, recorder: recorder}
 }
 
 // A Kind is the kind of an entity.
@@ -36,6 +44,8 @@ const (
 	Topic
 	Subscription
 )
+
+func (k Kind) String() string { return [...]string{"Entity", "Queue", "Topic", "Subscription"}[k] }
 
 // subscriptions stands between the names of a topic and of its subscription.
 const subscriptions = "/Subscriptions/"
@@ -55,20 +65,48 @@ func ErrNotFound(path string) error {
 }
 
 // Find returns the entity at a path, which may be in another case than its name. It checks no permission.
-func (ns Namespace) Find(_ context.Context, path string) (*Entity, error) {
-	if x, ok := ns.Hub.Catalog().Get(object.Key{Kind: object.KindExchange, VirtualHost: ns.Host.Name(), Name: path}); ok {
-		spec, err := object.Decode[object.ExchangeSpec](x)
-		return &Entity{Kind: Topic, Name: path, Arguments: spec.Arguments}, err
+func (ns Namespace) Find(ctx context.Context, path string) (*Entity, error) {
+	n, ok, err := ns.Host.FindAnyCase(ctx, path)
+	switch {
+	case err != nil:
+		return nil, err
+	case !ok || n.Queue != nil && isInbox(n.Name):
+		return nil, ErrNotFound(path)
+	case n.Queue == nil:
+		return &Entity{Kind: Topic, Name: n.Name, Arguments: n.Arguments}, nil
 	}
-	e := &Entity{Kind: Queue, Name: path}
-	if at := strings.LastIndex(strings.ToLower(path), strings.ToLower(subscriptions)); at > 0 {
-		e.Kind, e.Topic, e.Name = Subscription, path[:at], path[:at]+subscriptions+path[at+len(subscriptions):]
+	e := &Entity{Kind: Queue, Name: n.Name, Queue: n.Queue, Arguments: ns.Host.Queues.PoliciesOf(n.Queue).Arguments}
+	if topic, _, ok := cutSubscription(n.Name); ok {
+		e.Kind, e.Topic = Subscription, topic
 	}
-	if e.Queue = ns.Host.Queues.Lookup(e.Name); e.Queue == nil || e.Queue.Exclusive() {
+	return e, nil
+}
+
+// FindKind is Find for one kind of entity.
+func (ns Namespace) FindKind(ctx context.Context, kind Kind, path string) (*Entity, error) {
+	e, err := ns.Find(ctx, path)
+	if err == nil && e.Kind != kind {
 		return nil, ErrNotFound(path)
 	}
-	e.Arguments = ns.Host.Queues.PoliciesOf(e.Queue).Arguments
-	return e, nil
+	return e, err
+}
+
+// SubscriptionPath returns the path of a topic's subscription.
+func SubscriptionPath(topic, name string) string { return topic + subscriptions + name }
+
+// cutSubscription is the reverse of SubscriptionPath.
+func cutSubscription(path string) (topic, name string, ok bool) {
+	at := strings.LastIndexByte(path, '/') + 1
+	topic, ok = strings.CutSuffix(path[:at], subscriptions)
+	return topic, path[at:], ok && topic != "" && at < len(path)
+}
+
+// Title returns the name of the entity, without the topic of a subscription.
+func (e *Entity) Title() string {
+	if e.Kind == Subscription {
+		return e.Name[len(e.Topic)+len(subscriptions):]
+	}
+	return e.Name
 }
 
 // The keys in the object.Metadata of an entity that concern its messages.
@@ -84,8 +122,9 @@ func (e *Entity) metadata() object.Arguments {
 	return table
 }
 
-// The values of keyStatus beside Active.
+// The values of keyStatus.
 const (
+	statusActive          = "Active"
 	statusDisabled        = "Disabled"
 	statusSendDisabled    = "SendDisabled"
 	statusReceiveDisabled = "ReceiveDisabled"
@@ -114,7 +153,7 @@ func (e *Entity) TTL() (ms int64) {
 	if e.Kind == Topic {
 		ms, _, _ = e.metadata().Int(keyTTL)
 	} else {
-		ms, _, _ = e.Arguments.Int("x-message-ttl")
+		ms, _, _ = e.Arguments.Int(messageTTL)
 	}
 	return ms
 }
