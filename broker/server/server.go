@@ -18,6 +18,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/atom"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
@@ -108,6 +109,8 @@ type Server struct {
 	audit          atomic.Pointer[audit.Log] // nil without one; the control socket serves before it is open
 	outage         atomic.Pointer[error]     // why a member cannot serve; set by watchOutages
 	reloadFailures atomic.Uint64             // changed files that could not be used
+
+	serviceBusRequests atom.Requests
 }
 
 // The phases of a server.
@@ -244,6 +247,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.provisioner.loadDefinitions,
 		s.provisioner.loadDeclared,
 		s.provisioner.loadDynamicSecurity,
+		s.provisioner.loadEmulatorConfig,
 		s.provisioner.generateUser,
 		s.startFrontEnds,
 		s.watchOutages,

@@ -8,22 +8,59 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/atom"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// serviceBusAPI returns the handler of the administration API on sb listeners. listener.Credentials has the origin of its requests.
+// serviceBusAPI returns the handler of the administration API on sb listeners.
 func (s *Server) serviceBusAPI() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "the administration API of Service Bus is not implemented", http.StatusNotImplemented)
+	return atom.New(atom.Options{Hub: s.hub, Logger: s.logger, Audit: s.audit.Load(), Origin: listener.Credentials, Requests: &s.serviceBusRequests})
+}
+
+// maxEmulatorConfig bounds the emulator's Config.json.
+const maxEmulatorConfig = 16 << 20
+
+// loadEmulatorConfig brings the entities in the emulator's Config.json into force.
+func (p *provisioner) loadEmulatorConfig(ctx context.Context) error {
+	s, settings := p.server, p.server.options.Config.ServiceBus
+	name := settings.EmulatorConfig
+	if name == "" {
+		return nil
+	}
+	named := func(err error) error {
+		if err != nil {
+			err = fmt.Errorf("serviceBus.emulatorConfig: %w", err)
+		}
+		return err
+	}
+	if info, err := os.Stat(name); err == nil && info.Size() > maxEmulatorConfig {
+		return named(fmt.Errorf("%s is longer than %d bytes", name, maxEmulatorConfig))
+	}
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return named(err)
+	}
+	entities, err := atom.ParseConfig(name, text, s.logger)
+	if err != nil {
+		return named(err)
+	}
+	return p.importWhenAvailable(ctx, func() error {
+		host, err := s.hub.VirtualHost(settings.DefaultVirtualHost())
+		if err != nil {
+			return named(fmt.Errorf("%s is for serviceBus.virtualHost: %w", name, err))
+		}
+		return named(entities.Apply(ctx, namespace.Own(s.hub, host, s.actor(viaConfiguration).Topology(host.Name(), 0))))
 	})
 }
 
