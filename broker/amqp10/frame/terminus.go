@@ -196,13 +196,16 @@ func (f *fields) expiryPolicy(name string) ExpiryPolicy {
 func (f *fields) filter(name string) Map {
 	m := f.symbolMap(name)
 	for k, v := range m.All() {
-		if !v.Described() && !v.IsNull() && f.err == nil {
+		if !v.Described() && !v.IsNull() && !k.IsKey(SessionFilter) && f.err == nil {
 			b, _ := k.Bytes()
 			f.fail(InvalidField, "%s of %s has a filter %q that is not described", name, f.of, b)
 		}
 	}
 	return m
 }
+
+// SessionFilter is the filter by which clients of Azure Service Bus name a session. Some of them do not describe its value.
+const SessionFilter = "com.microsoft:session-filter"
 
 // The names of node properties. 3 §3.5.9
 const (

@@ -75,6 +75,9 @@ func IsInDoubt(err error) bool { return transaction.IsInDoubt(err) }
 // ErrClaimLost refuses the requests of a client that another node may serve by now. It must not be answered: the client repeats them there.
 var ErrClaimLost = client.ErrClaimLost
 
+// ErrQueueGone is the cause of the error of a request by Queue.Work whose queue was deleted.
+var ErrQueueGone = client.ErrGone
+
 // Peers of Options.
 type Peers = node.Peers
 

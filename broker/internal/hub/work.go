@@ -43,13 +43,9 @@ func (qs *Queues) subQueueSettings(parent *Queue) shard.Settings {
 	return shard.Settings{Options: queue.Options{NoDeadLetter: true, Work: w}, Durability: of.Durability, Timeout: of.Timeout}
 }
 
-// subQueue returns the sub-queue with a name; nil unless its parent has the setting, or has left messages in it.
-func (qs *Queues) subQueue(name string) *Queue {
-	of, is := strings.CutSuffix(name, object.DeadLetterSuffix)
-	if !is {
-		return nil
-	}
-	parent := qs.Lookup(of)
+// SubQueue returns the sub-queue of a queue, which may be nil. It returns nil unless the queue has the setting, or has left messages in
+// its sub-queue. It may wait for a shard.
+func (qs *Queues) SubQueue(parent *Queue) *Queue {
 	if parent == nil || !parent.Durable() {
 		return nil
 	}
@@ -85,7 +81,10 @@ func (qs *Queues) LookupAny(name string) *Queue {
 	if q := qs.Lookup(name); q != nil {
 		return q
 	}
-	return qs.subQueue(name)
+	if of, is := strings.CutSuffix(name, object.DeadLetterSuffix); is {
+		return qs.SubQueue(qs.Lookup(of))
+	}
+	return nil
 }
 
 // followFeatureLevel gives the queues the settings that have waited for a feature level.

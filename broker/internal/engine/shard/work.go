@@ -142,10 +142,10 @@ func (q *Queue) answerWork(now int64, op shardrpc.Operation, w *shardrpc.Work, r
 		for _, l := range w.Locks {
 			r.Until = append(r.Until, items.Renew(now, l.Token))
 		}
-	case shardrpc.CancelScheduled:
+	case shardrpc.CancelScheduled, shardrpc.DiscardItems:
 		for _, id := range w.IDs {
-			if items.Cancel(id) {
-				r.Tally.Scheduled++
+			if op == shardrpc.CancelScheduled && items.Cancel(id) || op == shardrpc.DiscardItems && items.Discard(id) {
+				r.Removed++
 			}
 		}
 		return true, nil

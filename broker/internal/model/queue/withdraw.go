@@ -64,13 +64,15 @@ func (c *Consumer) Reclaim(d *Delivery) (it Item, ok bool) {
 	return it, true
 }
 
-// Discard settles an item if it is ready.
-func (q *Queue) Discard(id uint64) {
+// Discard settles an item if it is ready or aside, and reports whether it was.
+func (q *Queue) Discard(id uint64) (found bool) {
 	q.Remove(id, id, func(it *Item) {
+		found = true
 		if q.Totals.Settled++; it.Durable {
 			*q.Effects.gone.add(&itemLender) = *it
 		}
 	})
+	return found
 }
 
 // TakeNext removes up to n ready items, those with IDs beyond after, and returns them in the order of their IDs. It

@@ -10,6 +10,7 @@
 //	management   requests to /management
 //	section      the meaning of a message's sections: expiry, delay, positions
 //	outcome      the outcomes that senders wait for
+//	servicebus   the dialect of Azure Service Bus; see dialect.go
 //	terminus     sources and targets that outlive their links, their unsettled deliveries, and dynamic nodes
 //
 // # A connection
@@ -95,7 +96,7 @@ func (e *Endpoint) Stats() *Stats { return &e.stats }
 // Serve implements endpoint.FrontEnd.
 func (e *Endpoint) Serve(conn net.Conn, listener string, ended func()) {
 	c := &connection{endpoint: e, maxSent: frame.MinMax}
-	c.Pacer, c.login = &c.pacer, &sasl.Server{Authority: e.Hub.Authority(), Conn: &c.Conn, Refusals: &e.stats.Refused}
+	c.Pacer, c.login = &c.pacer, &sasl.Server{Authority: e.Hub.Authority(), Conn: &c.Conn, Refusals: &e.stats.Refused, Keys: e.Hub.SharedAccess()}
 	e.Run(c, conn, listener, ended)
 }
 

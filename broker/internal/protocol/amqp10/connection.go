@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/sasl"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -44,6 +45,7 @@ type connection struct {
 	properties unique.Handle[string] // the map of the peer's, which many peers share
 	maxSent    int                   // bytes of a frame that the peer takes
 	channelMax int                   // of either
+	dialect    *dialect              // nil for an ordinary client
 
 	// Owned by the reader.
 	state        state
@@ -71,7 +73,10 @@ type connection struct {
 	sessionsMu sync.Mutex
 }
 
-var errSilent = errors.New("client was silent for longer than the idle timeout")
+var (
+	errSilent  = errors.New("client was silent for longer than the idle timeout")
+	errNoToken = errors.New("the client's last token has expired or is revoked")
+)
 
 // runOnReader queues a function for the reader; it returns false if the reader has ended. It does not wait.
 func (c *connection) runOnReader(task func()) bool {
@@ -99,7 +104,7 @@ func (c *connection) HandleInput() error {
 func (c *connection) HandleStop(cause error) {
 	switch {
 	case c.state < awaitOpen: // the peer cannot receive a close yet
-	case errors.Is(cause, endpoint.ErrExpired), errors.Is(cause, endpoint.ErrBanned), isRefusedLogin(cause):
+	case errors.Is(cause, endpoint.ErrExpired), errors.Is(cause, endpoint.ErrBanned), cause == errNoToken, isRefusedLogin(cause):
 		c.fail(fault.Connection(frame.UnauthorizedAccess, "%v", cause))
 	case endpoint.Dismissed(cause), errors.Is(cause, errStolen), errors.Is(cause, hub.ErrClaimLost):
 		c.fail(fault.Connection(frame.ConnectionForced, "%v", cause))
@@ -152,6 +157,7 @@ type scratch struct {
 	settled    frame.Disposition
 	scan       frame.Message            // of the message that is published
 	message    message.Message          // likewise
+	batch      bool                     // likewise; see delivery
 	attributes mapping.AttributesAMQP10 // of scan
 }
 
@@ -199,6 +205,11 @@ func (c *connection) negotiate() bool {
 	}
 	switch c.login.Stage {
 	case sasl.Done:
+		if g := c.login.Grant; g != nil || c.Access == nil {
+			if c.dialect = new(dialect); g != nil {
+				c.dialect.AddGrant(g)
+			}
+		}
 		c.state, c.login = awaitOpen, nil
 	case sasl.Refused:
 		c.state = closed
@@ -218,6 +229,9 @@ func (c *connection) releaseScratch() {
 func (c *connection) maxReceived() int {
 	if c.state < open {
 		return max(c.Config.Limits.PreAuthPacketBytes, frame.MinMax)
+	}
+	if c.awaitsToken() {
+		return min(maxTokenRequest+frame.MinMax, c.Config.AMQP.FrameMaxBytes)
 	}
 	return c.Config.AMQP.FrameMaxBytes
 }
@@ -315,6 +329,9 @@ func (c *connection) fail(e *fault.Error) {
 // send sends a performative of channel, and reports whether it fitted into a frame that the peer takes. One that does not
 // is an answer with properties that the peer chose, and its session continues without it.
 func (c *connection) send(channel uint16, p frame.Performative) bool {
+	if c.dialect != nil {
+		p = servicebus.Whole(p)
+	}
 	var err error
 	c.Out.Append(func(dst []byte) []byte {
 		dst, err = frame.AppendFrame(dst, channel, p, c.maxSent)

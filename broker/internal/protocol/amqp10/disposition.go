@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -33,6 +34,9 @@ func (s *session) sendOutcome(id uint32, second bool, state frame.State) {
 // confirm is the publisher's callback: it turns a range of tokens into as few dispositions as there can be.
 func (s *session) confirm(c hub.Confirmation) {
 	defer crash.ContainCallback(s.conn)
+	for i := 0; i < len(c.Refused) && s.conn.dialect != nil; i++ {
+		c.Refused[i].Err = servicebus.Fault(c.Refused[i].Err)
+	}
 	for _, e := range s.confirmHere(c) { // one session's lock at a time
 		e.Session.OnOutcome(e.ID, e.State)
 	}
@@ -98,6 +102,8 @@ func (s *session) handleDisposition(f *frame.Frame) error {
 			s.settleIncoming(p.First, last)
 		}
 		return nil
+	case s.conn.dialect != nil:
+		return s.settleLocked(p, last)
 	case p.State.Code == frame.CodeTransactionalState:
 		return s.retire(p, last)
 	case !p.Settled && !p.State.IsOutcome():

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -52,6 +53,7 @@ type destination struct {
 type delivery struct {
 	begun     bool
 	settled   bool
+	batch     bool // its data sections are messages
 	id        uint32
 	body      []byte // of earlier transfers; owned
 	tag       [frame.MaxDeliveryTag]byte
@@ -199,6 +201,11 @@ func (l *incoming) leave(how terminus.Cause) {
 	if c.links.incoming.Get(l.name) == l {
 		c.links.incoming.Delete(l.name)
 	}
+	if l.entity != nil {
+		l.entity.release(c)
+		l.delivery = delivery{}
+		l.releaseBody()
+	}
 	if t == nil {
 		return
 	}
@@ -297,8 +304,8 @@ func (l *incoming) transfer(t *frame.Transfer) error {
 		}
 		return nil
 	}
-	if size := int64(len(d.body) + len(t.Payload)); size > l.session.conn.Config.Limits.MessageBytes {
-		return fault.Link(frame.MessageSizeExceeded, "message of more than %d bytes", l.session.conn.Config.Limits.MessageBytes)
+	if size := int64(len(d.body) + len(t.Payload)); size > l.maxMessage() {
+		return fault.Link(frame.MessageSizeExceeded, "message of more than %d bytes", l.maxMessage())
 	}
 	payload, owned := t.Payload, t.More || len(d.body) > 0
 	if owned {
@@ -314,10 +321,11 @@ func (l *incoming) transfer(t *frame.Transfer) error {
 
 // begin takes the first transfer of a delivery.
 func (l *incoming) begin(t *frame.Transfer) error {
+	batch := t.MessageFormat.Value == servicebus.BatchFormat && l.entity != nil && l.entity.target != nil
 	switch {
 	case !t.DeliveryID.Present:
 		return fault.Link(frame.InvalidField, "the first transfer of a delivery lacks the delivery-id")
-	case t.MessageFormat.Value != 0: // 2 §2.8.11
+	case t.MessageFormat.Value != 0 && !batch: // 2 §2.8.11
 		return fault.Link(frame.NotImplemented, "message-format %d is not known", t.MessageFormat.Value)
 	case l.credit == 0:
 		return fault.Link(frame.TransferLimitExceeded, "transfer without link-credit")
@@ -325,9 +333,9 @@ func (l *incoming) begin(t *frame.Transfer) error {
 	l.credit--
 	l.count++
 	l.replenish()
-	l.delivery = delivery{begun: true, id: t.DeliveryID.Value}
+	l.delivery = delivery{begun: true, batch: batch, id: t.DeliveryID.Value}
 	l.delivery.tagged = uint8(copy(l.delivery.tag[:], t.DeliveryTag))
-	if t.Resume || l.dedup != nil || l.part.Tag != "" {
+	if t.Resume && l.entity == nil || l.dedup != nil || l.part.Tag != "" {
 		return l.lookUp(t)
 	}
 	return nil
@@ -343,7 +351,9 @@ func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 		return err
 	}
 	kind := l.node.Kind
-	switch {
+	switch s.conn.batch = d.batch; {
+	case kind == address.Management && l.entity != nil:
+		return l.request(d, payload)
 	case d.transactional && (kind == address.Management || kind == address.Coordinator):
 		return fault.Link(frame.NotAllowed, "messages on this link cannot be part of a transaction")
 	case kind == address.Management:
@@ -429,6 +439,12 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 	if !s.sends {
 		s.sends = true
 		s.conn.Publishers.Add(1)
+	}
+	if l.entity != nil {
+		if err := l.entity.target.Publish(with, &s.conn.scan, payload, s.conn.batch, token); err != nil {
+			return 0, servicebus.Fault(err)
+		}
+		return 1, nil // a topic accepts a message that no subscription wants
 	}
 	p := &s.conn.scan.Properties
 	if user := s.conn.Access.User(); len(p.UserID) > 0 && string(p.UserID) != user {

@@ -18,8 +18,9 @@ type link struct {
 	detached bool // our detach was sent: everything but the peer's is ignored; owned by the reader
 	creator  bool // the joined node was made for the link
 	name     string
-	owned    string   // a queue that is deleted with the link: that of a dynamic node; empty for none
-	terminus *linkEnd // nil for a link that was refused
+	owned    string      // a queue that is deleted with the link: that of a dynamic node; empty for none
+	terminus *linkEnd    // nil for a link that was refused, and in the dialect
+	entity   *entityLink // nil except in the dialect
 
 	joined *terminus.DynamicNode // that the link is attached to, until its terminus takes it over; nil for none
 }
@@ -55,7 +56,9 @@ func (s *session) handleAttach(f *frame.Frame) error {
 	if err == nil {
 		return nil
 	}
-	s.conn.AuditRefusal(err)
+	if s.conn.Host != nil {
+		s.conn.AuditRefusal(err)
+	}
 	if e := fault.From(err); e.Scope == frame.ScopeLink {
 		return s.refuse(&a, e)
 	}
@@ -70,6 +73,11 @@ func (s *session) hasHandle(h uint32) bool {
 func (s *session) attach(a *frame.Attach, size int) error {
 	if a.Role == frame.Sender && a.Coordinator == nil && a.Target == nil {
 		return fault.Link(frame.InvalidField, "attach of a sender without a target")
+	}
+	if s.conn.dialect != nil {
+		if handled, err := s.attachEntity(a, size); handled {
+			return err
+		}
 	}
 	t, err := s.conn.claim(a, size)
 	if err != nil {

@@ -50,19 +50,29 @@ func (c *connection) handleOpen(f *frame.Frame) error {
 	if p.IdleTimeout > 0 && p.IdleTimeout < minIdleTimeout { // 2 §2.4.5
 		return fault.Connection(frame.NotAllowed, "idle-time-out of %d ms is less than the least of %d", p.IdleTimeout, minIdleTimeout)
 	}
+	if c.dialect != nil {
+		return c.openDialect(&p)
+	}
 	if err := c.enter(virtualHost(p.Hostname)); err != nil {
 		c.endpoint.stats.Refused.Add(1)
 		return err
 	}
+	c.goLive(p.IdleTimeout)
+	return nil
+}
+
+// goLive follows enter, and sends our open unless that was done. The idle timeout is the peer's.
+func (c *connection) goLive(idleTimeout uint32) {
 	c.rateLimiter = c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: c.mayDrop, Blockage: &c.Blockage})
 	c.Out.Cork() // list the connection, and emit its event, before the client reads our open
-	c.sendOpen()
+	if !c.opened {
+		c.sendOpen()
+	}
 	c.state = open
 	c.endpoint.stats.Opened.Add(1)
-	c.Open(c.silenceTimeout(), int32((p.IdleTimeout/2+999)/1000)) // an empty frame when half of the peer's timeout is over. 2 §2.4.5
+	c.Open(c.silenceTimeout(), int32((idleTimeout/2+999)/1000)) // an empty frame when half of the peer's timeout is over. 2 §2.4.5
 	c.presence.Connect(&c.Conn)
 	c.Out.Uncork()
-	return nil
 }
 
 // maxChannels returns how many sessions there may be.

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -70,8 +71,14 @@ type undelivered struct {
 
 // flow takes the credit that the receiver gives. 2 §2.6.7, 2 §2.6.10
 func (l *outgoing) flow(p *frame.Flow) {
+	if l.hub == nil && l.entity != nil && !l.detached {
+		l.flowEntity(p)
+	}
 	if l.hub == nil || l.detached {
 		return
+	}
+	if l.entity != nil {
+		p.Properties = nil // the dialect acquires nothing in a transaction
 	}
 	if e := l.enroll(p.Properties); e != nil {
 		l.fail(e)
@@ -127,9 +134,16 @@ func (l *outgoing) appendDeliveries(ds []queue.Delivery) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed || l.gone {
+		l.noteUnsent(ds...)
 		return false // unsettled deliveries return to the queue when the consumer is closed
 	}
-	sent := 0
+	l.transmit(ds)
+	return !l.gone && l.hasRoom()
+}
+
+// transmit sends deliveries, or has them wait for the peer's window. The lock is held.
+func (l *outgoing) transmit(ds []queue.Delivery) {
+	s, sent := l.session, 0
 	if len(s.waiting) == 0 {
 		s.conn.Out.Append(func(dst []byte) []byte {
 			for ; sent < len(ds) && len(s.waiting) == 0 && !l.gone; sent++ {
@@ -144,12 +158,12 @@ func (l *outgoing) appendDeliveries(ds []queue.Delivery) bool {
 		})
 	}
 	if l.gone {
-		return false
+		l.noteUnsent(ds[sent:]...)
+		return
 	}
 	for ; sent < len(ds); sent++ {
 		s.wait(undelivered{link: l, delivery: ds[sent]})
 	}
-	return l.hasRoom()
 }
 
 // hasRoom reports whether the session takes more deliveries now; if not, the consumer is resumed when it does. The lock is held.
@@ -187,7 +201,9 @@ func (s *session) sendWaiting() {
 		for len(s.waiting) > 0 {
 			w := &s.waiting[0]
 			done := w.link.gone
-			if !done {
+			if done {
+				w.link.noteUnsent(w.delivery)
+			} else {
 				dst, done = s.appendTransfers(dst, w)
 			}
 			if !done {
@@ -223,14 +239,18 @@ func (s *session) appendTransfers(dst []byte, w *undelivered) ([]byte, bool) {
 		s.writable--
 		return dst, true
 	}
-	t := frame.Transfer{Handle: l.handle, State: w.state()}
+	t := frame.Transfer{Handle: l.handle, State: w.state(), Batchable: l.entity != nil} // see servicebus.Whole
 	if !w.begun {
 		if !s.begin(w) {
 			return l.appendTooLarge(dst, len(w.head)+len(w.delivery.Message.Payload)), true
 		}
 		w.id = l.assignID(&w.delivery)
 		s.acquired(w)
-		s.tag = binary.BigEndian.AppendUint64(append(s.tag[:0], l.identity...), w.delivery.ID)
+		if l.entity != nil {
+			s.tag = servicebus.AppendTag(s.tag[:0], &w.delivery)
+		} else {
+			s.tag = binary.BigEndian.AppendUint64(append(s.tag[:0], l.identity...), w.delivery.ID)
+		}
 		t.DeliveryID, t.DeliveryTag, t.MessageFormat, t.Settled = frame.Some(uint32(w.id)), s.tag, frame.Some[uint32](0), l.settled
 		t.State = w.state()
 		if l.resuming != nil {
@@ -251,17 +271,22 @@ func (s *session) appendTransfers(dst []byte, w *undelivered) ([]byte, bool) {
 		if s.writable == 0 {
 			return dst, false
 		}
-		t = frame.Transfer{Handle: l.handle, State: w.state()}
+		t = frame.Transfer{Handle: l.handle, State: w.state(), Batchable: l.entity != nil}
 	}
 }
 
 // begin encodes the bytes before the payload; it returns false if the message is larger than the peer takes. The lock is
 // held.
 func (s *session) begin(w *undelivered) bool {
-	if w.head, w.begun = section.AppendHead(s.scratch[:0], &w.delivery), true; cap(w.head) <= keptScratch {
+	l := w.link
+	if l.entity != nil {
+		w.head = l.entity.appendHead(s.scratch[:0], &w.delivery)
+	} else {
+		w.head = section.AppendHead(s.scratch[:0], &w.delivery, l.hub.Queue().IsSubQueue())
+	}
+	if w.begun = true; cap(w.head) <= keptScratch {
 		s.scratch = w.head
 	}
-	l := w.link
 	return l.maxMessageSize == 0 || uint64(len(w.head)+len(w.delivery.Message.Payload)) <= l.maxMessageSize
 }
 
@@ -271,6 +296,8 @@ func (l *outgoing) assignID(d *queue.Delivery) uint64 {
 	l.count++
 	tag := d.Tag
 	switch {
+	case l.entity != nil:
+		return l.assignEntityID(d)
 	case l.settled:
 		return s.unsettled.Skip()
 	case l.browses:
@@ -306,6 +333,9 @@ func (l *outgoing) Cancelled(*hub.Consumer) {
 }
 
 func (l *outgoing) deleted() *frame.Detach {
+	if l.entity != nil {
+		return &frame.Detach{Handle: l.handle, Closed: true, Error: l.entity.detachError().Wire()}
+	}
 	return &frame.Detach{Handle: l.handle, Closed: true, Error: &frame.Error{Condition: frame.ResourceDeleted, Description: "the queue was deleted"}}
 }
 
@@ -340,7 +370,9 @@ func (l *outgoing) leave(how terminus.Cause) {
 	}
 	l.gone, l.resuming, l.acquires = true, nil, nil
 	s.mu.Unlock()
-	l.abandon()
+	if l.abandon(); l.entity != nil {
+		l.leaveEntity()
+	}
 	if t == nil {
 		return
 	}

@@ -43,6 +43,7 @@ type session struct {
 	touched      bool                        // in conn.touched
 	active       bool                        // it was, since the last shrink
 	ending       bool                        // end was sent: everything but the peer's is ignored
+	settlesLocks bool                        // locked has changes to flush
 	sends        bool                        // counted in conn.Publishers
 
 	// Shared with the hub's callbacks.
@@ -51,6 +52,7 @@ type session struct {
 	nextID        uint32                // guarded by mu; transfer-id of the next frame
 	writable      uint32                // guarded by mu; transfers that the peer takes
 	unsettled     unacked.Set[outgoing] // guarded by mu
+	locked        *lockedDeliveries     // guarded by mu; nil except in the dialect
 	acquiredCount int                   // guarded by mu; deliveries that are acquired in transactions
 	waiting       []undelivered         // guarded by mu; deliveries for which the peer has no room, in order
 	waitingBytes  int64                 // guarded by mu; those that are counted for them
@@ -82,6 +84,8 @@ func (c *connection) handleBegin(f *frame.Frame) error {
 		return fault.Connection(frame.FramingError, "channel %d is above the channel-max of %d", f.Channel, c.channelMax) // 2 §2.7.1
 	case c.sessions.Get(f.Channel) != nil:
 		return fault.Connection(frame.NotAllowed, "begin on channel %d, where a session is", f.Channel)
+	case c.awaitsToken() && c.sessions.Len() >= maxEarlyChannels:
+		return fault.Connection(frame.UnauthorizedAccess, "too many sessions before the first token")
 	}
 	var p frame.Begin
 	if err := p.Decode(f.Body, c.limits()); err != nil {
@@ -195,7 +199,11 @@ func (s *session) end() {
 	again := s.closed
 	s.closed = true
 	s.conn.Account().Add(-s.waitingBytes)
+	for i := range s.waiting {
+		s.waiting[i].link.noteUnsent(s.waiting[i].delivery)
+	}
 	s.waiting, s.waitingBytes = nil, 0
+	s.forgetLocked()
 	s.ledger.End()
 	s.mu.Unlock()
 	if again {
@@ -235,7 +243,9 @@ func (s *session) touch() {
 // flush submits settled deliveries and published messages to the hub.
 func (s *session) flush() {
 	s.touched = false
-	s.flushSettled()
+	if s.flushSettled(); s.settlesLocks {
+		s.flushLocked()
+	}
 	s.awaitOutcomes()
 	if s.publisher != nil {
 		s.publisher.Submit()
@@ -325,6 +335,10 @@ func (s *session) appendFlow(p *frame.Flow) {
 	}
 	p.NextIncomingID, p.IncomingWindow = frame.Some(s.announced.next), s.announced.left
 	p.NextOutgoingID, p.OutgoingWindow = s.nextID, outgoingWindow
+	if s.conn.dialect != nil {
+		s.send(new(*p))
+		return
+	}
 	s.conn.Out.Append(func(dst []byte) []byte {
 		dst, _ = frame.AppendFlow(dst, s.channel, p, s.conn.maxSent) // it fits into the smallest frame
 		return dst
@@ -392,7 +406,7 @@ func (s *session) handleTransfer(f *frame.Frame) error {
 	if s.received.left == 0 {
 		return fault.Session(frame.WindowViolation, "transfer beyond the incoming-window")
 	}
-	if s.publishing().MustWait() {
+	if s.conn.Host != nil && s.publishing().MustWait() {
 		s.conn.submit()
 	}
 	s.received.left--

@@ -48,7 +48,10 @@ func (c *connection) endOverdue() {
 }
 
 // Tick looks for deliveries and transactions whose time is up.
-func (c *connection) Tick(bool) {
+func (c *connection) Tick(revised bool) {
+	if c.dialect != nil {
+		c.tickDialect(revised)
+	}
 	if now := c.endpoint.Seconds(); now%unacked.CheckInterval == 0 && c.isOverdue(now) {
 		c.overdue.Store(true)
 		c.Notify()

@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 )
 
 // A transaction holds messages, which are not visible before it is committed, and outcomes of deliveries, which have no
@@ -30,7 +32,8 @@ type transaction struct {
 	outcomes  int64        // bytes in the connection's account for retired
 	failed    *fault.Error // it was rolled back: its discharge reports that
 
-	acquisitions []*acquisition // of each link that acquires in it, or did; they stay until it is discharged
+	entities     *servicebus.Transaction // nil except in the dialect
+	acquisitions []*acquisition          // of each link that acquires in it, or did; they stay until it is discharged
 }
 
 const (
@@ -164,7 +167,7 @@ func (t *transaction) release() {
 		t.publisher.Close()
 	}
 	t.owner.session.conn.Account().Add(-t.outcomes)
-	t.publisher, t.retired, t.posted, t.held, t.outcomes = nil, nil, 0, 0, 0
+	t.publisher, t.retired, t.entities, t.posted, t.held, t.outcomes = nil, nil, nil, 0, 0, 0
 }
 
 // rollback forgets the messages and the outcomes. Deliveries stay with their links, except those that the peer has settled,
@@ -209,7 +212,12 @@ func (t *transaction) commit() error {
 		}
 	}
 	publisher, all, acquired, kept := t.publisher, t.retired, t.unretired(), t.kept(queue.Accept)
-	if err := publisher.Commit(append(settlements(plain, (*retirement).outcome), kept...)); err != nil {
+	entities := t.entities
+	locked, err := entities.Prepare()
+	if err == nil {
+		err = publisher.Commit(slices.Concat(settlements(plain, (*retirement).outcome), kept, locked))
+	}
+	if err != nil {
 		all = append(all, acquired...)
 		t.abort(all)
 		t.release()
@@ -222,6 +230,9 @@ func (t *transaction) commit() error {
 		}
 		settleAll(kept)
 		return err
+	}
+	if err := entities.Finish(); err != nil {
+		t.owner.session.conn.Log(slog.LevelWarn, "cannot make a change that follows a commit", "error", err)
 	}
 	t.release()
 	for _, r := range annotated {

@@ -2,11 +2,13 @@ package mapping
 
 import (
 	"math"
+	"slices"
 	"strconv"
 
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -88,4 +90,24 @@ func Milliseconds(v frame.Value) int64 {
 	}
 	n, _ := v.Uint()
 	return int64(min(n, math.MaxInt64))
+}
+
+// The names by which consumers of any protocol learn of a delivery's lock, and of the reason why a message is in a sub-queue.
+const (
+	AnnotationLockToken   = "x-opt-lock-token"
+	AnnotationLockedUntil = "x-opt-locked-until"
+	DeathReason           = annotationLastDeath + "reason"
+)
+
+// DeliveryAnnotations returns the annotations that a delivery adds to its message. Buried means that it comes from a sub-queue.
+func DeliveryAnnotations(d *queue.Delivery, buried bool) frame.Map {
+	m := frame.Map(slices.Clip(d.Annotations))
+	if d.Lock != nil {
+		m = frame.AppendUUID(frame.AppendSymbol(m, AnnotationLockToken), queue.Token{ID: d.ID, Secret: d.Lock.Secret}.UUID())
+		m = frame.AppendTimestamp(frame.AppendSymbol(m, AnnotationLockedUntil), d.Lock.Until)
+	}
+	if buried {
+		m = frame.AppendString(frame.AppendSymbol(m, DeathReason), queue.DeathReason(d.Priority).String())
+	}
+	return m
 }

@@ -121,7 +121,13 @@ func (w Work) Renew(tokens []queue.Token) (until []int64, err error) {
 // Cancel removes scheduled messages, and returns how many of the IDs belonged to one.
 func (w Work) Cancel(ids []uint64) (int, error) {
 	r, err := w.call(shardrpc.CancelScheduled, &shardrpc.Work{IDs: ids})
-	return r.Tally.Scheduled, err
+	return r.Removed, err
+}
+
+// Discard removes messages that are with no consumer, and returns how many of the IDs belonged to one.
+func (w Work) Discard(ids []uint64) (int, error) {
+	r, err := w.call(shardrpc.DiscardItems, &shardrpc.Work{IDs: ids})
+	return r.Removed, err
 }
 
 // Count returns the counts that the queue's leader has.
@@ -130,24 +136,34 @@ func (w Work) Count() (Tally, error) {
 	return r.Tally, err
 }
 
+// Use counts as a use of the queue for x-expires. It does not wait.
+func (w Work) Use() {
+	w.start(shardrpc.RenewLocks, new(shardrpc.Work), func(*shardrpc.WorkResult, error) {})
+}
+
 // LockGroup locks a group, also one without messages. It fails with errcode.Locked if another client has it.
 func (w Work) LockGroup(group string) (GroupLock, error) {
-	l, _, err := w.lockGroup(&shardrpc.Work{Group: group, Named: true})
+	args := &shardrpc.Work{Group: group, Named: true, Secret: queue.NewSecret()}
+	r, err := w.call(shardrpc.LockGroup, args)
+	l, _ := groupLockOf(args, r)
 	return l, err
 }
 
-// LockNextGroup locks the free group with the oldest message. It waits some seconds for one, and then returns false.
-func (w Work) LockNextGroup() (l GroupLock, ok bool, err error) {
-	return w.lockGroup(new(shardrpc.Work))
+// StartLockNextGroup locks the free group with the oldest message. If there is none for some seconds, done gets false. The rules of a Sink
+// apply to done.
+func (w Work) StartLockNextGroup(done func(l GroupLock, ok bool, err error)) {
+	args := &shardrpc.Work{Secret: queue.NewSecret()}
+	w.start(shardrpc.LockGroup, args, func(r *shardrpc.WorkResult, err error) {
+		l, ok := groupLockOf(args, r)
+		done(l, ok, err)
+	})
 }
 
-func (w Work) lockGroup(args *shardrpc.Work) (l GroupLock, ok bool, err error) {
-	args.Secret = queue.NewSecret()
-	r, err := w.call(shardrpc.LockGroup, args)
-	if err != nil || len(r.Groups) == 0 || len(r.Until) == 0 {
-		return l, false, err
+func groupLockOf(args *shardrpc.Work, r *shardrpc.WorkResult) (l GroupLock, ok bool) {
+	if len(r.Groups) == 0 || len(r.Until) == 0 {
+		return l, false
 	}
-	return GroupLock{r.Groups[0], queue.Lock{Secret: args.Secret, Until: r.Until[0]}}, true, nil
+	return GroupLock{r.Groups[0], queue.Lock{Secret: args.Secret, Until: r.Until[0]}}, true
 }
 
 // RenewGroup extends the lock of a group. Like the other requests with a secret, it fails with errcode.Precondition if the lock is lost.

@@ -258,6 +258,7 @@ const (
 	SettleLocks     // Locks
 	RenewLocks      // Locks
 	CancelScheduled // IDs
+	DiscardItems    // IDs
 	CountAll
 	LockGroup     // Secret; Group if Named
 	RenewGroup    // Secret

@@ -33,10 +33,11 @@ type WorkResult struct {
 	Next  uint64         // see queue.Queue.Peek
 
 	// Until has a deadline for each lock of the call, or for its group; zero if that is lost. A lock that was settled has the present time.
-	Until  []int64
-	Groups []string
-	State  []byte
-	Tally  Tally
+	Until   []int64
+	Groups  []string
+	State   []byte
+	Tally   Tally
+	Removed int
 }
 
 // A Tally has the exact counts of a queue.
@@ -118,6 +119,6 @@ func (r *WorkResult) code(c *coder) {
 	list(c, &r.Groups, (*coder).Text)
 	record.CodeState(&c.Codec, &r.State)
 	t := &r.Tally
-	numbers(c, &t.Ready, &t.Unacked, &t.Scheduled, &t.Deferred, &t.Retrying, &t.Pending, &t.Buried)
+	numbers(c, &t.Ready, &t.Unacked, &t.Scheduled, &t.Deferred, &t.Retrying, &t.Pending, &t.Buried, &r.Removed)
 	number(c, &t.Bytes)
 }

@@ -19,7 +19,7 @@ const (
 	AwaitHeader Stage = iota
 	awaitInit
 	awaitResponse
-	Done    // Conn.Access is set, and the frames of AMQP follow
+	Done    // Conn.Access is set, unless a token may follow, and the frames of AMQP follow
 	Refused // the answer was sent and logged; the connection must end
 )
 
@@ -35,12 +35,12 @@ func (s *Server) HandleHeader() bool {
 		return false
 	case !h.Supported():
 		s.refuseHeader(fmt.Errorf("client asks for AMQP %d.%d.%d in protocol %d", h.Major, h.Minor, h.Revision, h.ID))
-	case h.ID == frame.ProtocolSASL && c.Access == nil:
+	case h.ID == frame.ProtocolSASL && !s.isLoggedIn():
 		s.sendHeader(frame.ProtocolSASL, awaitInit)
 		s.send(&frame.SASLMechanisms{Mechanisms: s.mechanisms()})
-	case h.ID == frame.ProtocolAMQP && (c.Access != nil || s.logInImplicitly()):
+	case h.ID == frame.ProtocolAMQP && (s.isLoggedIn() || s.logInImplicitly()):
 		s.sendHeader(frame.ProtocolAMQP, Done)
-	case c.Access != nil:
+	case s.isLoggedIn():
 		s.refuseHeader(errors.New("client begins SASL anew"))
 	default:
 		s.refuseHeader(errors.New("client uses no SASL, and those without a user name are not admitted"))
@@ -53,7 +53,7 @@ func (s *Server) HandleHeader() bool {
 func (s *Server) refuseHeader(why error) {
 	s.Conn.Log(slog.LevelInfo, "connection refused", "error", why)
 	id := frame.ProtocolSASL
-	if s.Conn.Access != nil {
+	if s.isLoggedIn() {
 		id = frame.ProtocolAMQP
 	}
 	s.sendHeader(id, Refused)
@@ -104,7 +104,7 @@ func (s *Server) answer(out []byte, access *auth.Access, err error) {
 		s.Conn.Log(slog.LevelWarn, "login refused", "error", auth.Reason(err))
 		s.Stage = Refused
 		s.send(&frame.SASLOutcome{Code: code})
-	case access == nil:
+	case access == nil && !s.deferred:
 		s.Stage = awaitResponse
 		s.send(&frame.SASLChallenge{Challenge: out})
 	default:

@@ -4,9 +4,12 @@ package sasl
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
@@ -15,7 +18,11 @@ type Server struct {
 	Authority *auth.Authority
 	Conn      *endpoint.Conn
 	Refusals  *atomic.Uint64 // counts refused logins
+	Keys      *sas.Verifier  // for the listeners of Service Bus
 	Stage     Stage
+	Grant     *sas.Grant // of a client that has logged in with a shared access key
+
+	deferred bool // the client has no login yet, and may send a token after its open
 
 	exchange *auth.Exchange // after begin with a mechanism that has one
 }
@@ -24,6 +31,7 @@ type Server struct {
 const (
 	externalMechanism  = "EXTERNAL"
 	anonymousMechanism = "ANONYMOUS"
+	tokenMechanism     = "MSSBCBS" // of the SDK of Service Bus for .NET
 )
 
 // mechanisms returns the mechanisms that can succeed on this connection, the best first.
@@ -32,10 +40,30 @@ func (s *Server) mechanisms() (all []string) {
 		all = append(all, externalMechanism)
 	}
 	all = append(all, s.Authority.Mechanisms(s.Conn.Listener())...)
-	if s.Authority.AllowsAnonymous(s.Conn.Peer(), s.Conn.Listener()) {
+	if s.takesTokens() {
+		all = append(all, tokenMechanism, anonymousMechanism)
+	} else if s.Authority.AllowsAnonymous(s.Conn.Peer(), s.Conn.Listener()) {
 		all = append(all, anonymousMechanism)
 	}
 	return all
+}
+
+// takesTokens reports whether the connection has come by a listener of Service Bus.
+func (s *Server) takesTokens() bool { return config.IsServiceBus(s.Conn.Listener()) }
+
+// isLoggedIn reports whether the client may send its open.
+func (s *Server) isLoggedIn() bool { return s.Conn.Access != nil || s.deferred }
+
+// logInWithKey reports whether a response of PLAIN has the name of a shared access key and that key.
+func (s *Server) logInWithKey(response []byte) bool {
+	parts := strings.Split(string(response), "\x00") // RFC 4616 §2
+	if len(parts) != 3 || !s.Keys.HasKey(parts[1]) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), s.Conn.Config.Limits.ConnectTimeout())
+	defer cancel()
+	s.Grant, _ = s.Keys.VerifyKey(ctx, s.Conn.Credentials(), parts[1], parts[2]) // it may be the user's password
+	return s.Grant != nil
 }
 
 // credentials returns the credentials that the connection itself has: the peer's address and certificate.
@@ -47,6 +75,9 @@ func (s *Server) credentials() auth.Credentials {
 
 // logInImplicitly logs in a client that uses no SASL: by its certificate, or anonymously where that is allowed. 5 §5.3.2
 func (s *Server) logInImplicitly() bool {
+	if s.deferred = s.takesTokens(); s.deferred {
+		return true
+	}
 	cr := s.credentials()
 	if cr.Certificate == nil && !s.Authority.AllowsAnonymous(cr.Peer, cr.Listener) {
 		s.Conn.AuditRefusedLogin(cr, auth.ErrAnonymous)
@@ -66,6 +97,14 @@ func (s *Server) authenticate(cr auth.Credentials) (*auth.Access, error) {
 
 // begin starts a mechanism with the client's initial response. It has the same results as step.
 func (s *Server) begin(mechanism string, response []byte) (out []byte, access *auth.Access, err error) {
+	switch {
+	case !s.takesTokens():
+	case mechanism == anonymousMechanism || mechanism == tokenMechanism:
+		s.deferred = true
+		return nil, nil, nil
+	case mechanism == auth.MechanismPlain && s.logInWithKey(response):
+		return nil, s.Grant.Access, nil
+	}
 	switch mechanism {
 	case externalMechanism:
 		cr := s.credentials()

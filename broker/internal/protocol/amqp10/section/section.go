@@ -35,14 +35,15 @@ func Expiry(h *frame.Header, p *frame.Properties) (at int64) {
 	return at
 }
 
-// AppendHead writes the header, which is of the delivery, and the sections between it and the payload.
-func AppendHead(dst []byte, d *queue.Delivery) []byte {
+// AppendHead writes the header, which is of the delivery, and the sections between it and the payload. Buried means that the delivery comes
+// from a sub-queue.
+func AppendHead(dst []byte, d *queue.Delivery, buried bool) []byte {
 	m := d.Message
 	h := frame.Header{Durable: m.Durable, Priority: mapping.Priority(m), FirstAcquirer: !d.Returned, DeliveryCount: d.Count}
 	if m.Expiry != 0 {
 		h.TTL = frame.Some(uint32(min(max(m.Expiry-time.Now().UnixMilli(), 0), math.MaxUint32)))
 	}
-	return mapping.AppendAMQP10(h.Append(dst), m, frame.Map(d.Annotations))
+	return mapping.AppendAMQP10(h.Append(dst), m, mapping.DeliveryAnnotations(d, buried))
 }
 
 // Arguments returns a map as the arguments of a binding or a declaration.

@@ -1,0 +1,302 @@
+package amqp10
+
+import (
+	"math"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// In the dialect a delivery is settled by its token, and the broker confirms the outcome when the queue has made it durable. A session
+// only remembers the token of each delivery-id. The peer may also settle by a request, or let the lock expire, and tells the session
+// neither. So the oldest tokens are forgotten when there are too many.
+
+// lockedDeliveries are those of a session.
+type lockedDeliveries struct {
+	// Guarded by session.mu.
+	byID   map[uint32]lockedDelivery
+	oldest uint32                      // no delivery has an earlier id
+	unsent map[*outgoing][]queue.Token // of deliveries that came too late for their link
+
+	// Owned by the reader.
+	batches map[*servicebus.Source]*lockBatch // since the last flush
+}
+
+type lockedDelivery struct {
+	source *servicebus.Source
+	token  queue.Token
+}
+
+// lockedBytes estimates the memory of a lockedDelivery.
+const lockedBytes = 64
+
+// A lockBatch has changes for one queue, each with its delivery.
+type lockBatch struct {
+	changes []hub.LockChange
+	answers []lockAnswer
+}
+
+type lockAnswer struct {
+	id      uint32
+	awaited bool
+	state   frame.State // that confirms the change
+}
+
+// lockedLocked returns the session's locked deliveries, which it makes at the first call; mu is held.
+func (s *session) lockedLocked() *lockedDeliveries {
+	if s.locked == nil {
+		s.locked = &lockedDeliveries{byID: make(map[uint32]lockedDelivery), oldest: uint32(s.unsettled.Next())}
+	}
+	return s.locked
+}
+
+// assignEntityID is assignID for a link of the dialect; the lock is held.
+func (l *outgoing) assignEntityID(d *queue.Delivery) uint64 {
+	s := l.session
+	if l.settled || d.Lock == nil {
+		return s.unsettled.Skip()
+	}
+	ds := s.lockedLocked()
+	id := s.unsettled.Skip()
+	if len(ds.byID) == 0 {
+		ds.oldest = uint32(id)
+	}
+	ds.byID[uint32(id)] = lockedDelivery{l.entity.source, queue.Token{ID: d.ID, Secret: d.Lock.Secret}}
+	s.conn.Account().Add(lockedBytes)
+	for ; len(ds.byID) > s.conn.Config.Limits.UnackedPerChannel; ds.oldest++ {
+		s.takeLocked(ds.oldest)
+	}
+	return id
+}
+
+// takeLocked removes and returns a delivery; mu is held.
+func (s *session) takeLocked(id uint32) (d lockedDelivery, ok bool) {
+	if s.locked == nil {
+		return d, false
+	}
+	if d, ok = s.locked.byID[id]; ok {
+		delete(s.locked.byID, id)
+		s.conn.Account().Add(-lockedBytes)
+	}
+	return d, ok
+}
+
+// forgetLocked follows the end of the session; mu is held.
+func (s *session) forgetLocked() {
+	if s.locked != nil {
+		s.conn.Account().Add(-lockedBytes * int64(len(s.locked.byID)))
+		clear(s.locked.byID)
+	}
+}
+
+// noteUnsent records deliveries that the peer will never get, so that they do not wait for their locks to expire; session.mu is held.
+func (l *outgoing) noteUnsent(ds ...queue.Delivery) {
+	if l.entity == nil || l.settled {
+		return
+	}
+	all := l.session.lockedLocked()
+	for i := range ds {
+		if ds[i].Lock == nil {
+			continue
+		}
+		if all.unsent == nil {
+			all.unsent = make(map[*outgoing][]queue.Token)
+		}
+		all.unsent[l] = append(all.unsent[l], queue.Token{ID: ds[i].ID, Secret: ds[i].Lock.Secret})
+	}
+}
+
+// releaseUnsent returns the deliveries of a link that has ended, as far as the peer has not got them.
+func (l *outgoing) releaseUnsent() {
+	s := l.session
+	s.mu.Lock()
+	for i := range s.waiting {
+		if s.waiting[i].link == l {
+			l.noteUnsent(s.waiting[i].delivery)
+			s.waiting[i].delivery.Lock = nil
+		}
+	}
+	var changes []hub.LockChange
+	if s.locked != nil {
+		for _, t := range s.locked.unsent[l] {
+			changes = append(changes, hub.LockChange{Token: t, Outcome: queue.Release})
+		}
+		delete(s.locked.unsent, l)
+	}
+	s.mu.Unlock()
+	if len(changes) > 0 {
+		l.entity.source.Queue.Work().StartSettle(changes, func(func(int) bool, error) {})
+	}
+}
+
+// settleLocked handles the disposition of a receiver that speaks the dialect.
+func (s *session) settleLocked(p *frame.Disposition, last uint32) error {
+	state, transaction := p.State, []byte(nil)
+	if state.Code == frame.CodeTransactionalState {
+		var ts frame.TransactionalState
+		if err := ts.Decode(state); err != nil {
+			return err
+		}
+		state, transaction = ts.Outcome, slices.Concat([]byte{}, ts.TxnID)
+	}
+	if !p.Settled && !state.IsOutcome() {
+		return nil
+	}
+	next := p.First // the ids before it have their answers
+	for _, id := range s.lockedBetween(p.First, last) {
+		if id != next && !p.Settled {
+			s.refuseSettlement(next, id-1, (*servicebus.Source)(nil).ErrLockLost())
+		}
+		if err := s.settleOne(id, state, transaction, !p.Settled); err != nil && !p.Settled {
+			s.refuseSettlement(id, id, servicebus.Fault(err))
+		}
+		next = id + 1
+	}
+	if int32(last-next) >= 0 && !p.Settled {
+		s.refuseSettlement(next, last, (*servicebus.Source)(nil).ErrLockLost())
+	}
+	return nil
+}
+
+// lockedBetween returns the ids of the locked deliveries in a range, in order. It reads the range or the map, whichever is shorter.
+func (s *session) lockedBetween(first, last uint32) (ids []uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.locked == nil {
+		return nil
+	}
+	if width := last - first; width < uint32(min(len(s.locked.byID), math.MaxInt32)) {
+		for i := range width + 1 {
+			if _, ok := s.locked.byID[first+i]; ok {
+				ids = append(ids, first+i)
+			}
+		}
+		return ids
+	}
+	for id := range s.locked.byID {
+		if id-first <= last-first {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortFunc(ids, func(a, b uint32) int { return int(int32(a - b)) })
+	return ids
+}
+
+// settleOne adds the change of a delivery to the next flush, or to a transaction unless that is nil. After an error it is still locked.
+func (s *session) settleOne(id uint32, state frame.State, transaction []byte, awaited bool) error {
+	s.mu.Lock()
+	ds := s.locked
+	d, ok := ds.byID[id]
+	s.mu.Unlock()
+	if !ok {
+		return d.source.ErrLockLost()
+	}
+	change, confirmation, err := d.source.Change(state)
+	if change.Token = d.token; err != nil {
+		return err
+	}
+	if transaction != nil { // the delivery stays, since the peer may settle it anew after a rollback
+		err := s.conn.inTransaction(transaction, func(t *servicebus.Transaction) error {
+			t.Settle(d.source, change)
+			return nil
+		})
+		if err == nil && awaited {
+			s.sendSettlement(id, id, (&frame.TransactionalState{TxnID: transaction, Outcome: confirmation}).State())
+		}
+		return err
+	}
+	s.mu.Lock()
+	s.takeLocked(id)
+	s.mu.Unlock()
+	if ds.batches == nil {
+		ds.batches = make(map[*servicebus.Source]*lockBatch)
+	}
+	b := ds.batches[d.source]
+	if b == nil {
+		b = new(lockBatch)
+		ds.batches[d.source] = b
+	}
+	b.changes, b.answers = append(b.changes, change), append(b.answers, lockAnswer{id, awaited, confirmation})
+	s.settlesLocks = true
+	s.touch()
+	return nil
+}
+
+func (s *session) refuseSettlement(first, last uint32, e *fault.Error) {
+	s.sendSettlement(first, last, outcome.Rejected(e))
+}
+
+func (s *session) sendSettlement(first, last uint32, state frame.State) {
+	s.conn.Out.Append(func(dst []byte) []byte { return s.appendSettlement(dst, first, last, state) })
+}
+
+func (s *session) appendSettlement(dst []byte, first, last uint32, state frame.State) []byte {
+	p := frame.Disposition{Role: frame.Sender, First: first, Last: frame.Some(last), Settled: true, State: state}
+	dst, _ = frame.AppendDisposition(dst, s.channel, &p, s.conn.maxSent) // it fits into the smallest frame
+	return dst
+}
+
+// flushLocked hands the changes since the last flush to their queues.
+func (s *session) flushLocked() {
+	s.settlesLocks = false
+	for source, b := range s.locked.batches {
+		source.Queue.Work().StartSettle(b.changes, func(lost func(int) bool, err error) {
+			defer crash.ContainCallback(s.conn)
+			s.answerSettlements(source, b.answers, lost, err)
+		})
+	}
+	clear(s.locked.batches)
+}
+
+// answerSettlements sends the results of a batch. The hub calls it.
+func (s *session) answerSettlements(source *servicebus.Source, answers []lockAnswer, lost func(int) bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return
+	}
+	s.conn.Out.Append(func(dst []byte) []byte {
+		for i, a := range answers {
+			if err != nil {
+				a.state = outcome.Rejected(servicebus.Fault(err))
+			} else if lost(i) {
+				a.state = outcome.Rejected(source.ErrLockLost())
+			}
+			if a.awaited {
+				dst = s.appendSettlement(dst, a.id, a.id, a.state)
+			}
+		}
+		return dst
+	})
+}
+
+// inTransaction calls a function with the dialect's part of a transaction, and counts what it adds.
+func (c *connection) inTransaction(id []byte, add func(*servicebus.Transaction) error) error {
+	t := c.transactions.byID[string(id)]
+	switch {
+	case t == nil:
+		return unknownTransaction(id)
+	case t.failed != nil:
+		return t.failed
+	case t.entities == nil:
+		t.entities = new(servicebus.Transaction)
+	}
+	part := t.entities
+	before := part.Bytes()
+	if err := add(part); err != nil {
+		return err
+	}
+	if t.countOutcomes(part.Bytes() - before); t.failed == nil {
+		t.grow(part.Bytes() - before)
+	}
+	if t.failed != nil {
+		return t.failed
+	}
+	return nil
+}

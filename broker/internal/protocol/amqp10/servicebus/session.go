@@ -1,0 +1,98 @@
+package servicebus
+
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+)
+
+// The operations on sessions. All but the list need a link of the same connection that has locked the session.
+
+// session returns the session that the request names, with the secret of its lock.
+func (c *call) session(s *Source) (id string, secret uint64, err error) {
+	id, named := c.text("session-id")
+	if !named || !s.HasSessions {
+		return "", 0, notAllowed("The request needs a 'session-id', and an entity that requires sessions.")
+	}
+	if secret = c.client.sessions[sessionKey{s.Queue, id}]; secret == 0 {
+		return "", 0, ErrSessionLockLost
+	}
+	return id, secret, nil
+}
+
+// inSession returns the job that runs a function with the source and the session of the request.
+func (c *call) inSession(fn func(s *Source, id string, secret uint64) Job) (Job, error) {
+	s, err := c.source()
+	if err != nil {
+		return nil, err
+	}
+	id, secret, err := c.session(s)
+	if err != nil {
+		return nil, err
+	}
+	return fn(s, id, secret), nil
+}
+
+func sessionError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return SessionFault(err)
+}
+
+func (c *call) renewSession() (Job, error) {
+	return c.inSession(func(s *Source, _ string, secret uint64) Job {
+		return func() Response {
+			until, err := s.Queue.Work().RenewGroup(secret)
+			return respond(frame.AppendTimestamp(key(nil, "expiration"), until), sessionError(err))
+		}
+	})
+}
+
+func (c *call) sessionState() (Job, error) {
+	return c.inSession(func(s *Source, id string, secret uint64) Job {
+		return func() Response {
+			state, err := s.Queue.Work().GroupState(id, secret)
+			if state == nil {
+				return respond(frame.AppendNull(key(nil, "session-state")), sessionError(err))
+			}
+			return respond(frame.AppendBinary(key(nil, "session-state"), state), nil)
+		}
+	})
+}
+
+func (c *call) setSessionState() (Job, error) {
+	v := c.get("session-state")
+	state, has := v.Bytes()
+	if !has && !v.IsNull() {
+		return nil, invalid("'session-state' must be binary or null.")
+	} else if has {
+		state = slices.Clip(append([]byte{}, state...))
+	}
+	return c.inSession(func(s *Source, id string, secret uint64) Job {
+		return c.afterCommit(len(state), func() error { return sessionError(s.Queue.Work().SetGroupState(id, secret, state)) })
+	})
+}
+
+// listSessions lists the sessions with messages or a state. No time of their last change is stored, so it ignores 'last-updated-time'.
+func (c *call) listSessions() (Job, error) {
+	s, err := c.source()
+	if err != nil {
+		return nil, err
+	}
+	if !s.HasSessions {
+		return nil, notAllowed("The entity '%s' does not require sessions.", c.address.Entity)
+	}
+	skip, _ := c.number("skip")
+	top, _ := c.number("top")
+	if skip < 0 || top < 1 {
+		return nil, invalid("'skip' must not be negative, and 'top' must be at least 1.")
+	}
+	return func() Response {
+		ids, err := s.Queue.Work().Groups(uint64(skip), int(min(top, maxElements)))
+		if err == nil && len(ids) == 0 {
+			return noContent
+		}
+		return respond(frame.AppendInt(key(frame.AppendStrings(key(nil, "sessions-ids"), ids), "skip"), int32(skip)+int32(len(ids))), err)
+	}, nil
+}
