@@ -7,7 +7,12 @@ import "slices"
 type builder struct {
 	text  string
 	names map[Name]*identifier
+	sql   bool
 	err   *Error
+}
+
+func newBuilder(p *parser) *builder {
+	return &builder{text: p.text, names: make(map[Name]*identifier), sql: p.sql}
 }
 
 func (b *builder) refuse(t *tree, format string, args ...any) {
@@ -27,6 +32,11 @@ func (b *builder) condition(t *tree, negated, exact bool) condition {
 }
 
 func (b *builder) anyCondition(t *tree, negated, exact bool) condition {
+	if b.sql {
+		if c := b.conditionOfSQL(t, negated); c != nil {
+			return c
+		}
+	}
 	switch t.op {
 	case opNot:
 		return b.condition(t.kids[0], !negated, exact)
@@ -224,10 +234,15 @@ func (s staticType) String() string {
 }
 
 func typeOf(v Value) staticType {
-	return [...]staticType{Absent: nullType, Boolean: booleanType, Exact: numberType, Approximate: numberType, Text: textType}[v.kind]
+	return [...]staticType{Absent: nullType, Boolean: booleanType, Exact: numberType, Approximate: numberType, Text: textType, Instant: numberType, Span: numberType}[v.kind]
 }
 
 func (b *builder) operand(t *tree) (operand, staticType) {
+	if b.sql {
+		if x, is := b.operandOfSQL(t); x != nil {
+			return x, is
+		}
+	}
 	switch t.op {
 	case opLiteral:
 		return literal(t.values[0]), typeOf(t.values[0])
@@ -251,6 +266,10 @@ func (b *builder) identifier(t *tree) operand {
 	if !ok {
 		b.refuse(t, "there is no header %s, and names that begin with amqp. or JMS are headers", excerpt(t.text))
 	}
+	return b.named(name)
+}
+
+func (b *builder) named(name Name) operand {
 	i := b.names[name]
 	if i == nil {
 		i = &identifier{name: name, slot: -1}

@@ -14,7 +14,8 @@ type Evaluation struct {
 	slots      []slot // at least one for each name
 	read       []int  // the slots that are known
 
-	cost, limit int // see Limit
+	cost, limit int  // see Limit
+	failed      bool // an operation of the SQL grammar had no result
 }
 
 // Costs are in steps, each of which takes about as long as the search for a pattern with a _ takes for one character.
@@ -26,10 +27,22 @@ const (
 
 // Limit sets the cost to zero, and limits it; zero is no limit. Beyond the limit Matches reads no more texts and properties, and its
 // result means nothing.
-func (e *Evaluation) Limit(steps int) { e.cost, e.limit = 0, steps }
+func (e *Evaluation) Limit(steps int) { e.cost, e.limit, e.failed = 0, steps, false }
 
 // Cost returns the steps since Limit.
 func (e *Evaluation) Cost() int { return e.cost }
+
+// Failed reports whether the last evaluation since Limit has exceeded the limit, or has met an operation without a result, such as
+// a division by zero in the SQL grammar.
+func (e *Evaluation) Failed() bool { return e.failed || !e.Spend(0) }
+
+// fail ends in NULL an operation that has no result. The receiver may be nil.
+func (e *Evaluation) fail() Value {
+	if e != nil {
+		e.failed = true
+	}
+	return Value{}
+}
 
 // Spend adds to the cost, and reports whether that is still within the limit. Properties call it for their own work. The
 // receiver may be nil.
@@ -53,7 +66,7 @@ func (e *Evaluation) begin(p Properties, names []Name) {
 		e.slots = make([]slot, len(names))
 		e.read = make([]int, 0, len(names))
 	}
-	e.properties, e.names = p, names
+	e.properties, e.names, e.failed = p, names, false
 }
 
 func (e *Evaluation) end() {
@@ -69,16 +82,18 @@ func (e *Evaluation) forget() {
 	e.read = e.read[:0]
 }
 
-func (e *Evaluation) load(i int) Value {
-	n := &e.names[i]
-	var v Value
+func (e *Evaluation) lookUp(n Name) Value {
 	switch {
 	case !e.Spend(0):
+		return Value{}
 	case n.Header != 0:
-		v = e.properties.Header(n.Header)
-	default:
-		v = e.properties.Property(n.Property)
+		return e.properties.Header(n.Header)
 	}
+	return e.properties.Property(n.Property)
+}
+
+func (e *Evaluation) load(i int) Value {
+	v := e.lookUp(e.names[i])
 	e.slots[i] = slot{v, true}
 	e.read = append(e.read, i)
 	return v

@@ -14,6 +14,7 @@ type token struct {
 	at, end  int    // bytes of the text
 	text     string // decoded: of an identifier, a keyword (in capitals), a string; the symbol
 	quoted   bool   // an identifier in quotes
+	scope    scope  // of an identifier of the SQL grammar
 	value    Value  // of a number
 	smallest bool   // the number 1<<63, which only a minus sign makes one of 64 bits
 }
@@ -27,6 +28,7 @@ const (
 	tokenString
 	tokenNumber
 	tokenSymbol
+	tokenParameter
 )
 
 // keywords cannot be identifiers without quotes (JMS 2.0 §3.8.1.1). They are not case-sensitive.
@@ -49,6 +51,7 @@ func keyword(word string) (string, bool) {
 type lexer struct {
 	text string
 	at   int
+	sql  bool // the grammar is that of SQL filters and actions
 }
 
 func (l *lexer) next() (token, *Error) {
@@ -58,11 +61,16 @@ func (l *lexer) next() (token, *Error) {
 	if l.at == len(l.text) {
 		return token{at: l.at, end: l.at}, nil
 	}
+	if l.sql {
+		if t, ok, err := l.nextOfSQL(); ok {
+			return t, err
+		}
+	}
 	switch c := l.text[l.at]; {
 	case c == '\'':
-		return l.quoted(tokenString, "string")
+		return l.quoted(tokenString, "string", "'")
 	case c == '"':
-		return l.quoted(tokenIdentifier, "name")
+		return l.quoted(tokenIdentifier, "name", `"`)
 	case isDigit(c), c == '.' && l.at+1 < len(l.text) && isDigit(l.text[l.at+1]):
 		return l.number()
 	}
@@ -72,10 +80,9 @@ func (l *lexer) next() (token, *Error) {
 	return l.symbol()
 }
 
-// quoted reads the text between two quotes; a quote inside is written twice.
-func (l *lexer) quoted(kind tokenKind, description string) (token, *Error) {
+// quoted reads the text between an opening character and a closing quote; that quote inside is written twice.
+func (l *lexer) quoted(kind tokenKind, description, quote string) (token, *Error) {
 	t := token{kind: kind, at: l.at, quoted: true}
-	quote := l.text[l.at : l.at+1]
 	from := l.at + 1
 	for i := from; ; {
 		n := strings.Index(l.text[i:], quote)
@@ -180,7 +187,7 @@ func (l *lexer) has(i int, set string) bool {
 func (l *lexer) number() (token, *Error) {
 	t := token{kind: tokenNumber, at: l.at}
 	var err *Error
-	if l.text[l.at] == '0' && l.has(l.at+1, "xX") {
+	if l.text[l.at] == '0' && l.has(l.at+1, "xX") && !l.sql {
 		l.at = l.digits(l.at+2, isHexDigit)
 		err = l.exact(&t, l.text[t.at+2:l.at], 16)
 	} else {
@@ -223,7 +230,7 @@ func (l *lexer) decimal(t *token) *Error {
 	switch {
 	case approximate, l.has(l.at, "fFdD"):
 		return l.approximate(t, digits)
-	case len(digits) > 1 && digits[0] == '0':
+	case len(digits) > 1 && digits[0] == '0' && !l.sql:
 		return l.exact(t, digits[1:], 8)
 	}
 	return l.exact(t, digits, 10)

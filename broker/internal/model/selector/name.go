@@ -37,6 +37,13 @@ const (
 	Deliveries   // exact number: DeliveryCount + 1 (JMS 2.0 §3.5.11)
 )
 
+// The headers that only the SQL grammar reads. There TTL is a Span, and AbsoluteExpiryTime is an Instant.
+const (
+	RoutedAt Header = Deliveries + 1 + iota // Instant
+	Size                                    // exact number, in bytes
+	NewID                                   // text: another UUID each time that it is read
+)
+
 // headers are their names: AMQP's with an underscore for each hyphen, as the registration of the selector filter asks, and
 // those of JMS by the mapping of JMS to AMQP.
 var headers = [...]struct{ name, jms string }{

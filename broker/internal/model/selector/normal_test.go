@@ -24,9 +24,6 @@ func (s *Selector) String() string { return string(printerOf(s.root).append(nil,
 // form. The caller must not change them.
 func (s *Selector) Names() []Name { return s.names }
 
-// Never reports whether the selector is known to match no message.
-func (s *Selector) Never() bool { return s.root == condition(no) }
-
 // String returns the name in the spelling of the normal form, without quotes.
 func (n Name) String() string {
 	if n.Header != 0 {

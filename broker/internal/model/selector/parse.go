@@ -14,6 +14,7 @@ type tree struct {
 	negated bool    // NOT BETWEEN, NOT IN, NOT LIKE, IS NOT NULL
 	text    string  // the identifier
 	values  []Value // the literal; the elements of IN
+	scope   scope   // of the identifier
 	like    *pattern
 	kids    []*tree
 }
@@ -43,6 +44,9 @@ const (
 	opRemainder
 	opPlus
 	opMinus
+	opExists   // this and the following ones are only in the SQL grammar
+	opProperty // property(name)
+	opNewID
 )
 
 // operators by their symbols, where they stand between two operands.
@@ -66,6 +70,10 @@ var (
 //	product    = sign { ( "*" | "/" | "%" ) sign }
 //	sign       = { "+" | "-" } primary
 //	primary    = literal | identifier | EXISTS "(" identifier ")" | "(" or ")"
+//
+// The SQL grammar has no BETWEEN, has sums for the elements of IN and for the strings of LIKE, and has more primaries:
+//
+//	primary    = … | "@" name | NEWID "(" ")" | ( PROPERTY | P ) "(" sum ")"
 type parser struct {
 	lexer
 	limits Limits
@@ -73,30 +81,45 @@ type parser struct {
 	depth  int
 	nodes  int
 	err    *Error
+
+	parameters map[string]Value
+	inserted   int // bytes of the texts of parameters, for each use
+	listed     int // elements of all INs
+	patterns   int // bytes of all patterns
 }
 
-// parse is nil for a text without any token.
-func parse(text string, limits Limits) (*tree, error) {
-	if len(text) > limits.Bytes {
-		return nil, &Error{Reason: fmt.Sprintf("it has %d bytes; at most %d are allowed", len(text), limits.Bytes)}
+// size returns an estimate of the memory of what is built from the tree, in bytes.
+func (p *parser) size() int {
+	const fixedBytes, nodeBytes, elementBytes, patternBytes = 128, 96, 32, 64 // a pattern may have a run for every other byte
+	return fixedBytes + 2*len(p.text) + p.inserted + p.nodes*nodeBytes + p.listed*elementBytes + p.patterns*patternBytes
+}
+
+// begin checks the text and reads its first token. It returns false if there is none.
+func (p *parser) begin() bool {
+	if len(p.text) > p.limits.Bytes {
+		p.stop(&Error{Reason: fmt.Sprintf("it has %d bytes; at most %d are allowed", len(p.text), p.limits.Bytes)})
+		return false
 	}
-	for i, r := range text {
-		if r == utf8.RuneError && !strings.HasPrefix(text[i:], string(utf8.RuneError)) {
-			return nil, errorAt(text, i, "it is not UTF-8")
+	for i, r := range p.text {
+		if r == utf8.RuneError && !strings.HasPrefix(p.text[i:], string(utf8.RuneError)) {
+			p.refuse(i, "it is not UTF-8")
+			return false
 		}
 	}
-	p := parser{lexer: lexer{text: text}, limits: limits}
-	if p.advance(); p.token.kind == tokenEnd && p.err == nil {
-		return nil, nil
+	p.advance()
+	return p.token.kind != tokenEnd
+}
+
+// selector is nil for a text without any token.
+func (p *parser) selector() *tree {
+	if !p.begin() {
+		return nil
 	}
 	t := p.or()
 	if p.token.kind != tokenEnd {
 		p.expected("AND, OR or the end")
 	}
-	if p.err != nil {
-		return nil, p.err
-	}
-	return t, nil
+	return t
 }
 
 func (p *parser) advance() {
@@ -209,6 +232,12 @@ func (p *parser) comparison() *tree {
 		low := p.sum()
 		p.need("AND")
 		return p.node(tree{op: opBetween, at: x.at, negated: negated, kids: []*tree{x, low, p.sum()}})
+	case p.sql && p.take("IN"):
+		return p.node(tree{op: opIn, at: x.at, negated: negated, kids: p.list(x)})
+	case p.sql && p.take("LIKE"):
+		return p.node(p.likeOfSQL(x, negated))
+	case p.sql && negated:
+		p.expected("IN or LIKE")
 	case p.take("IN"):
 		return p.node(tree{op: opIn, at: x.at, negated: negated, kids: []*tree{x}, values: p.elements()})
 	case p.take("LIKE"):
@@ -239,6 +268,7 @@ func (p *parser) elements() (all []Value) {
 	if !p.take(")") {
 		p.expected(", or )")
 	}
+	p.listed += len(all)
 	return all
 }
 
@@ -289,6 +319,7 @@ func (p *parser) pattern() *pattern {
 		escape = p.token.text
 		p.advance()
 	}
+	p.patterns += len(t.text)
 	compiled, reason := newPattern(t.text, escape)
 	if reason != "" {
 		p.refuse(t.at, "the pattern %s %s", excerpt(p.text[t.at:t.end]), reason)
@@ -352,12 +383,17 @@ func (p *parser) primary() *tree {
 		return p.literal(Bool(false))
 	case p.is("NULL"):
 		return p.literal(Value{})
+	case t.kind == tokenParameter:
+		return p.literal(p.parameter(t))
 	case t.kind == tokenIdentifier:
 		p.advance()
-		if !t.quoted && p.is("(") {
-			return p.function(t)
+		switch {
+		case t.quoted || t.scope != noScope || !p.is("("):
+			return p.identifier(t)
+		case p.sql:
+			return p.functionOfSQL(t)
 		}
-		return p.node(tree{op: opIdentifier, at: t.at, text: t.text})
+		return p.function(t)
 	case p.take("("):
 		inside := p.nested(t.at, p.or)
 		if !p.take(")") {
@@ -369,25 +405,33 @@ func (p *parser) primary() *tree {
 	return &tree{}
 }
 
+func (p *parser) identifier(t token) *tree {
+	return p.node(tree{op: opIdentifier, at: t.at, text: t.text, scope: t.scope})
+}
+
 func (p *parser) literal(v Value) *tree {
 	t := p.node(tree{op: opLiteral, at: p.token.at, values: []Value{v}})
 	p.advance()
 	return t
 }
 
-// function reads the only function: EXISTS, which is another form of IS NOT NULL.
+// function reads the only function of JMS selectors: EXISTS, which is another form of IS NOT NULL.
 func (p *parser) function(name token) *tree {
 	if !strings.EqualFold(name.text, "EXISTS") {
 		p.refuse(name.at, "there is no function %s: expected a name or EXISTS", excerpt(name.text))
 	}
 	p.need("(")
+	x := p.name()
+	p.need(")")
+	return p.node(tree{op: opIsNull, at: name.at, negated: true, kids: []*tree{x}})
+}
+
+func (p *parser) name() *tree {
 	t := p.token
 	if t.kind != tokenIdentifier {
 		p.expected("a name")
 		return &tree{}
 	}
 	p.advance()
-	p.need(")")
-	x := p.node(tree{op: opIdentifier, at: t.at, text: t.text})
-	return p.node(tree{op: opIsNull, at: name.at, negated: true, kids: []*tree{x}})
+	return p.identifier(t)
 }

@@ -1,9 +1,10 @@
 // Package selector holds message selectors: conditions over the headers and properties of a message, in the subset of SQL-92
-// that JMS 2.0 §3.8.1 defines (docs/protocols/selectors.md).
+// that JMS 2.0 §3.8.1 defines (docs/protocols/selectors.md). A second grammar, that of the SQL filters and actions of bindings
+// (docs/operate/filters.md), shares the lexer, the parser and the logic; sql.go has what differs.
 //
 // A selector is compiled once, within limits, and then evaluated for many messages. It knows no message: the caller passes
-// Properties, which return the values of names. It never fails on a message: values that cannot be compared or computed are
-// unknown, and unknown does not match. Its time is linear in the selector and in the texts that it reads.
+// Properties, which return the values of names. Values that cannot be compared or computed are unknown, and unknown does not
+// match. Its time is linear in the selector and in the texts that it reads.
 package selector
 
 import (
@@ -16,6 +17,7 @@ type Selector struct {
 	root  condition
 	names []Name
 	cost  int // of an evaluation, at most, without its texts and properties
+	size  int // bytes of memory
 }
 
 // Limits bound a selector before it is compiled. A limit of zero allows none.
@@ -31,25 +33,34 @@ var DefaultLimits = Limits{Bytes: 64 << 10, Depth: 64, Nodes: 4096, Elements: 40
 
 // Compile compiles a selector. An empty text selects every message (JMS 2.0 §3.8.1.1). An error is an *Error.
 func Compile(text string, limits Limits) (*Selector, error) {
-	t, err := parse(text, limits)
-	if err != nil {
-		return nil, err
+	return compile(&parser{lexer: lexer{text: text}, limits: limits})
+}
+
+func compile(p *parser) (*Selector, error) {
+	t := p.selector()
+	if p.err != nil {
+		return nil, p.err
 	}
 	if t == nil {
 		return &Selector{root: yes}, nil
 	}
-	b := builder{text: text, names: make(map[Name]*identifier)}
-	s := &Selector{root: b.condition(t, false, false), cost: len(text) / selectorPerStep}
+	b := newBuilder(p)
+	s := &Selector{root: b.condition(t, false, false), cost: len(p.text) / selectorPerStep, size: p.size()}
 	if b.err != nil {
 		return nil, b.err
 	}
-	s.root.visit(func(i *identifier) {
-		if i.slot < 0 {
-			i.slot = len(s.names)
-			s.names = append(s.names, i.name)
-		}
-	})
+	s.root.visit(numbering(&s.names))
 	return s, nil
+}
+
+// numbering returns a visitor that gives each identifier its slot, and appends its name.
+func numbering(names *[]Name) func(*identifier) {
+	return func(i *identifier) {
+		if i.slot < 0 {
+			i.slot = len(*names)
+			*names = append(*names, i.name)
+		}
+	}
 }
 
 // Matches reports whether the selector is true for a message. It asks p for each name at most once, for those only that
@@ -62,11 +73,17 @@ func (s *Selector) Matches(p Properties, e *Evaluation) bool {
 	e.Spend(s.cost)
 	matches := s.root.truth(e) == yes
 	e.end()
-	return matches
+	return matches && !e.failed
 }
 
 // Always reports whether the selector is known to match every message, and need not be evaluated.
 func (s *Selector) Always() bool { return s.root == condition(yes) }
+
+// Never reports whether the selector is known to match no message.
+func (s *Selector) Never() bool { return s.root == condition(no) }
+
+// Size returns an estimate of the selector's memory, in bytes.
+func (s *Selector) Size() int { return s.size }
 
 // Error is the reason for which a selector is refused.
 type Error struct {

@@ -17,6 +17,8 @@ const (
 	Exact       // an integer of 64 bits
 	Approximate // an IEEE 754 number of 64 bits
 	Text
+	Instant // in milliseconds since 1970; only in the SQL grammar
+	Span    // in milliseconds; only in the SQL grammar
 )
 
 // Value is the value of a name in a message; the zero Value is NULL. Integers above 1<<63 - 1 are given as approximate. The
@@ -49,6 +51,30 @@ func String(s string) Value { return Value{kind: Text, text: s} }
 func Bytes(b []byte) Value {
 	return Value{kind: Text, text: unsafe.String(unsafe.SliceData(b), len(b))}
 }
+
+// Time returns an instant, from milliseconds since 1970.
+func Time(ms int64) Value { return Value{kind: Instant, number: uint64(ms)} }
+
+// Duration returns a span of milliseconds.
+func Duration(ms int64) Value { return Value{kind: Span, number: uint64(ms)} }
+
+// Null returns the value of a property that exists and is NULL. Only EXISTS of the SQL grammar tells it from the zero Value.
+func Null() Value { return Value{number: 1} }
+
+// AsBool returns a Boolean.
+func (v Value) AsBool() bool { return v.bool() }
+
+// AsInt returns an Exact number, or the milliseconds of an Instant or a Span.
+func (v Value) AsInt() int64 { return v.int() }
+
+// AsFloat returns a number of either kind.
+func (v Value) AsFloat() float64 { return v.approximate() }
+
+// AsText returns a Text.
+func (v Value) AsText() string { return v.text }
+
+// Equals reports whether = is true for two values.
+func (v Value) Equals(w Value) bool { return compareSQL(opEqual, v, w) == yes }
 
 // Kind returns the type of v.
 func (v Value) Kind() Kind { return v.kind }
