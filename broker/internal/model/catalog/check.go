@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -429,7 +430,7 @@ func checkBinding(s *object.BindingSpec) error {
 	if matches := []string{"all", "any", "all-with-x", "any-with-x"}; ok && !slices.Contains(matches, match) {
 		return fmt.Errorf("argument \"x-match\": %q does not exist; there are %v", match, matches)
 	}
-	return nil
+	return rule.Check(s.Arguments)
 }
 
 // inequivalent returns an error with the field, among those that cannot be changed in place, in which two objects of

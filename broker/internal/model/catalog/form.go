@@ -5,6 +5,7 @@ import (
 	"iter"
 	"unicode/utf8"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -31,7 +32,7 @@ func CheckForm(c object.Change) error {
 }
 
 // CheckTransient is CheckForm for an exchange, queue or binding that a client declares. Its name may be any bytes here, since a
-// single node does not store a transient object. A binding has none.
+// single node does not store a transient object. A binding has none, and its rule is checked too.
 func CheckTransient(kind object.Kind, name string, arguments object.Arguments) error {
 	if len(name) > maxTransientName {
 		return fmt.Errorf("name of a %s is %d bytes long, the maximum is %d", kind, len(name), maxTransientName)
@@ -43,7 +44,10 @@ func CheckTransient(kind object.Kind, name string, arguments object.Arguments) e
 	if err != nil {
 		return err
 	}
-	return checkSpec(kind, o.Spec)
+	if err := checkSpec(kind, o.Spec); err != nil || kind != object.KindBinding {
+		return err
+	}
+	return rule.Check(arguments)
 }
 
 func checkSpec(kind object.Kind, spec []byte) error {

@@ -24,6 +24,10 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		if bytes.Contains(o.Spec, []byte(`"`+object.ExchangeFederation+`"`)) {
 			return feature.Parameters, "an exchange of type " + object.ExchangeFederation
 		}
+	case object.KindBinding:
+		if hasField(o, object.FilterSQL, object.FilterEquals, object.ActionSQL) { // or a table in its arguments has such a key
+			return feature.Locks, "a binding with a filter or an action"
+		}
 	case object.KindVirtualHost:
 		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"

@@ -2,7 +2,9 @@ package router
 
 import (
 	"encoding/json"
+	"fmt"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -29,9 +31,12 @@ type special struct {
 	arguments string // as JSON, empty for none
 	args      object.Arguments
 	headers   *predicate // compiled args when the source is a headers exchange
-	filedAt   []int32    // its index in the list of each place of headers
+	filedAt   []int32    // its index in the list of each of its places in a file
 	weight    float64    // when the source is a consistent-hash exchange
 	seed      uint64     // of the end, likewise
+	rule      *rule.Rule // nil if the binding passes all messages unchanged
+	equality  int        // of the rule, under which a sieve has filed the binding
+	id        uint64     // see Copy; zero without a rule
 }
 
 // form returns the dialect of the key.
@@ -149,6 +154,7 @@ func newSpecial(routesAs, key string, args object.Arguments) (sp *special, err e
 		return nil, nil
 	}
 	sp = &special{args: args}
+	sp.rule, _ = rule.Compile(args) // declarations are checked before; an invalid rule that an older version has stored matches nothing
 	switch sp.arguments, err = argumentsText(args); {
 	case err != nil:
 	case routesAs == object.ExchangeHeaders:
@@ -192,8 +198,11 @@ func (t *Table[T]) insertBinding(b *binding[T]) {
 	x := b.source
 	if sp := b.special(); sp != nil {
 		sp.seed = hash(b.to.name)
+		if sp.rule != nil {
+			sp.id = hash(fmt.Sprintf("%q %q %t %q %s", x.name, b.to.name, b.to.exchange != nil, b.key, sp.arguments))
+		}
 	}
-	x.index.add(b)
+	x.add(b)
 	x.out++
 	if b.to.exchange != nil {
 		x.onward.add(b, inOnward)
@@ -206,7 +215,7 @@ func (t *Table[T]) insertBinding(b *binding[T]) {
 // removeBinding takes a binding out, and its target with its last one.
 func (t *Table[T]) removeBinding(b *binding[T]) {
 	x, e := b.source, b.to
-	x.index.remove(b)
+	x.remove(b)
 	x.out--
 	if e.exchange != nil {
 		x.onward.remove(b, inOnward)

@@ -11,10 +11,12 @@ import (
 type exchange[T comparable] struct {
 	endpoint[T]
 	spec      object.ExchangeSpec
-	alternate string   // empty for none
-	index     index[T] // of the bindings that begin here
-	out       int      // how many there are
-	onward    list[T]  // those of them that end at an exchange
+	alternate string               // empty for none
+	index     index[T]             // of the bindings that begin here
+	out       int                  // how many there are
+	onward    list[T]              // those of them that end at an exchange
+	rules     int                  // how many of them have a rule that depends on the message
+	sieves    map[string]*sieve[T] // by key; see rule.go
 }
 
 // index finds the bindings of one exchange that match a message. There is one for each type of exchange.
@@ -48,12 +50,23 @@ func newIndex[T comparable](spec object.ExchangeSpec) index[T] {
 // bindings returns those that begin at the exchange, in no order; the slice is the caller's.
 func (x *exchange[T]) bindings() []*binding[T] {
 	all := make([]*binding[T], 0, x.out)
-	x.index.each(func(b *binding[T]) { all = append(all, b) })
+	add := func(b *binding[T]) {
+		if b.to != nil { // otherwise it stands in for a sieve
+			all = append(all, b)
+		}
+	}
+	x.index.each(add)
+	for _, s := range x.sieves {
+		s.each(add)
+	}
 	return all
 }
 
 // byKey reports whether the key alone decides which bindings match.
 func (x *exchange[T]) byKey() bool {
+	if x.rules > 0 {
+		return false
+	}
 	switch x.spec.RoutesAs() {
 	case object.ExchangeHeaders, object.ExchangeFederation, object.ExchangeRandom, object.ExchangeLocalRandom:
 		return false

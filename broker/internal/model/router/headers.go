@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -17,26 +17,12 @@ import (
 // each of them, so that a message meets only the bindings that have something in common with it. Those that ask for no
 // value, or for one that is an array or a table, are asked every time.
 type headers[T comparable] struct {
-	filed map[headerValue][]filing[T]
-	names map[string]int // of headers under which something is filed: how many lists
-	rest  list[T]
-}
-
-// A filing is a binding in one of the lists of headers.filed.
-type filing[T comparable] struct {
-	*binding[T]
-	place int // which of the binding's places the list is
-}
-
-// headerValue is a value of a header in a form that can be compared: numbers by value.
-type headerValue struct {
-	name, text string
-	number     float64
-	kind       uint8 // of the values that are equal only to their like
+	file[T]
+	rest list[T]
 }
 
 func newHeaders[T comparable]() *headers[T] {
-	return &headers[T]{filed: make(map[headerValue][]filing[T]), names: make(map[string]int)}
+	return &headers[T]{file: newFile[T]()}
 }
 
 // fileUnder returns the key under which a header's value is filed; false if it cannot be filed.
@@ -78,15 +64,7 @@ func (x *headers[T]) add(b *binding[T]) {
 	if len(places) == 0 {
 		x.rest.add(b, inIndex)
 	}
-	b.bound.special.filedAt = make([]int32, len(places))
-	for i, v := range places {
-		l := x.filed[v]
-		if l == nil {
-			x.names[v.name]++
-		}
-		b.bound.special.filedAt[i] = int32(len(l))
-		x.filed[v] = append(l, filing[T]{b, i})
-	}
+	x.put(b, places)
 }
 
 func (x *headers[T]) remove(b *binding[T]) {
@@ -94,32 +72,12 @@ func (x *headers[T]) remove(b *binding[T]) {
 	if len(places) == 0 {
 		x.rest.remove(b, inIndex)
 	}
-	for i, v := range places {
-		l, at := x.filed[v], b.bound.special.filedAt[i]
-		if last := len(l) - 1; last > 0 {
-			moved := l[last]
-			moved.bound.special.filedAt[moved.place] = at
-			l[at] = moved
-			l[last] = filing[T]{}
-			x.filed[v] = capacity.Trim(l[:last], fewLinks)
-			continue
-		}
-		delete(x.filed, v)
-		if x.names[v.name]--; x.names[v.name] == 0 {
-			delete(x.names, v.name)
-		}
-	}
+	x.take(b, places)
 }
 
 func (x *headers[T]) each(visit func(*binding[T])) {
 	x.rest.each(visit)
-	for _, l := range x.filed {
-		for _, f := range l {
-			if f.place == 0 { // it may be filed under others, too
-				visit(f.binding)
-			}
-		}
-	}
+	x.file.each(visit)
 }
 
 func (x *headers[T]) match(m *Message, visit func(*binding[T])) {
@@ -158,7 +116,7 @@ type term struct {
 }
 
 // newPredicate compiles binding arguments. x-match is "all" when absent; unless it ends in "-with-x", other arguments that
-// begin with "x-" are ignored, as in RabbitMQ.
+// begin with "x-" are ignored, as in RabbitMQ. The arguments of a rule are never terms.
 func newPredicate(args object.Arguments) (*predicate, error) {
 	kind, present, err := args.Text("x-match")
 	if err != nil {
@@ -170,7 +128,7 @@ func newPredicate(args object.Arguments) (*predicate, error) {
 	kind, withX := strings.CutSuffix(kind, "-with-x")
 	p := &predicate{any: kind == "any"}
 	for name, value := range args {
-		if name != "x-match" && (withX || !strings.HasPrefix(name, "x-")) {
+		if name != "x-match" && !rule.IsArgument(name) && (withX || !strings.HasPrefix(name, "x-")) {
 			p.terms = append(p.terms, term{name: name, value: value})
 		}
 	}

@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sys/cpu"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -65,6 +67,9 @@ type Message struct {
 	Attributes Attributes // nil: none
 	Random     uint64     // random; exchanges that choose at random use it
 	Mapping    topic.Mapping
+	// Content is the message for the filters of bindings, and Read reads it when the first filter needs it. Without Content no filter matches.
+	Content *message.Message
+	Read    func(*message.Message, *rule.Fields)
 }
 
 // key returns the first key in AMQP's form.
