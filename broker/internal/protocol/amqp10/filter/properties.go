@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
 // requirement is one entry of a property filter. A message must meet all of them.
@@ -110,7 +111,7 @@ func (fs *Set) headerMeets(k *requirement) bool {
 		return true
 	case k.affix == whole:
 		v := fs.Header(k.header)
-		return v != selector.Value{} && v == operand(k.want)
+		return v != selector.Value{} && v == mapping.Operand(k.want)
 	}
 	text := fs.text(k.header)
 	return text != nil && k.fits(text)
@@ -126,7 +127,7 @@ func (k *requirement) fits(text []byte) bool {
 
 // equal compares values of simple types: numbers by value, texts by their bytes. filtex §4.1.1
 func equal(a, b frame.Value) bool {
-	x, y := operand(a), operand(b)
+	x, y := mapping.Operand(a), mapping.Operand(b)
 	if x == y {
 		return x != selector.Value{}
 	}

@@ -56,7 +56,7 @@ func (fs *Set) decoded() *frame.Properties {
 // Property implements selector.Properties.
 func (fs *Set) Property(name string) selector.Value {
 	v, _ := fs.lookUp(name)
-	return operand(v)
+	return mapping.Operand(v)
 }
 
 // Header implements selector.Properties.
@@ -85,9 +85,9 @@ func (fs *Set) Header(h selector.Header) selector.Value {
 		}
 		return selector.String("NON_PERSISTENT")
 	case selector.MessageID:
-		return operand(fs.decoded().MessageID)
+		return mapping.Operand(fs.decoded().MessageID)
 	case selector.CorrelationID:
-		return operand(fs.decoded().CorrelationID)
+		return mapping.Operand(fs.decoded().CorrelationID)
 	case selector.AbsoluteExpiryTime:
 		return number(fs.decoded().AbsoluteExpiryTime)
 	case selector.CreationTime:
@@ -137,34 +137,4 @@ func number(v frame.Optional[int64]) selector.Value {
 		return selector.Value{}
 	}
 	return selector.Int(v.Value)
-}
-
-// operand returns a value of AMQP 1.0 as selectors compare it; those that are no number, text or boolean are NULL.
-func operand(v frame.Value) selector.Value {
-	switch v.Kind() {
-	case frame.KindBoolean:
-		b, _ := v.Bool()
-		return selector.Bool(b)
-	case frame.KindString, frame.KindSymbol, frame.KindBinary:
-		b, _ := v.Bytes()
-		return selector.Bytes(b)
-	case frame.KindUUID:
-		return selector.String(mapping.MessageID(v))
-	case frame.KindChar:
-		r, _ := v.Char()
-		return selector.String(string(r))
-	}
-	if n, ok := v.Int(); ok {
-		return selector.Int(n)
-	}
-	if n, ok := v.Uint(); ok {
-		if n <= 1<<63-1 {
-			return selector.Int(int64(n))
-		}
-		return selector.Float(float64(n))
-	}
-	if f, ok := v.Float(); ok {
-		return selector.Float(f)
-	}
-	return selector.Value{}
 }
