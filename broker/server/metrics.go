@@ -61,6 +61,7 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_rates_disconnected_total", "Connections that were ended because of a rate.", stats.RateEnded.Load)
 	m.Counter("turnstone_connects_too_fast_total", "Connections refused because their client or user connects too often.", stats.ConnectsRefused.Load)
 	m.Counter("turnstone_user_connections_refused_total", "Connections refused because their user is at its connection limit.", stats.UserFull.Load)
+	m.Counter("turnstone_binding_rule_failures_total", "Filters and actions of bindings that failed on a message, which the binding then did not deliver.", stats.RulesFailed.Load)
 	m.Counter("turnstone_events_published_total", "Events of clients that were published below $events/.", stats.EventsPublished.Load)
 	m.Counter("turnstone_events_dropped_total", "Events of clients that were dropped because too many waited, or their node had lost its lease.", stats.EventsDropped.Load)
 	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(m.hub.Storage().JournalSegments()) })

@@ -5,12 +5,17 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 )
 
 // Formats reads and rewrites the properties of messages, whose encodings the hub does not know. Package mapping implements it.
 type Formats interface {
 	// Attributes returns the routing attributes of a delayed message, which is routed without its front end; nil for none.
 	Attributes(*message.Message) router.Attributes
+	// ReadFields fills empty fields with what the rules of bindings see of a message.
+	ReadFields(*message.Message, *rule.Fields)
+	// Change gives a message new properties, with the changes of an action. It returns false if it cannot.
+	Change(*message.Message, []rule.Change) bool
 	// Header returns a header of a message as text; nil when it has none of that name.
 	Header(m *message.Message, name string) []byte
 	// Group returns the group of a message, nil for none, and whether the message is the group's last.
@@ -26,6 +31,8 @@ type Formats interface {
 type PlainFormats struct{}
 
 func (PlainFormats) Attributes(*message.Message) router.Attributes { return nil }
+func (PlainFormats) ReadFields(*message.Message, *rule.Fields)     {}
+func (PlainFormats) Change(*message.Message, []rule.Change) bool   { return false }
 func (PlainFormats) Header(*message.Message, string) []byte        { return nil }
 func (PlainFormats) Group(*message.Message) ([]byte, bool)         { return nil, false }
 func (PlainFormats) DeadLetter(m *message.Message, _ Death) Dead   { return Dead{Message: m} }

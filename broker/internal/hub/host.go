@@ -60,7 +60,8 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v.state = h.store.AddHost(name, hooks{v})
 	v.publishers = &publish.Host{
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
-		DeadLetter: h.deadLetter, Attributes: h.attributes, Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil,
+		DeadLetter: h.formats.DeadLetter, Attributes: h.formats.Attributes, ReadFields: h.formats.ReadFields, Change: h.formats.Change,
+		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil,
 	}
 	v.producers = producer.NewRegistry(v.state, h.logger)
 	v.sessions = session.New(session.Options{

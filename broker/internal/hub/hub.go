@@ -46,9 +46,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -100,8 +98,7 @@ type Hub struct {
 	incarnation    string
 	jsonProperties []byte
 	unknown        unknownArguments
-	deadLetter     func(*message.Message, Death) Dead
-	attributes     func(*message.Message) router.Attributes
+	formats        Formats
 	authority      *auth.Authority
 	parameters     *budget.Account // of global parameters and bans; it belongs to no virtual host
 	permissions    chan struct{}   // has room for one: permissions have changed
@@ -196,8 +193,7 @@ func newHub(o Options) (*Hub, error) {
 		now:            o.Now,
 		incarnation:    o.Incarnation,
 		jsonProperties: o.JSONProperties,
-		deadLetter:     o.Formats.DeadLetter,
-		attributes:     o.Formats.Attributes,
+		formats:        o.Formats,
 		hosts:          make(map[string]*VirtualHost),
 		events:         events.NewQueue[eventSource](),
 		permissions:    make(chan struct{}, 1),

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -192,6 +193,9 @@ func (xs *Exchanges) installBinding(c catalog.Change, o *object.Object) error {
 	b, err := object.Decode[object.BindingSpec](*o)
 	if err != nil {
 		return err
+	}
+	if invalid := rule.Check(b.Arguments); invalid != nil && c.After != nil { // an older version has stored it
+		xs.hub.logger.Warn("binding matches no message, because its filter or action is invalid: replace it", "vhost", xs.host.Name(), "exchange", b.Source, "destination", b.Destination, "error", invalid)
 	}
 	if b.DestinationType == object.DestinationExchange {
 		xs.postChange(c, func(r *routerTable) error {

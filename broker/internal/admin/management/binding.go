@@ -7,11 +7,14 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -183,6 +186,10 @@ func (s *Service) Route(c *Caller, r client.RouteRequest) (client.Route, error) 
 		err = checkShort("routing key", m.Key)
 	}
 	if err != nil {
+		return client.Route{}, err
+	}
+	m.Read, m.Content = mapping.ReadFields, &message.Message{Key: m.Key, Encoding: message.AMQP091, Mapping: m.Mapping, Priority: r.Properties.Priority, Durable: r.Properties.DeliveryMode == frame.Persistent}
+	if m.Content.Properties, err = encodeAMQP(s.hub.Configuration(), &r.Properties); err != nil {
 		return client.Route{}, err
 	}
 	steps, err := v.Router().Trace(exchange, &m)

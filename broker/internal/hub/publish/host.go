@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -22,9 +23,11 @@ type Host struct {
 	State      *client.Host
 	Router     *router.Table[*client.Queue]
 	Authority  *auth.Authority
-	DeadLetter func(*message.Message, Death) Dead       // see hub.Options
-	Attributes func(*message.Message) router.Attributes // see hub.Options
-	Closing    <-chan struct{}                          // closed when the hub begins to stop, before the node does
+	DeadLetter func(*message.Message, Death) Dead         // see hub.Options
+	Attributes func(*message.Message) router.Attributes   // see hub.Options
+	ReadFields func(*message.Message, *rule.Fields)       // see hub.Formats
+	Change     func(*message.Message, []rule.Change) bool // see hub.Formats
+	Closing    <-chan struct{}                            // closed when the hub begins to stop, before the node does
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
 	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable.
 	AwaitLease func(ended <-chan struct{}) error

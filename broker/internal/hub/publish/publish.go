@@ -38,6 +38,7 @@ type Publisher struct {
 	delayUntil  int64                         // when the next message is routed; zero is at once
 	byClient    bool                          // no-local compares the client id of the message
 	ownShare    bool                          // messages go only to the destinations of this node; see Host.serves
+	copies      *batch.Copies                 // nil unless changed copies are being added
 	match       []router.Match[*client.Queue] // scratch
 	asked       router.Message                // scratch
 }
@@ -122,7 +123,7 @@ func (p *Publisher) SetClaim(c *client.Claim) {
 	p.batch.Claim = c
 }
 
-// Publish adds a message to the batch and returns how many queues it goes to. The message and its contents must stay
+// Publish adds a message to the batch and returns how many queues it and its changed copies go to. The message and its contents must stay
 // valid until the next Submit returns. Attributes may be nil. With a token other than zero, which must rise from call
 // to call, the message takes part in confirmations.
 func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, token uint64) (routed int, err error) {
@@ -148,12 +149,16 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 		p.batch.Stage(i, token) // before the bindings are read: a new subscriber gets the message in either way
 	}
 	if r.perMessage || m.Retain && r.version.router != p.host.Router.Generation() {
+		var copies []*changedCopy
 		if err = p.awaitLease(); err == nil { // Admit or a rate may have made the publisher wait
-			err = p.find(r, a)
+			copies, err = p.find(r, published, a)
 		}
 		if err != nil {
 			p.batch.RemoveLast()
 			return 0, err
+		}
+		if len(copies) > 0 {
+			i, routed = p.addCopies(i, copies, token)
 		}
 	}
 	p.batch.SetToken(token)
@@ -210,7 +215,11 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 		return 0
 	}
 	qos := min(published.QoS, d.options.QoS) // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
-	p.batch.Enqueue(i, d.Target, share, qos, token)
+	if p.copies != nil {
+		p.copies.Enqueue(i, d.Target, share, qos, token)
+	} else {
+		p.batch.Enqueue(i, d.Target, share, qos, token)
+	}
 	return 1
 }
 

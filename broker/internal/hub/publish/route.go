@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -33,7 +34,7 @@ type Route struct {
 	err        error
 	extraKeys  []string        // further keys
 	meter      *throttle.Meter // rate of the topic policy; nil if it has none
-	perMessage bool            // matched again for each message, by attributes or at random
+	perMessage bool            // matched again for each message, by attributes, by rules or at random
 	cached     bool
 	unproven   auth.Modes // in which the topic is not known to be allowed; see Permit
 	refused    auth.Modes // the last mode that was refused
@@ -141,7 +142,7 @@ func (p *Publisher) resolve(r *Route, now version) {
 		return
 	}
 	if r.perMessage = r.source.perMessage; !r.perMessage {
-		r.err = p.find(r, nil)
+		_, r.err = p.find(r, nil, nil)
 	}
 }
 
@@ -248,32 +249,51 @@ func (p *Publisher) permitSlow(r *Route, qos uint8, retain bool) error {
 	return nil
 }
 
-func (p *Publisher) find(r *Route, a router.Attributes) error {
-	p.asked = router.Message{Key: r.Key, ExtraKeys: r.extraKeys, Form: p.form(), Attributes: a, Mapping: p.host.Mapping()}
+// find sets the destinations of a route, and returns the changed copies of a message. That is nil for a route that is cached.
+func (p *Publisher) find(r *Route, m *message.Message, a router.Attributes) ([]*changedCopy, error) {
+	effects, err := p.ask(r.Exchange, r, m, a)
+	if err != nil {
+		if errors.Is(err, router.ErrTooCostly) {
+			err = r.refuse(err)
+		}
+		return nil, err
+	}
+	before := cap(r.to)
+	if r.to = p.appendDestinations(r.to[:0], r, p.match); r.cached {
+		p.routes.bytes += (cap(r.to) - before) * destinationBytes
+	}
+	if len(effects.Copies) == 0 || m == nil {
+		return nil, nil
+	}
+	return p.makeCopies(r, m, effects)
+}
+
+// ask sets p.match to the matches of a message with the keys of a route in an exchange.
+func (p *Publisher) ask(exchange string, r *Route, m *message.Message, a router.Attributes) (effects router.Effects[*client.Queue], err error) {
+	p.asked = router.Message{
+		Key: r.Key, ExtraKeys: r.extraKeys, Form: p.form(), Attributes: a, Mapping: p.host.Mapping(), Content: m, Read: p.host.ReadFields,
+	}
 	if r.perMessage {
 		p.asked.Random = rand.Uint64()
 	}
-	var err error
-	p.match, err = p.host.Router.Route(r.Exchange, &p.asked, p.match[:0])
-	p.asked.Attributes = nil
-	if err != nil {
-		return err
+	p.match, effects, err = p.host.Router.RouteWithEffects(exchange, &p.asked, p.match[:0])
+	if p.asked.Attributes, p.asked.Content = nil, nil; effects.Failed > 0 {
+		p.host.Node.Stats().RulesFailed.Add(uint64(effects.Failed))
 	}
-	before := cap(r.to)
-	r.to = r.to[:0]
-	for _, m := range p.match {
+	return effects, err
+}
+
+func (p *Publisher) appendDestinations(to []destination, r *Route, matches []router.Match[*client.Queue]) []destination {
+	for _, m := range matches {
 		if s := session.Of(m.Target); s != nil && s.Filtered() && !s.Takes(p.topicOf(r)) {
 			continue
 		}
 		if p.ownShare && !p.host.serves(m.Target) {
 			continue
 		}
-		r.to = append(r.to, p.destination(m.Target, m.Options))
+		to = append(to, p.destination(m.Target, m.Options))
 	}
-	if r.cached {
-		p.routes.bytes += (cap(r.to) - before) * destinationBytes
-	}
-	return nil
+	return to
 }
 
 func (p *Publisher) destination(q *client.Queue, o router.Options) destination {

@@ -23,6 +23,8 @@ type Totals struct {
 	ConnectsRefused Counter // connections refused because their client or user connects too often
 	UserFull        Counter // connections refused because their user has the maximum already
 
+	RulesFailed Counter // filters and actions of bindings that failed on a message
+
 	EventsPublished Counter // events of clients
 	EventsDropped   Counter // events of clients for which there was no room
 

@@ -98,14 +98,15 @@ type shardEntries struct {
 
 // entry is a message of a batch on its way to one queue.
 type entry struct {
-	message int32         // index in the batch
-	shareID uint32        // see shard.Enqueue.Share
-	queue   *client.Queue // nil: the entry only records the message for deduplication
-	share   *client.Queue // queue of the shared subscription by which the message comes; nil for none
-	qos     uint8
-	more    uint16   // following messages of the batch that go the same way; only of QoS 0 for a session
-	dedup   *onceTag // nil: the message needs no deduplication
-	token   uint64
+	message    int32         // index in the batch
+	shareID    uint32        // see shard.Enqueue.Share
+	queue      *client.Queue // nil: the entry only records the message for deduplication
+	share      *client.Queue // queue of the shared subscription by which the message comes; nil for none
+	qos        uint8
+	copiesOnce bool     // the message is a changed copy of one that is published once; see changed.go
+	more       uint16   // following messages of the batch that go the same way; only of QoS 0 for a session
+	dedup      *onceTag // nil: the message needs no deduplication
+	token      uint64
 
 	delay *shard.Delay // the message waits in the shard; nil when it goes to the queue at once
 }

@@ -16,6 +16,8 @@ type onceMessage struct {
 	tag *onceTag     // nil for messages without deduplication
 	by  client.Dedup // its Shard has the deduplication entry of a message that no other shard takes
 
+	unkeyed bool // a changed copy has gone to another node without the tag
+
 	move *onceTag // nil unless it is a due message or a dead letter; only ephemeral objects deduplicate it
 
 	offered []*onceTag // of the batch's messages for ephemeral objects on this node
@@ -94,7 +96,7 @@ func (b *Batch) withdrawOffer(tag *onceTag, by *client.Queue) {
 // BeginOnce makes the next message one that is published once: by a durable session with a packet identifier, or by a
 // producer with a tag.
 func (b *Batch) BeginOnce(by client.Dedup, id record.MessageID) {
-	b.once.by = by
+	b.once.by, b.once.unkeyed = by, false
 	b.once.tag = b.once.newTag(dedup.Message{DedupKey: record.DedupKey{Producer: by.Producer, MessageID: id}, Repeated: by.Has(id)})
 }
 
@@ -114,7 +116,7 @@ func (b *Batch) EndOnce(routed int, err error, token uint64) {
 	if tag.Repeated { // earlier attempts may have reached other shards
 		tag.Shards = uint16(len(set.Shards(tag.MessageID)))
 	}
-	if slices.ContainsFunc(b.homes, func(h *shardEntries) bool { return h.items[len(h.items)-1].dedup == tag }) {
+	if b.once.unkeyed || slices.ContainsFunc(b.homes, func(h *shardEntries) bool { return h.items[len(h.items)-1].dedup == tag }) {
 		tag.Shards++ // no log shows whether those nodes have it, so a producer that resumes sends it again
 	}
 }
@@ -161,7 +163,7 @@ func (b *Batch) DropOnce() {
 			if it.dedup != nil && it.delay != nil {
 				b.host.CancelDelayed(1)
 			}
-			return it.dedup != nil
+			return it.dedup != nil || it.copiesOnce
 		})
 	}
 	b.homes = slices.DeleteFunc(b.homes, func(h *shardEntries) bool { return len(h.items) == 0 })

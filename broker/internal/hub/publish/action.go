@@ -1,0 +1,154 @@
+package publish
+
+import (
+	"bytes"
+	"math/bits"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// Each matching binding with an action gives its destination a changed copy. A copy for an exchange is routed from there, by its
+// changed properties. All copies are made before the first one enters the batch, so a message that exceeds a bound has no effect.
+
+// Bounds on the copies of one message.
+const (
+	maxCopies     = 1 << 13
+	maxCopyBytes  = 64 << 20 // of the copies after the first
+	maxGeneration = 8        // copies of copies
+)
+
+// A changedCopy is a message that an action has made, with its destinations.
+type changedCopy struct {
+	message message.Message
+	id      uint64 // of the bindings that it came by
+	to      []destination
+}
+
+// A copier makes the copies of one message.
+type copier struct {
+	publisher   *Publisher
+	route       *Route
+	copies      []*changedCopy
+	made, bytes int
+	cost        int // see router.MaxCost
+}
+
+// makeCopies runs the actions that a message has met on a route.
+func (p *Publisher) makeCopies(r *Route, m *message.Message, e router.Effects[*client.Queue]) ([]*changedCopy, error) {
+	original := changedCopy{message: *m}
+	if !m.Owned { // the copies share one payload in memory
+		original.message.Payload, original.message.Owned = bytes.Clone(m.Payload), true
+	}
+	c := copier{publisher: p, route: r, cost: e.Cost}
+	err := c.copy(&original, e.Copies, nil)
+	return c.copies, err
+}
+
+// copy makes the copies of a message that has come by the bindings in path. It passes no binding twice.
+func (c *copier) copy(from *changedCopy, bindings []router.Copy[*client.Queue], path []uint64) error {
+	host := c.publisher.host
+	var fields rule.Fields
+	host.ReadFields(&from.message, &fields)
+	for _, b := range bindings {
+		if slices.Contains(path, b.ID) {
+			continue
+		}
+		next := &changedCopy{message: from.message, id: bits.RotateLeft64(from.id, 1) ^ b.ID}
+		before := fields.Cost()
+		changes, ok := b.Rule.Run(&fields)
+		c.cost += fields.Cost() - before
+		ok = ok && host.Change(&next.message, changes)
+		if err := c.count(&next.message, len(path)); err != nil {
+			return err
+		}
+		if !ok {
+			host.Node.Stats().RulesFailed.Add(1)
+		} else if err := c.place(next, b, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// count returns an error if another copy exceeds a bound.
+func (c *copier) count(m *message.Message, ancestors int) error {
+	if c.made++; c.made > 1 {
+		c.bytes += m.Size()
+	}
+	switch {
+	case c.cost > router.MaxCost:
+		return c.route.refuse(router.ErrTooCostly)
+	case c.made > maxCopies, c.bytes > maxCopyBytes, ancestors == maxGeneration:
+		return errcode.Errorf(errcode.Invalid, "cannot route a message of exchange '%s': the actions of its bindings may make %d copies of %d bytes in all, and %d may follow one another",
+			c.route.Exchange, maxCopies, maxCopyBytes, maxGeneration)
+	}
+	return nil
+}
+
+// place finds the destinations of a copy that a binding has made.
+func (c *copier) place(made *changedCopy, by router.Copy[*client.Queue], path []uint64) error {
+	p := c.publisher
+	matches := []router.Match[*client.Queue]{{Target: by.Target, Options: router.Options{QoS: router.MaxQoS}}}
+	var effects router.Effects[*client.Queue]
+	if by.Exchange != "" {
+		var err error
+		effects, err = p.ask(by.Exchange, c.route, &made.message, p.host.Attributes(&made.message))
+		if c.cost += effects.Cost; c.cost > router.MaxCost {
+			return c.route.refuse(router.ErrTooCostly)
+		} else if err != nil {
+			return nil //nolint:nilerr // the exchange has just been deleted
+		}
+		matches = p.match
+	}
+	if made.to = p.appendDestinations(nil, c.route, matches); len(made.to) > 0 {
+		c.copies = append(c.copies, made)
+		c.bytes += len(made.to) * destinationBytes
+	}
+	if len(effects.Copies) == 0 {
+		return nil
+	}
+	return c.copy(made, effects.Copies, append(slices.Clip(path), by.ID))
+}
+
+// refuse returns the error for a message that cannot be routed.
+func (r *Route) refuse(why error) error {
+	return errcode.Wrapf(errcode.Invalid, why, "cannot route a message of exchange '%s': %v", r.Exchange, why)
+}
+
+// addCopies adds copies to the batch before their original, which is its newest message i. It returns the original's new index, and
+// how many copies the destinations take.
+func (p *Publisher) addCopies(i int32, copies []*changedCopy, token uint64) (original int32, routed int) {
+	m := *p.batch.Message(i)
+	if !m.Retain { // otherwise it is staged under that index
+		p.batch.RemoveLast()
+	}
+	if p.skip != nil {
+		p.skip = askingOnce(p.skip)
+	}
+	p.copies = p.batch.BeginCopies()
+	for _, c := range copies {
+		at := p.copies.Add(&c.message, c.id)
+		for k := range c.to {
+			routed += p.add(at, &c.to[k], token)
+		}
+	}
+	original, p.copies = p.copies.End(&m, token), nil
+	return original, routed
+}
+
+// askingOnce returns a Publisher.skip that repeats its first answer for a queue. A dead letter's skip notes the queues that get the
+// letter, and would keep all further copies from them; the next letter has another skip.
+func askingOnce(skip func(queue string) bool) func(string) bool {
+	answers := make(map[string]bool)
+	return func(queue string) bool {
+		if _, asked := answers[queue]; !asked {
+			answers[queue] = skip(queue)
+		}
+		return answers[queue]
+	}
+}
