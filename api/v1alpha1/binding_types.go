@@ -47,11 +47,53 @@ type BindingSpec struct {
 	// +kubebuilder:validation:MaxProperties=64
 	// +optional
 	Arguments map[string]apiextensionsv1.JSON `json:"arguments,omitempty"`
+	// Filter selects among the messages that the exchange matches. It wins over arguments with the same meaning.
+	// +optional
+	Filter *BindingFilter `json:"filter,omitempty"`
+	// Action gives the destination a changed copy of each matching message.
+	// +optional
+	Action *BindingAction `json:"action,omitempty"`
+	// RuleName is the header RuleName of the copies that the action makes.
+	// +kubebuilder:validation:MaxLength=255
+	// +optional
+	RuleName string `json:"ruleName,omitempty"`
 	// DeletionPolicy is the action in the broker when this object is deleted.
 	// +kubebuilder:default=Delete
 	// +kubebuilder:validation:Enum=Retain;Delete
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
+}
+
+// BindingFilter has conditions that a message must all meet.
+type BindingFilter struct {
+	// Selector is a JMS message selector.
+	// +kubebuilder:validation:MaxLength=65536
+	// +optional
+	Selector string `json:"selector,omitempty"`
+	// SQL is a condition over system properties (sys.) and headers (user.).
+	// +kubebuilder:validation:MaxLength=65536
+	// +optional
+	SQL string `json:"sql,omitempty"`
+	// Parameters are the values of the @names in sql.
+	// +kubebuilder:validation:MaxProperties=256
+	// +optional
+	Parameters map[string]apiextensionsv1.JSON `json:"parameters,omitempty"`
+	// Equals has names such as sys.Label and user.color, with the values that they must have.
+	// +kubebuilder:validation:MaxProperties=256
+	// +optional
+	Equals map[string]apiextensionsv1.JSON `json:"equals,omitempty"`
+}
+
+// BindingAction changes the copy of a message.
+type BindingAction struct {
+	// SQL has SET and REMOVE statements.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=65536
+	SQL string `json:"sql"`
+	// Parameters are the values of the @names in sql.
+	// +kubebuilder:validation:MaxProperties=256
+	// +optional
+	Parameters map[string]apiextensionsv1.JSON `json:"parameters,omitempty"`
 }
 
 // BindingStatus is the observed state of a Binding.

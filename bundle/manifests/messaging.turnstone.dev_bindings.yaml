@@ -75,6 +75,24 @@ spec:
           spec:
             description: BindingSpec is the wanted state of a Binding.
             properties:
+              action:
+                description: Action gives the destination a changed copy of each matching
+                  message.
+                properties:
+                  parameters:
+                    additionalProperties:
+                      x-kubernetes-preserve-unknown-fields: true
+                    description: Parameters are the values of the @names in sql.
+                    maxProperties: 256
+                    type: object
+                  sql:
+                    description: SQL has SET and REMOVE statements.
+                    maxLength: 65536
+                    minLength: 1
+                    type: string
+                required:
+                - sql
+                type: object
               adopt:
                 description: |-
                   Adopt takes over a resource that exists in the broker with another owner or other settings, and updates it. Settings
@@ -161,6 +179,33 @@ spec:
                 - Report
                 - Ignore
                 type: string
+              filter:
+                description: Filter selects among the messages that the exchange matches.
+                  It wins over arguments with the same meaning.
+                properties:
+                  equals:
+                    additionalProperties:
+                      x-kubernetes-preserve-unknown-fields: true
+                    description: Equals has names such as sys.Label and user.color,
+                      with the values that they must have.
+                    maxProperties: 256
+                    type: object
+                  parameters:
+                    additionalProperties:
+                      x-kubernetes-preserve-unknown-fields: true
+                    description: Parameters are the values of the @names in sql.
+                    maxProperties: 256
+                    type: object
+                  selector:
+                    description: Selector is a JMS message selector.
+                    maxLength: 65536
+                    type: string
+                  sql:
+                    description: SQL is a condition over system properties (sys.)
+                      and headers (user.).
+                    maxLength: 65536
+                    type: string
+                type: object
               ownershipPolicy:
                 default: Exclusive
                 description: |-
@@ -178,6 +223,11 @@ spec:
                 x-kubernetes-validations:
                 - message: routingKey must be at most 255 bytes of UTF-8 without NUL
                   rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+              ruleName:
+                description: RuleName is the header RuleName of the copies that the
+                  action makes.
+                maxLength: 255
+                type: string
               source:
                 description: Source is the exchange.
                 maxLength: 255

@@ -172,11 +172,38 @@ func binding(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	if err != nil {
 		return object.Object{}, err
 	}
+	if err := setRule(arguments, &s); err != nil {
+		return object.Object{}, err
+	}
 	spec := object.BindingSpec{
 		Source: s.Source, DestinationType: object.DestinationType(s.DestinationType), Destination: s.Destination,
 		RoutingKey: s.RoutingKey, Arguments: arguments,
 	}
 	return object.New(object.KindBinding, s.VHost, spec.Name(), spec)
+}
+
+// setRule writes the filter and the action of a binding; a typed one wins over a raw argument of the same name.
+func setRule(a object.Arguments, s *v1alpha1.BindingSpec) error {
+	filter, action := cmp.Or(s.Filter, new(v1alpha1.BindingFilter)), cmp.Or(s.Action, new(v1alpha1.BindingAction))
+	for name, text := range map[string]string{
+		object.FilterSelector: filter.Selector, object.FilterSQL: filter.SQL, object.ActionSQL: action.SQL, object.RuleName: s.RuleName,
+	} {
+		if text != "" {
+			a[name] = text
+		}
+	}
+	for name, raw := range map[string]map[string]apiextensionsv1.JSON{
+		object.FilterParameters: filter.Parameters, object.FilterEquals: filter.Equals, object.ActionParameters: action.Parameters,
+	} {
+		table, err := rawArguments(raw)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if len(table) > 0 {
+			a[name] = map[string]any(table)
+		}
+	}
+	return nil
 }
 
 // defaultGroupBuckets is the default of the CRD, for manifests that were not sent to an API server.
