@@ -28,7 +28,7 @@ func (qs *Queues) addWorkSettings(s *shard.Settings, q *Queue, a object.Argument
 		s.Heeded = ignored.Heeded(s.Schedules, s.DuplicateWindow > 0)
 	}
 	if s.Work = arguments.WorkOptions(a); s.Work != nil {
-		s.Work.Forwards, s.Work.RetryAt = s.Work.Forwards && q.Durable(), qs.hub.retryAt
+		s.Work.Forwards, s.Work.RetryAt = s.Work.Forwards && q.Durable(), qs.hub.formats.RetryAt
 		s.CountReturns = s.CountReturns || s.Work.RetriesFailed || s.Work.RetriesReturned
 	}
 }
