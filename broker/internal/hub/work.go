@@ -28,7 +28,7 @@ func (qs *Queues) addWorkSettings(s *shard.Settings, q *Queue, a object.Argument
 		s.Heeded = ignored.Heeded(s.Schedules, s.DuplicateWindow > 0)
 	}
 	if s.Work = arguments.WorkOptions(a); s.Work != nil {
-		s.Work.Forwards, s.Work.RetryAt = s.Work.Forwards && q.Durable(), qs.hub.retryAt
+		s.Work.Forwards, s.Work.RetryAt = s.Work.Forwards && q.Durable(), qs.hub.formats.RetryAt
 		s.CountReturns = s.CountReturns || s.Work.RetriesFailed || s.Work.RetriesReturned
 	}
 }
@@ -43,13 +43,9 @@ func (qs *Queues) subQueueSettings(parent *Queue) shard.Settings {
 	return shard.Settings{Options: queue.Options{NoDeadLetter: true, Work: w}, Durability: of.Durability, Timeout: of.Timeout}
 }
 
-// subQueue returns the sub-queue with a name; nil unless its parent has the setting, or has left messages in it.
-func (qs *Queues) subQueue(name string) *Queue {
-	of, is := strings.CutSuffix(name, object.DeadLetterSuffix)
-	if !is {
-		return nil
-	}
-	parent := qs.Lookup(of)
+// SubQueue returns the sub-queue of a queue, which may be nil. It returns nil unless the queue has the setting, or has left messages in
+// its sub-queue. It may wait for a shard.
+func (qs *Queues) SubQueue(parent *Queue) *Queue {
 	if parent == nil || !parent.Durable() {
 		return nil
 	}
@@ -85,7 +81,10 @@ func (qs *Queues) LookupAny(name string) *Queue {
 	if q := qs.Lookup(name); q != nil {
 		return q
 	}
-	return qs.subQueue(name)
+	if of, is := strings.CutSuffix(name, object.DeadLetterSuffix); is {
+		return qs.SubQueue(qs.Lookup(of))
+	}
+	return nil
 }
 
 // followFeatureLevel gives the queues the settings that have waited for a feature level.

@@ -32,6 +32,10 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		if hasField(o, workKeys...) {
 			return feature.Locks, "the keys of a work queue"
 		}
+	case object.KindBinding:
+		if hasField(o, object.FilterSQL, object.FilterEquals, object.ActionSQL) { // or a table in its arguments has such a key
+			return feature.Locks, "a binding with a filter or an action"
+		}
 	case object.KindVirtualHost:
 		if s := Stored[object.VirtualHostSpec](o); len(s.Tags) > 0 || s.Tracing {
 			return feature.Parameters, "tags or tracing of a virtual host"

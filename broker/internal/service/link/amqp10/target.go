@@ -45,7 +45,7 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 		t.number++
 		var d queue.Delivery
 		d.Message = m
-		t.head = section.AppendHead(t.head[:0], &d)
+		t.head = section.AppendHead(t.head[:0], &d, false)
 		if size := uint64(len(t.head) + len(m.Payload)); t.peerMaxMessage != 0 && size > t.peerMaxMessage {
 			t.outcomes.Answer(t.number, end.Final(fmt.Errorf("the message has %d bytes, and the peer's maximum is %d", size, t.peerMaxMessage)))
 		} else if err := t.transfer(ctx, m.Payload); err != nil {
