@@ -106,6 +106,7 @@ func (b *broker) addNamespace(vhost string) (environment []string) {
 	}
 	r := process.Must(http.NewRequest(http.MethodPost, "http://"+b.Address("http")+"/v1/apply", bytes.NewReader(process.Must(json.Marshal(map[string]any{"changes": objects})))))
 	r.SetBasicAuth(administrator, password)
+	r.Header.Set("Content-Type", "application/json")
 	if answer := b.send(r); strings.Contains(answer, `"reason"`) {
 		b.Fatalf("create the virtual host %s: %s", vhost, answer)
 	}
