@@ -34,7 +34,7 @@ func (q DeadLetters) write(dead []queue.Dead) {
 		entry, _ := s.Write(s.store.Now(), q.durability)
 		*entry = deadletter.AppendPending(*entry, q.log.ID, durable)
 	}
-	s.OnCommit(&deadAction{letters: letters, to: q.deadLetter})
+	s.OnCommit(&deadAction{letters: letters, to: q.exchange()})
 }
 
 // deadAction begins the first attempt of dead letters.
@@ -66,8 +66,8 @@ func (q DeadLetters) finish(now int64, batch []deadletter.Letter) {
 	store.bodies.Add(-r.FreedBytes)
 	for _, reason := range r.NewReasons {
 		exchange := ""
-		if q.deadLetter != nil {
-			exchange = q.deadLetter.Name()
+		if q.exchange() != nil {
+			exchange = q.exchange().Name()
 		}
 		store.Logger().Warn("cannot publish dead letters, retrying", "vhost", q.host.Name(), "queue", q.name, "exchange", exchange, "reason", reason)
 	}
@@ -128,9 +128,9 @@ func (s *Shard) restoreReceipts() {
 func (q DeadLetters) try(now bool) {
 	switch {
 	case !q.log.Dead.CanRetry():
-	case q.deadLetter == nil && q.buries():
+	case q.exchange() == nil && q.buries():
 		q.buryAllPending()
-	case q.deadLetter == nil: // the queue has no dead-letter exchange any more
+	case q.exchange() == nil: // the queue has no dead-letter exchange any more
 		q.drop()
 	case now:
 		q.sendPending(deadletter.MaxBatch)
@@ -140,8 +140,8 @@ func (q DeadLetters) try(now bool) {
 }
 
 func (q DeadLetters) sendPending(n int) {
-	if q.deadLetter != nil && q.log.Dead.CanRetry() {
-		q.deadLetter.Publish(q.log.Dead.Retry(n, q.Items()))
+	if q.exchange() != nil && q.log.Dead.CanRetry() {
+		q.exchange().Publish(q.log.Dead.Retry(n, q.Items()))
 	}
 }
 
@@ -205,8 +205,8 @@ func (q DeadLetters) InHand() (n int) {
 	q.do(func(*Queue, int64) {
 		n = len(q.log.Settling.Items())
 		q.log.Dead.EachSent(func(*queue.Item) { n++ })
-		if q.deadLetter != nil {
-			n = max(n, q.deadLetter.Waiting())
+		if q.exchange() != nil {
+			n = max(n, q.exchange().Waiting())
 		}
 	})
 	return n

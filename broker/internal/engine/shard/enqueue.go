@@ -275,8 +275,8 @@ func Unavailable(err error) error {
 func (q *Queue) initItem(it *queue.Item, now int64, m *message.Message, delivery uint8) {
 	record.InitItem(it, m, delivery)
 	it.Expiry = q.Items().Options().Expiry(now, m.Expiry)
-	if q.keySource != nil {
-		q.host.store.setKey(it, *q.keySource, m)
+	if q.keySource() != nil {
+		q.host.store.setKey(it, *q.keySource(), m)
 	}
 	if q.work != nil && q.work.Schedules {
 		q.schedule(it, now, m)

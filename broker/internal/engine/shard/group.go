@@ -93,7 +93,7 @@ func (q groups) nameOf(key uint64) (name string, read int, err error) {
 			return "", 0, errcode.Errorf(errcode.Unavailable, "message %d of queue '%s' cannot be read", g.First.ID, q.name)
 		}
 	}
-	text, _ := q.keySource.Key(&q.host.store.Options.Keys, one[0].Message)
+	text, _ := q.keySource().Key(&q.host.store.Options.Keys, one[0].Message)
 	return string(text), int(g.First.Size), nil
 }
 

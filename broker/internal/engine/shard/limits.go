@@ -36,8 +36,8 @@ func (q limits) full(m *message.Message) bool {
 
 // valueKey returns the key of a message in a last-value queue; zero for none, and for other queues.
 func (q limits) valueKey(m *message.Message) (key uint64) {
-	if q.keySource != nil && q.keySource.Header != "" {
-		key, _ = q.host.store.key(*q.keySource, m)
+	if q.keySource() != nil && q.keySource().Header != "" {
+		key, _ = q.host.store.key(*q.keySource(), m)
 	}
 	return key
 }
@@ -46,8 +46,8 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 // the error for its publisher.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
 	q.host.store.Stats().Refused.Add(1)
-	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.deadLetter != nil && q.deadLetter.Takes(queue.MaxLen) {
-		q.deadLetter.Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}}})
+	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.exchange() != nil && q.exchange().Takes(queue.MaxLen) {
+		q.exchange().Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}}})
 	}
 	return queue.ErrNoRoom(q.name, q.sealed)
 }

@@ -70,7 +70,7 @@ func (q queueOwner) Enqueue(now int64, it *queue.Item) {
 
 // holdsWithoutBodies reports whether consumers may hold items whose bodies only the log has. A dead letter needs its body at hand,
 // because its queue may be deleted before the letter is published.
-func (q queueOwner) holdsWithoutBodies() bool { return q.active() && q.deadLetter == nil }
+func (q queueOwner) holdsWithoutBodies() bool { return q.active() && q.exchange() == nil }
 
 func (q queueOwner) Changed() {
 	if !q.shard.IsLeader() {

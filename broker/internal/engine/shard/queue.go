@@ -2,10 +2,8 @@ package shard
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -19,8 +17,7 @@ import (
 type Queue struct {
 	view
 
-	onRemoved func()                // immutable; see Identity
-	related   atomic.Pointer[Queue] // its sub-queue, or the parent of a sub-queue; nil for none
+	onRemoved func() // immutable; see Identity
 	expiry    unusedTimer
 	mu        sync.Mutex
 
@@ -32,10 +29,8 @@ type Queue struct {
 	timer      *time.Timer // expires heads; nil when nothing expires
 
 	// The owner's: settings, which change with policies.
-	deadLetter DeadLetterExchange   // nil when dead messages are dropped
-	keySource  *arguments.KeySource // nil for a queue without groups and last values
-	work       *work                // nil for most queues
-	durability journal.Durability   // of messages stored in it
+	work       *work              // nil for most queues
+	durability journal.Durability // of messages stored in it
 
 	// The owner's: scheduled work, consumers and removal.
 	auto              bool          // immutable; it is deleted when its last consumer leaves
@@ -106,7 +101,7 @@ func (q *Queue) effects() afterUnlock {
 		if len(dead) > 0 && q.DeadLetters().logged() {
 			q.DeadLetters().write(dead)
 		} else if len(dead) > 0 {
-			after.dead, after.to = append(after.dead, q.log.Dead.Add(dead)...), q.deadLetter
+			after.dead, after.to = append(after.dead, q.log.Dead.Add(dead)...), q.exchange()
 		}
 		yields = round >= maxRounds && q.shard != nil && q.Items().Yield()
 	}
@@ -170,8 +165,9 @@ func (q *Queue) publishState() {
 	q.limits().countMemory()
 	totals := &q.Items().Totals
 	dead, _ := q.log.Dead.Waiting()
+	q.setAside(q.Items().Aside())
 	q.live.Set(tally.QueueMetrics{
-		QueueStats: stats, AsideCounts: q.Items().Aside(), DeadLetters: dead, Bytes: q.log.BytesOf(stats.Ready),
+		QueueStats: stats, DeadLetters: dead, Bytes: q.log.BytesOf(stats.Ready),
 		Published: totals.Published, Delivered: totals.Delivered, Settled: totals.Settled,
 	})
 	q.ephemeral.NoteCounts()

@@ -100,12 +100,9 @@ func (q *Queue) setSettings(now int64, s Settings) {
 }
 
 func (q *Queue) apply(s Settings) {
-	if q.work != nil || s.WorkSettings != (WorkSettings{}) {
-		q.working().WorkSettings = s.WorkSettings
-	}
-	q.deadLetter, q.keySource, q.durability = s.DeadLetter, nil, s.Durability
-	if s.KeySource != (arguments.KeySource{}) {
-		q.keySource = new(s.KeySource)
+	if q.durability = s.Durability; q.work != nil || s.WorkSettings != (WorkSettings{}) || s.DeadLetter != nil || s.KeySource != (arguments.KeySource{}) {
+		w := q.working()
+		w.WorkSettings, w.exchange, w.keys = s.WorkSettings, s.DeadLetter, s.KeySource
 	}
 	q.live.timeout.Store(s.Timeout)
 	q.live.heeded.Store(uint32(s.Heeded))

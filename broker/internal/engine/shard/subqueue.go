@@ -17,7 +17,7 @@ import (
 
 // SubQueue returns the sub-queue of a durable queue; nil if the queue is gone. It may send a request, and wait for it.
 func (q *Queue) SubQueue() *Queue {
-	if q.related.Load() == nil {
+	if q.workView().related == nil {
 		q.send(localStep(func(*Queue, int64) { q.subQueueNow() }), wait)
 	}
 	return q.ExistingSubQueue()
@@ -31,7 +31,7 @@ func (q *Queue) ExistingSubQueue() *Queue {
 	if q.IsSubQueue() {
 		return nil
 	}
-	return q.related.Load()
+	return q.workView().related
 }
 
 // Parent returns the queue of a sub-queue; nil for other queues. It is safe for concurrent use.
@@ -39,7 +39,7 @@ func (q *Queue) Parent() *Queue {
 	if !q.IsSubQueue() {
 		return nil
 	}
-	return q.related.Load()
+	return q.workView().related
 }
 
 // IsSubQueue reports whether the queue has the dead letters of another one.
@@ -49,10 +49,10 @@ func (s replicaOwner) NewSubQueue(of *state.Queue, id uint64) *state.Queue {
 	parent := QueueOf(of)
 	q := parent.host.newQueue(parent.name + object.DeadLetterSuffix)
 	q.log.ID, q.shard, q.exclusive = id, s.Shard, parent.exclusive
-	q.related.Store(parent)
+	q.setRelated(parent)
 	q.begin()
 	q.Items().OnHold = parent.Items().OnHold
-	parent.related.Store(q)
+	parent.setRelated(q)
 	return &q.log
 }
 
@@ -63,7 +63,7 @@ func (q DeadLetters) buries() bool { return q.work != nil && q.work.Buries }
 func (q DeadLetters) buryUntaken(dead []queue.Dead) (others []queue.Dead) {
 	var buried []queue.Dead
 	for i := range dead {
-		if q.deadLetter != nil && q.deadLetter.Takes(dead[i].Reason) {
+		if q.exchange() != nil && q.exchange().Takes(dead[i].Reason) {
 			others = append(others, dead[i])
 		} else {
 			q.Items().RecordAnnotations(&dead[i])

@@ -21,12 +21,34 @@ type view struct {
 	shared    *any           // see Shared
 	ephemeral *ephemeral.Ref // see Ephemeral
 
-	slot         atomic.Uint32 // see Slot
-	ended        atomic.Bool   // see Ended
-	origin       atomic.Uint64 // see Origin
-	recheckBelow atomic.Uint64 // of a session's queue: the user's permission for earlier items is checked at delivery
+	slot         atomic.Uint32            // see Slot
+	ended        atomic.Bool              // see Ended
+	origin       atomic.Uint64            // see Origin
+	recheckBelow atomic.Uint64            // of a session's queue: the user's permission for earlier items is checked at delivery
+	rare         atomic.Pointer[workView] // nil for most queues
 	live         liveState
 }
+
+// A workView is the part of a view that only work queues have. The queue's owner replaces it to change it.
+type workView struct {
+	aside   queue.AsideCounts
+	related *Queue // its sub-queue, or the parent of a sub-queue; nil for none
+}
+
+func (q *view) workView() (w workView) {
+	if p := q.rare.Load(); p != nil {
+		w = *p
+	}
+	return w
+}
+
+func (q *view) setAside(counts queue.AsideCounts) {
+	if w := q.workView(); w.aside != counts {
+		q.rare.Store(&workView{counts, w.related})
+	}
+}
+
+func (q *view) setRelated(related *Queue) { q.rare.Store(&workView{q.workView().aside, related}) }
 
 // liveState is the state of a queue that other goroutines may read at any time; its owner stores it after each step.
 type liveState struct {
@@ -41,7 +63,11 @@ type liveState struct {
 func (q *view) Stats() tally.QueueStats { return q.live.Stats() }
 
 // Metrics is Stats with all counts.
-func (q *view) Metrics() tally.QueueMetrics { return q.live.Metrics() }
+func (q *view) Metrics() tally.QueueMetrics {
+	m := q.live.Metrics()
+	m.AsideCounts = q.workView().aside
+	return m
+}
 
 // SetMetrics gives a proxy the counts of its home.
 func (q *view) SetMetrics(m tally.QueueMetrics) { q.live.Set(m) }

@@ -3,6 +3,7 @@ package shard
 import (
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -20,9 +21,12 @@ type WorkSettings struct {
 	Buries          bool  // dead letters that no exchange takes go to the sub-queue
 }
 
-// work is the leader's state of a work queue.
+// work has the settings and the leader's state that most queues lack. Every idle MQTT connection has a queue.
 type work struct {
 	WorkSettings
+	exchange DeadLetterExchange
+	keys     arguments.KeySource
+
 	acceptors  []acceptor // oldest first
 	activating bool       // due messages are on their way to the log, or wait for another attempt
 	forgetting bool       // a record.ForgetSeen is on its way to the log
@@ -33,6 +37,22 @@ func (q *Queue) working() *work {
 		q.work = new(work)
 	}
 	return q.work
+}
+
+// exchange returns where the queue publishes its dead letters and forwards its messages; nil for nowhere.
+func (q *Queue) exchange() DeadLetterExchange {
+	if q.work == nil {
+		return nil
+	}
+	return q.work.exchange
+}
+
+// keySource returns where the queue finds the keys of messages; nil for a queue without groups and last values.
+func (q *Queue) keySource() *arguments.KeySource {
+	if q.work == nil || q.work.keys == (arguments.KeySource{}) {
+		return nil
+	}
+	return &q.work.keys
 }
 
 // locks reports whether the queue locks its deliveries, which may then outlast their consumers.

@@ -10,9 +10,9 @@ const maxDeaths = 4096
 
 // Deaths counts the dead items that the owner has not finished.
 type Deaths struct {
-	unfinished int
-	gone       int   // see TakeCount
-	granted    int   // deaths that are allowed beyond the limit
+	unfinished int32
+	gone       int32 // see TakeCount
+	granted    int32 // deaths that are allowed beyond the limit
 	skips      int32 // calls of dropOverLimit that drop nothing: they share the cost of passing the items that must stay
 	postponed  bool  // an item would have died if there had been room
 }
@@ -68,12 +68,12 @@ func (q *Queue) die(it Item, why DeathReason) {
 
 // TakeCount returns how many of the items that left for good since the last call had died. The owner finishes
 // them like dead letters.
-func (d *Deaths) TakeCount() int { return reset(&d.gone) }
+func (d *Deaths) TakeCount() int { return int(reset(&d.gone)) }
 
 // Finish is called when the owner is done with n dead items. It reports whether Pump should be called, because
 // other items waited for room to die.
 func (d *Deaths) Finish(n int) (pump bool) {
-	d.unfinished -= n
+	d.unfinished -= int32(n)
 	pump = d.postponed && d.unfinished < maxDeaths
 	if pump {
 		d.postponed = false

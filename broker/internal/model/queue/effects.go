@@ -198,7 +198,7 @@ func (e *Effects) TakeReceived() []Item {
 func (e *Effects) HasReceived() bool { return e.rare != nil && len(e.rare.received) > 0 }
 
 // reset sets a count to zero, and returns what it was.
-func reset[N int | int64 | uint32](count *N) N {
+func reset[N int32 | int64 | uint32](count *N) N {
 	n := *count
 	*count = 0
 	return n

@@ -19,7 +19,6 @@ import (
 type Queue struct {
 	Consumers   Consumers
 	Effects     Effects
-	Deaths      Deaths
 	Annotations Annotations
 	LastValues  LastValues
 	Totals      Totals
@@ -30,6 +29,7 @@ type Queue struct {
 	Clock func() int64
 	// MaybeDelivered is the ID below which items may have been delivered before a restart. They count as returned.
 	MaybeDelivered uint64
+	Deaths         Deaths // here to share a word with the next fields
 	// OnHold makes the queue only store: it delivers nothing, lets nothing expire, and drops nothing over its limits.
 	OnHold bool
 

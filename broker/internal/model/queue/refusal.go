@@ -7,8 +7,7 @@ import "slices"
 
 // refusals are the items that consumers refused.
 type refusals struct {
-	by        map[uint64][]*Consumer // by the ID of the item; nil when there are none
-	selecting bool                   // a consumer selects because of them
+	by map[uint64][]*Consumer // by the ID of the item; nil unless a consumer selects because of them
 }
 
 // refused reports whether a consumer refused an item.
@@ -38,7 +37,7 @@ func (r *refusals) leave(c *Consumer) {
 }
 
 // over reports whether consumers still select though no refused item is left.
-func (r *refusals) over() bool { return r.selecting && len(r.by) == 0 }
+func (r *refusals) over() bool { return r.by != nil && len(r.by) == 0 }
 
 // refuse records that a consumer must not get an item again, and returns the resulting outcome for the item.
 func (q *Queue) refuse(c *Consumer, it *Item, o Outcome) Outcome {
@@ -52,7 +51,7 @@ func (q *Queue) refuse(c *Consumer, it *Item, o Outcome) Outcome {
 		if !r.refused(c, it.ID) {
 			r.by[it.ID] = append(r.by[it.ID], c)
 		}
-		c.refuses, r.selecting = true, true
+		c.refuses = true
 		c.queue.selection.adapt(c)
 		c.queue.groups.giveUp(c, it)
 	}

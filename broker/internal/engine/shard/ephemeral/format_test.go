@@ -30,7 +30,7 @@ var examples = []struct {
 	{&Subscriptions{[]router.Subscription{{Filter: "t", Options: router.Options{QoS: 1, NoLocal: true, SubscriptionID: 7}}}, []string{"u"}}, "02 8120 01 0174 01 01 07 01 0175"},
 	{&Queue{Place{"/", 3, 9}, "q", false, true, []byte("{}")}, "03 8120 012f 03 09 0171 02 027b7d"},
 	{&Binding{"x", 5, "k", nil, true}, "04 8120 0178 05 016b 00 01"},
-	{&Counts{tally.QueueStats{Ready: 1, Unacked: 2, Consumers: 3}, 4, 5, 6, 7, 8}, "05 8120 01 02 03 04 05 06 07 08"},
+	{&Counts{QueueStats: tally.QueueStats{Ready: 1, Unacked: 2, Consumers: 3}, DeadLetters: 4, Bytes: 5, Published: 6, Delivered: 7, Settled: 8}, "05 8120 01 02 03 04 05 06 07 08"},
 	{&end{}, "06 8120"},
 	{&Confirmation{}, "0e 8120"},
 	{&snapshotEnd{}, "07 8120"},

@@ -22,6 +22,7 @@ var unsent = []string{
 	"RemoveConsumer.Outcome", // that of the update counts
 
 	"Item.Ref", "Item.Key", "Item.Head", // only the leader needs them
+	"View.Group", // the leader computes it
 }
 
 // A filler gives every field a value, so that a field which is added and not encoded fails a round trip.
@@ -66,6 +67,11 @@ func (f *filler) fill(v reflect.Value) {
 		}
 		if m, ok := v.Addr().Interface().(*message.Message); ok && m.Encoding == message.MQTT {
 			m.Dead = false // a dead letter is of AMQP
+		}
+		if c, ok := v.Addr().Interface().(*Call); ok && f.unset%2 == 0 {
+			c.Work = nil
+		} else if ok {
+			c.Operation = Peek
 		}
 	case reflect.Interface: // the caller has chosen its type, or nil
 		if !v.IsNil() {
@@ -253,7 +259,7 @@ func TestNonsenseIsMalformed(t *testing.T) {
 		"unknown outcome":   &Update{Outcome: 200},
 		"no next tag":       &Register{Consumers: []Registration{{}}},
 		"lease in a lease":  &Leased{Request: &Leased{Request: new(Change)}},
-		"unknown operation": &Call{Operation: operations},
+		"unknown operation": &Call{Operation: operations, Work: new(Work)},
 	} {
 		if e := (Envelope{Request: r}); e.Decode(e.Encode(0), 0) == nil {
 			t.Errorf("%s is accepted", name)

@@ -13,7 +13,7 @@ type QueueStats struct{ Ready, Unacked, Consumers int }
 // QueueMetrics are all counts of a queue.
 type QueueMetrics struct {
 	QueueStats
-	queue.AsideCounts
+	queue.AsideCounts                 // a Board does not have them
 	DeadLetters                   int // pending ones, since no queue takes them
 	Bytes                         int64
 	Published, Delivered, Settled uint64
@@ -24,7 +24,6 @@ type Board struct {
 	ready, unacked, bytes         atomic.Int64
 	consumers, dead               atomic.Int32
 	published, delivered, settled atomic.Uint64
-	aside                         atomic.Pointer[queue.AsideCounts] // nil for most queues
 }
 
 // Set replaces the counts.
@@ -37,16 +36,6 @@ func (b *Board) Set(m QueueMetrics) {
 	b.published.Store(m.Published)
 	b.delivered.Store(m.Delivered)
 	b.settled.Store(m.Settled)
-	if m.AsideCounts != b.asideCounts() {
-		b.aside.Store(new(m.AsideCounts))
-	}
-}
-
-func (b *Board) asideCounts() queue.AsideCounts {
-	if c := b.aside.Load(); c != nil {
-		return *c
-	}
-	return queue.AsideCounts{}
 }
 
 // Stats returns the counts that clients can ask for.
@@ -57,7 +46,7 @@ func (b *Board) Stats() QueueStats {
 // Metrics returns all counts.
 func (b *Board) Metrics() QueueMetrics {
 	return QueueMetrics{
-		QueueStats: b.Stats(), AsideCounts: b.asideCounts(), DeadLetters: int(b.dead.Load()), Bytes: b.bytes.Load(),
+		QueueStats: b.Stats(), DeadLetters: int(b.dead.Load()), Bytes: b.bytes.Load(),
 		Published: b.published.Load(), Delivered: b.delivered.Load(), Settled: b.settled.Load(),
 	}
 }
