@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 )
 
@@ -25,9 +26,9 @@ const (
 	booleanType  = "boolean"
 	intType      = "int"
 	longType     = "long"
-	doubleType   = "double"
-	dateTimeType = "dateTime"
-	durationType = "duration"
+	doubleType   = rule.DoubleKey
+	dateTimeType = rule.DateTimeKey
+	durationType = rule.DurationKey
 )
 
 func decodeRule(description *node, name string) (r namespace.Rule, err error) {

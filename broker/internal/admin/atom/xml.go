@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
@@ -145,14 +146,18 @@ func (w *writer) value(name string, v any, attributes ...string) {
 	w.element(name, func() { w.escape(fmt.Sprint(v)) }, attributes...)
 }
 
-// escape leaves apostrophes as they are, since clients search the raw body of an error for sentences that have some.
+// escaper leaves line feeds as they are, since the SDK for JavaScript does not resolve numeric references. It leaves apostrophes, since
+// clients search the raw body of an error for sentences that have some.
+var escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "\r", "&#xD;")
+
+// escape writes a text, with U+FFFD for what XML cannot hold.
 func (w *writer) escape(text string) {
-	for i, part := range strings.Split(text, "'") {
-		if i > 0 {
-			w.WriteByte('\'')
+	w.WriteString(escaper.Replace(strings.Map(func(c rune) rune {
+		if c < ' ' && c != '\t' && c != '\n' && c != '\r' || c == 0xfffe || c == 0xffff {
+			return utf8.RuneError
 		}
-		xml.EscapeText(w, []byte(part)) //nolint:errcheck // a buffer does not fail
-	}
+		return c
+	}, text)))
 }
 
 func (w *writer) isFeed() bool { return bytes.HasPrefix(w.Bytes(), []byte("<feed")) }

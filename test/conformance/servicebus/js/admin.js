@@ -14,7 +14,7 @@ const missing = { code: "MessageEntityNotFoundError" };
 const exists = { code: "MessageEntityAlreadyExistsError", statusCode: 409 };
 const invalid = (message) => ({ statusCode: 400, message });
 const unauthorized = { code: "UnauthorizedRequestError" };
-const markup = `<a b="c">&amp; 'ü' ]]></a>`;
+const markup = `<a b="c">&amp; 'ü'\n]]></a>`;
 
 const has = (actual, expected) => assert.deepEqual(Object.fromEntries(Object.keys(expected).map((key) => [key, actual[key]])), expected);
 const isRecent = (date) => assert.ok(Math.abs(Date.now() - date) < 600_000, `${date}`);
@@ -156,6 +156,7 @@ test("createRule, getRule, updateRule, ruleExists and deleteRule", async () => {
   await admin.updateRule("shop", "s", { ...rule, filter: correlation, action: {} });
   has(await admin.getRule("shop", "s", "Rule"), { filter: correlation, action: { sqlExpression: undefined, sqlParameters: undefined } });
   await assert.rejects(admin.createRule("shop", "s", "RULE", sql), exists);
+  await assert.rejects(admin.createRule("shop", "s", "broken", { sqlExpression: "a = = 1" }), invalid(/broken/));
   await assert.rejects(admin.updateRule("shop", "s", { ...rule, name: "nowhere" }), missing);
 
   assert.equal(await admin.ruleExists("shop", "s", "Rule"), true);
