@@ -63,7 +63,7 @@ type Error struct {
 func (e *Error) decode(f *fields) {
 	e.Condition = Condition(f.mustSymbol("condition"))
 	e.Description = f.text("description")
-	e.Info = f.symbolMap("info")
+	e.Info = f.mapping("info") // its keys should be symbols, but rhea sends strings
 }
 
 func (e *Error) append(dst []byte) []byte {

@@ -173,6 +173,7 @@ func (c *coder) retries(v *record.SetAside) {
 
 func (c *coder) groupState(v *record.GroupState) {
 	number(c, &v.Queue)
+	number(c, &v.At)
 	text(c, &v.Name)
 	if c.block(&v.Data); v.Data == nil {
 		v.Data = []byte{}

@@ -55,6 +55,7 @@ type GroupState struct {
 
 func (r *GroupState) code(c *codec.Codec) {
 	codec.Number(c, &r.Queue)
+	codec.Number(c, &r.At)
 	c.Text(&r.Name)
 	CodeState(c, &r.Data)
 }

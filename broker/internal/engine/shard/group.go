@@ -50,7 +50,7 @@ func (q groups) answer(now int64, op shardrpc.Operation, w *shardrpc.Work, r *sh
 	case shardrpc.UnlockGroup:
 		items.UnlockGroup(w.Secret)
 	case shardrpc.ListGroups:
-		return q.list(w.View, r)
+		return q.list(w, r)
 	default:
 		if locked, _ := items.LockedGroup(now, w.Secret); w.Secret != 0 && locked != key {
 			return shardrpc.ErrGroupLost
@@ -65,9 +65,9 @@ func (q groups) answer(now int64, op shardrpc.Operation, w *shardrpc.Work, r *sh
 	return nil
 }
 
-func (q groups) list(v queue.View, r *shardrpc.WorkResult) error {
+func (q groups) list(w *shardrpc.Work, r *shardrpc.WorkResult) error {
 	bytes := 0
-	for _, key := range q.Items().GroupKeys(v.From, min(v.Count, MaxPeeked)) {
+	for _, key := range q.Items().GroupKeys(w.StoredAfter, w.View.From, min(w.View.Count, MaxPeeked)) {
 		name, read, err := q.nameOf(key)
 		if err != nil {
 			return err
@@ -110,8 +110,8 @@ func (q groups) setState(now int64, key uint64, w *shardrpc.Work) error {
 	case w.State != nil && q.shard != nil && q.host.store.Pressure().Disk.Blocked():
 		return errcode.Errorf(errcode.Unavailable, "cannot store the state of a group: the disk is full")
 	}
-	rec := &record.GroupState{Queue: q.log.ID, GroupState: queue.GroupState{Name: w.Group, Data: w.State}}
-	q.Items().SetGroupState(rec.Name, rec.Data)
+	rec := &record.GroupState{Queue: q.log.ID, GroupState: queue.GroupState{Name: w.Group, Data: w.State, At: now}}
+	q.Items().SetGroupState(rec.GroupState)
 	if q.log.Stateful = true; q.shard != nil {
 		entry, _ := q.shard.Write(now, q.durability)
 		*entry = record.Append(*entry, rec)

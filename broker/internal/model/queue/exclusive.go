@@ -26,7 +26,7 @@ func GroupKey(name []byte) uint64 {
 // A groupTable has the groups with ready items or a state, by their keys.
 type groupTable struct {
 	byKey      btree.Map[uint64, groupEntry]
-	states     int
+	states     timeline // of the keys, by the times of their states
 	stateBytes int64
 }
 
@@ -39,6 +39,7 @@ type groupEntry struct {
 type GroupState struct {
 	Name string
 	Data []byte
+	At   int64 // when it was stored
 }
 
 // groupBytes estimates the memory of a group, or of a tenure, without its items and its state.
@@ -329,23 +330,25 @@ func (c *Consumer) takeFromGroup(now int64) (it Item, ok bool) {
 	return q.work.takeAside(e.ID), true
 }
 
-// SetGroupState stores the state of a group, and keeps the data. Nil removes the state.
-func (q *Queue) SetGroupState(name string, data []byte) {
-	t, key := &q.working().groups, GroupKey([]byte(name))
+// SetGroupState stores the state of a group, and keeps its data. Nil data removes the state.
+func (q *Queue) SetGroupState(s GroupState) {
+	t, key := &q.working().groups, GroupKey([]byte(s.Name))
 	g, _ := t.byKey.Get(key)
 	if g.state != nil {
-		t.states, t.stateBytes = t.states-1, t.stateBytes-int64(len(g.state.Name)+len(g.state.Data))
+		t.states.remove(g.state.At, key)
+		t.stateBytes -= int64(len(g.state.Name) + len(g.state.Data))
 	}
-	if g.state = nil; data != nil {
-		g.state = &GroupState{name, data}
-		t.states, t.stateBytes = t.states+1, t.stateBytes+int64(len(name)+len(data))
+	if g.state = nil; s.Data != nil {
+		g.state = &s
+		t.states.add(s.At, key)
+		t.stateBytes += int64(len(s.Name) + len(s.Data))
 	}
 	t.set(key, g)
 }
 
 // GroupStates returns the states of all groups.
 func (q *Queue) GroupStates() (all []*GroupState) {
-	if q.work == nil || q.work.groups.states == 0 {
+	if q.work == nil || q.work.groups.states.len() == 0 {
 		return nil
 	}
 	q.work.groups.byKey.Scan(func(_ uint64, g groupEntry) bool {
@@ -377,11 +380,15 @@ func (q *Queue) Group(key uint64) (g Group) {
 }
 
 // GroupKeys returns the keys of at most n groups with ready items or a state, in a fixed order of which the first ones are skipped.
-func (q *Queue) GroupKeys(skip uint64, n int) (keys []uint64) {
+// With a time above zero they are only the groups whose states were stored after it.
+func (q *Queue) GroupKeys(storedAfter int64, skip uint64, n int) (keys []uint64) {
+	first := int(min(skip, math.MaxInt32))
 	if q.work == nil {
 		return nil
+	} else if storedAfter > 0 {
+		return q.work.groups.states.after(storedAfter, first, n)
 	}
-	if from, _, ok := q.work.groups.byKey.GetAt(int(min(skip, math.MaxInt32))); ok && n > 0 {
+	if from, _, ok := q.work.groups.byKey.GetAt(first); ok && n > 0 {
 		q.work.groups.byKey.Ascend(from, func(key uint64, _ groupEntry) bool {
 			keys = append(keys, key)
 			return len(keys) < n

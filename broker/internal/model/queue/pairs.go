@@ -1,6 +1,10 @@
 package queue
 
-import "github.com/tidwall/btree"
+import (
+	"sort"
+
+	"github.com/tidwall/btree"
+)
 
 // A pair is a member of an ordered set: an item with its group, or an item or a group with a time.
 type pair struct{ major, minor uint64 }
@@ -59,4 +63,14 @@ func (t *timeline) due(now int64) (n uint64, ok bool) {
 	}
 	p, _ := t.set.tree.Min()
 	return p.minor, int64(p.major) <= now
+}
+
+// after returns at most n numbers whose times are after one, of which the first ones are skipped.
+func (t *timeline) after(at int64, skip, n int) (numbers []uint64) {
+	nth := func(i int) pair { p, _ := t.set.tree.GetAt(i); return p }
+	first := sort.Search(t.len(), func(i int) bool { return int64(nth(i).major) > at })
+	for i := first + skip; i < t.len() && len(numbers) < n; i++ {
+		numbers = append(numbers, nth(i).minor)
+	}
+	return numbers
 }

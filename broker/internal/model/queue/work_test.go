@@ -74,8 +74,8 @@ func (w *workshop) play() {
 	w.now += 10 * modelLock
 	w.queue.Pump(w.now)
 	w.queue.Purge(math.MaxUint64, math.MaxInt)
-	if n, bytes := w.queue.asideSize(); n != 0 || bytes != 0 || w.queue.Unacked() != 0 || w.queue.Deadline() != 0 || len(w.queue.GroupKeys(0, 1)) != 0 {
-		w.Errorf("an emptied queue has %d items aside with %d bytes, %d unacked, the deadline %d and the groups %v", n, bytes, w.queue.Unacked(), w.queue.Deadline(), w.queue.GroupKeys(0, 9))
+	if n, bytes := w.queue.asideSize(); n != 0 || bytes != 0 || w.queue.Unacked() != 0 || w.queue.Deadline() != 0 || len(w.queue.GroupKeys(0, 0, 1)) != 0 {
+		w.Errorf("an emptied queue has %d items aside with %d bytes, %d unacked, the deadline %d and the groups %v", n, bytes, w.queue.Unacked(), w.queue.Deadline(), w.queue.GroupKeys(0, 0, 9))
 	}
 }
 

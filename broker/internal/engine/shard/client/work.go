@@ -197,3 +197,9 @@ func (w Work) Groups(skip uint64, n int) ([]string, error) {
 	r, err := w.call(shardrpc.ListGroups, &shardrpc.Work{View: queue.View{From: skip, Count: n}})
 	return r.Groups, err
 }
+
+// GroupsStoredAfter is Groups for those whose states were stored after a time.
+func (w Work) GroupsStoredAfter(at int64, skip uint64, n int) ([]string, error) {
+	r, err := w.call(shardrpc.ListGroups, &shardrpc.Work{View: queue.View{From: skip, Count: n}, StoredAfter: max(at, 1)})
+	return r.Groups, err
+}

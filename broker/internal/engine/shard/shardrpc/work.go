@@ -17,7 +17,8 @@ type Work struct {
 	Named  bool // there is a Group, which may be empty
 	State  []byte
 
-	Locked bool
+	Locked      bool
+	StoredAfter int64 // see queue.Queue.GroupKeys
 }
 
 // A LockChange names a lock. Its other fields are for SettleLocks.
@@ -97,6 +98,7 @@ func (w *Work) code(c *coder) {
 	numbers(c, &w.View.From, &w.Secret)
 	number(c, &w.View.Count)
 	number(c, &w.View.States)
+	number(c, &w.StoredAfter)
 	list(c, &w.IDs, number[uint64])
 	c.Flags(&w.Named, &w.Locked)
 	c.Text(&w.Group)

@@ -22,7 +22,7 @@ func (qs *Queues) applyWork(e entry, rec record.Record) bool {
 		qs.bury(rec)
 	case *record.GroupState:
 		if q := qs.changingAny(e, rec.Queue); q != nil {
-			q.Items.SetGroupState(rec.Name, rec.Data)
+			q.Items.SetGroupState(rec.GroupState)
 			q.Stateful = true
 		}
 	case *record.Seen:
@@ -107,7 +107,7 @@ func (qs *Queues) restoreWork(c *checkpoint.State) {
 	}
 	for _, s := range c.GroupStates {
 		if q := qs.byID[s.Queue]; q != nil {
-			q.Items.SetGroupState(s.Name, s.Data)
+			q.Items.SetGroupState(s.GroupState)
 			q.Stateful = true
 		}
 	}
@@ -122,7 +122,7 @@ func (qs *Queues) restoreWork(c *checkpoint.State) {
 func (q *Queue) inheritWork(orphan *Queue) {
 	q.Items.RestoreRetries(orphan.Items.Retries())
 	for _, s := range orphan.Items.GroupStates() {
-		q.Items.SetGroupState(s.Name, s.Data)
+		q.Items.SetGroupState(*s)
 	}
 	q.Seen, q.Stateful = orphan.Seen, orphan.Stateful
 }

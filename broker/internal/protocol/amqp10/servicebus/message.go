@@ -26,8 +26,9 @@ const (
 const (
 	annotationTTL      = "x-opt-time-to-live" // milliseconds, as the sender and the entity have set them
 	annotationUserID   = "x-opt-claimed-user-id"
-	annotationTicket   = "x-opt-ticket"    // see schedule.go
-	annotationProperty = "x-opt-property-" // and the escaped name of an application property that a consumer has changed
+	annotationDelivery = "x-opt-delivery-annotations" // of the sender, which Azure passes on
+	annotationTicket   = "x-opt-ticket"               // see schedule.go
+	annotationProperty = "x-opt-property-"            // and the escaped name of an application property that a consumer has changed
 	annotationDeaths   = "x-opt-deaths"
 )
 
@@ -35,7 +36,7 @@ const (
 var brokerAnnotations = map[string]bool{
 	annotationSequence: true, annotationEnqueueSequence: true, annotationEnqueued: true, annotationState: true, annotationSource: true,
 	mapping.AnnotationLockToken: true, mapping.AnnotationLockedUntil: true,
-	annotationTTL: true, annotationUserID: true, annotationTicket: true, annotationDeaths: true,
+	annotationTTL: true, annotationUserID: true, annotationDelivery: true, annotationTicket: true, annotationDeaths: true,
 	"x-exchange": true, "x-routing-key": true, "x-cc": true,
 	"x-first-death-reason": true, "x-first-death-queue": true, "x-first-death-exchange": true,
 	"x-last-death-reason": true, "x-last-death-queue": true, "x-last-death-exchange": true,
@@ -89,16 +90,17 @@ func (s *stored) enqueued() int64 {
 
 // A form is how the messages of one queue are shown. It never changes, and any goroutine may use it.
 type form struct {
-	ttl         int64 // of the entity
-	deadLetters bool
+	ttl          int64 // of the entity
+	deadLetters  bool
+	subscription bool
 }
 
 // appendHead writes a delivery up to its message's payload.
-func (f form) appendHead(dst []byte, d *queue.Delivery, state queue.State) []byte {
+func (f form) appendHead(dst []byte, d *queue.Delivery) []byte {
 	s := storedOf(d)
 	enqueued, p := s.enqueued(), &s.properties
 	ttl, sent := fields(s.annotations).number(annotationTTL)
-	if ttl = shorter(ttl, f.ttl); !sent && d.Expiry != 0 && state != queue.StateScheduled {
+	if ttl = shorter(ttl, f.ttl); !sent && d.Expiry != 0 && !d.Has(queue.Scheduled) {
 		ttl = shorter(ttl, max(d.Expiry-enqueued, 1))
 	}
 	if ttl > 0 {
@@ -109,13 +111,17 @@ func (f form) appendHead(dst []byte, d *queue.Delivery, state queue.State) []byt
 	}
 	dst = appendHeader(dst, d, ttl)
 	annotations := frame.AppendLong(symbol(clientAnnotations(s.annotations), annotationSequence), int64(d.ID))
-	annotations = frame.AppendLong(symbol(annotations, annotationEnqueueSequence), int64(d.ID))
-	annotations = frame.AppendTimestamp(symbol(annotations, annotationEnqueued), enqueued)
-	annotations = frame.AppendInt(symbol(annotations, annotationState), stateNumber(state))
+	annotations = appendState(frame.AppendTimestamp(symbol(annotations, annotationEnqueued), enqueued), d)
+	if f.subscription {
+		annotations = frame.AppendLong(symbol(annotations, annotationEnqueueSequence), int64(d.ID))
+	}
+	delivery := clientAnnotations(frame.Map(fields(s.annotations).table(annotationDelivery)))
 	if d.Lock != nil {
-		token := frame.AppendUUID(symbol(nil, mapping.AnnotationLockToken), tokenOf(d).UUID())
-		dst = frame.AppendMapSection(dst, frame.CodeDeliveryAnnotations, token)
+		delivery = frame.AppendUUID(symbol(delivery, mapping.AnnotationLockToken), tokenOf(d).UUID())
 		annotations = frame.AppendTimestamp(symbol(annotations, mapping.AnnotationLockedUntil), d.Lock.Until)
+	}
+	if len(delivery) > 0 {
+		dst = frame.AppendMapSection(dst, frame.CodeDeliveryAnnotations, delivery)
 	}
 	reason, source := s.lastDeath()
 	if source != "" {
@@ -145,15 +151,16 @@ func appendHeader(dst []byte, d *queue.Delivery, ttl int64) []byte {
 	return frame.AppendList(frame.AppendDescriptor(dst, frame.CodeHeader), header)
 }
 
-func stateNumber(s queue.State) int32 {
-	const active, deferred, scheduled = 0, 1, 2
-	switch s {
-	case queue.StateDeferred:
-		return deferred
-	case queue.StateScheduled:
-		return scheduled
+// appendState adds the state of a message that is not active. A deferred message is still deferred while it is locked.
+func appendState(annotations frame.Map, d *queue.Delivery) frame.Map {
+	const deferred, scheduled = 1, 2
+	switch {
+	case d.Has(queue.Deferred):
+		return frame.AppendInt(symbol(annotations, annotationState), deferred)
+	case d.Has(queue.Scheduled):
+		return frame.AppendInt(symbol(annotations, annotationState), scheduled)
 	}
-	return active
+	return annotations
 }
 
 // changedProperties returns the application properties that consumers have set.

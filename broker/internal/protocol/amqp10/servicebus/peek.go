@@ -29,7 +29,7 @@ func (f form) messages(all []queue.Peeked, whole bool) frame.Map {
 			d.Message = new(*d.Message)
 			d.Message.Payload = nil
 		}
-		encoded = append(f.appendHead(encoded[:0], &d, all[i].State), d.Message.Payload...)
+		encoded = append(f.appendHead(encoded[:0], &d), d.Message.Payload...)
 		entry := frame.AppendBinary(key(nil, "message"), encoded)
 		if d.Lock != nil {
 			entry = frame.AppendUUID(key(entry, "lock-token"), tokenOf(&d).UUID())

@@ -42,7 +42,7 @@ func (c *Client) sourceOf(a Address, e *namespace.Entity) (*Source, error) {
 	case !e.MayReceive():
 		return nil, disabled(e)
 	}
-	s := &Source{Queue: e.Queue, client: c, address: a, form: form{ttl: e.TTL(), deadLetters: a.DeadLetters}}
+	s := &Source{Queue: e.Queue, client: c, address: a, form: form{ttl: e.TTL(), deadLetters: a.DeadLetters, subscription: e.Kind == namespace.Subscription}}
 	if !a.DeadLetters {
 		s.HasSessions, s.forwards = e.RequiresSession(), e.Forwards()
 		s.buries = e.HasDeadLetterQueue() || e.Arguments["x-dead-letter-exchange"] != nil
@@ -81,7 +81,7 @@ func (s *Source) ErrDeleted() *fault.Error {
 
 // AppendHead writes a delivery up to its message's payload. Any goroutine may call it.
 func (s *Source) AppendHead(dst []byte, d *queue.Delivery) []byte {
-	return s.form.appendHead(dst, d, queue.StateReady)
+	return s.form.appendHead(dst, d)
 }
 
 // A SessionRequest is what the attach of a receiver asks of a source with sessions.

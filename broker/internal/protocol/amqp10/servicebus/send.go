@@ -147,6 +147,9 @@ func (t *Target) accept(to *accepted, encoded []byte, now int64, ticket uint64) 
 	if len(p.UserID) > 0 { // consumers of other protocols trust that property
 		annotations, p.UserID = frame.AppendBinary(symbol(annotations, annotationUserID), p.UserID), nil
 	}
+	if delivery := in.Sections.DeliveryAnnotations.Map(); len(delivery) > 0 {
+		annotations = frame.AppendMap(symbol(annotations, annotationDelivery), delivery)
+	}
 	if ticket != 0 {
 		annotations = frame.AppendUlong(symbol(annotations, annotationTicket), ticket)
 	}

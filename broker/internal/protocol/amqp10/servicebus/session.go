@@ -1,8 +1,6 @@
 package servicebus
 
 import (
-	"slices"
-
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 )
 
@@ -66,15 +64,17 @@ func (c *call) setSessionState() (Job, error) {
 	state, has := v.Bytes()
 	if !has && !v.IsNull() {
 		return nil, invalid("'session-state' must be binary or null.")
-	} else if has {
-		state = slices.Clip(append([]byte{}, state...))
 	}
+	state = append([]byte(nil), state...) // an empty one is none: the SDK for Go cannot send null
 	return c.inSession(func(s *Source, id string, secret uint64) Job {
 		return c.afterCommit(len(state), func() error { return sessionError(s.Queue.Work().SetGroupState(id, secret, state)) })
 	})
 }
 
-// listSessions lists the sessions with messages or a state. No time of their last change is stored, so it ignores 'last-updated-time'.
+// allSessions is the beginning of the year 9999. The SDKs ask for all sessions by the end of that year.
+const allSessions = 253370764800000
+
+// listSessions lists the sessions with messages or a state, or those whose states were set after a time.
 func (c *call) listSessions() (Job, error) {
 	s, err := c.source()
 	if err != nil {
@@ -89,7 +89,11 @@ func (c *call) listSessions() (Job, error) {
 		return nil, invalid("'skip' must not be negative, and 'top' must be at least 1.")
 	}
 	return func() Response {
-		ids, err := s.Queue.Work().Groups(uint64(skip), int(min(top, maxElements)))
+		list := s.Queue.Work().Groups
+		if at, given := c.number("last-updated-time"); given && at < allSessions {
+			list = func(skip uint64, n int) ([]string, error) { return s.Queue.Work().GroupsStoredAfter(at, skip, n) }
+		}
+		ids, err := list(uint64(skip), int(min(top, maxElements)))
 		if err == nil && len(ids) == 0 {
 			return noContent
 		}
