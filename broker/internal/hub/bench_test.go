@@ -42,7 +42,7 @@ func benchHub(b *testing.B) (*hub.VirtualHost, *auth.Access) {
 }
 
 func benchHubOn(b *testing.B, fs vfs.FS, dir string) (*hub.Hub, *hub.VirtualHost, *auth.Access) {
-	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: dir})
+	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: dir, Formats: bodyFormats{}})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -55,3 +55,7 @@ func TestJavaScriptSDKFindsConfiguredEntities(t *testing.T) {
 	p.Restart()
 	runScript(t, p, "configured.js", "PT20S", "second")
 }
+
+func TestJavaScriptSDKSendsAndReceives(t *testing.T) {
+	runScript(t, start(t), "messaging.js")
+}

@@ -47,11 +47,11 @@
 //	dedup share     38 | queue of a session, or producer, uvarint | packet identifier uvarint | tag text | shared subscription uvarint
 //	reject          39 | as settle, in a transaction: the items become pending dead letters
 //	schedule        40 | as enqueue, with items that are scheduled: their expiry is when they are due
-//	set aside       41 | queue uvarint | count uvarint | count × (item uvarint | when it is ready varint: 0 now, the largest number never)
+//	set aside       41 | queue uvarint | count uvarint | count × (item uvarint | when it is ready uvarint: 0 now, the largest number never)
 //	bury            42 | as dead, also with the reasons 4 forwarded and 5 looped: the items move to the sub-queue
-//	group state     43 | queue uvarint | name text | 1 and the state as text, or 0 for none
-//	seen            44 | queue uvarint | item uvarint | hash of the message's ID, 16 bytes | until when varint
-//	forget seen     45 | queue uvarint | before when varint
+//	group state     43 | queue uvarint | when uvarint | name text | 1 and the state as text, or 0 for none
+//	seen            44 | queue uvarint | item uvarint | hash of the message's ID, 16 bytes | until when uvarint
+//	forget seen     45 | queue uvarint | before when uvarint
 package record
 
 import (

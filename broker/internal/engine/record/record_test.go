@@ -33,6 +33,8 @@ func (v *transcript) add(rec Record) {
 		v.line("reject %d %v", r.Queue, r.Runs)
 	case *Dead:
 		v.line("dead %d %v %v", r.Queue, r.Reason, r.Runs)
+	case *Bury:
+		v.line("bury %d %v %v", r.Queue, r.Reason, r.Runs)
 	case *Return:
 		v.line("return %d %v", r.Queue, r.Items)
 		v.again = AppendReturn(v.again, r.Queue, r.Items)
@@ -108,7 +110,7 @@ func (v *transcript) addOther(rec Record) {
 		v.line("resolve %x %t", r.ID[:2], r.Commits)
 	case *Forget:
 		v.line("forget %x", r.ID[:2])
-	case *Abort, *FeatureLevel, *DedupShare, *Watermark, *Fence, *InUse, *MaybeDelivered, *Claim, *Release:
+	case *Abort, *FeatureLevel, *DedupShare, *Watermark, *Fence, *InUse, *MaybeDelivered, *Claim, *Release, *SetAside, *GroupState, *Seen, *ForgetSeen:
 		v.line("%T %v", r, r)
 		v.again = Append(v.again, r)
 	default:

@@ -40,7 +40,10 @@ var leftOut = map[string]string{
 }
 
 // differences are the tests that are known to fail, with the reasons.
-var differences = map[string]string{}
+var differences = map[string]string{
+	"azservicebus.Test_Sender_Send_MessageTooBig": "it expects Azure's limit of 256 KB",
+	"internal.TestAMQPLinksCBSLinkStillOpen":      "it expects the refusal of a second link to $cbs",
+}
 
 // A result is the end of one test.
 type result struct {

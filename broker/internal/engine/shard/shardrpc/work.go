@@ -112,7 +112,11 @@ func (r *WorkResult) code(c *coder) {
 		number(c, &p.State)
 		c.Require(p.State <= queue.StateScheduled)
 		c.time(&p.Due)
-		if codeDelivery(c, &p.Delivery); c.Reads() {
+		codeDelivery(c, &p.Delivery)
+		scheduled, deferred := p.Has(queue.Scheduled), p.Has(queue.Deferred)
+		if c.Flags(&scheduled, &deferred); c.Reads() {
+			p.SetFlag(queue.Scheduled, scheduled)
+			p.SetFlag(queue.Deferred, deferred)
 			p.Message = c.last.Clone()
 		}
 	})

@@ -1,0 +1,32 @@
+package record
+
+import (
+	"encoding/hex"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+)
+
+func TestRecordsOfWorkQueuesKeepTheirBytes(t *testing.T) {
+	for want, rec := range map[string]Record{
+		"29 07 02 03 ac02 04 ffffffffffffffff7f":         &SetAside{7, []queue.Aside{{ID: 3, Due: 300}, {ID: 4, Due: queue.Forever}}},
+		"2b 07 09 0161 01 0173":                          &GroupState{7, queue.GroupState{Name: "a", Data: []byte("s"), At: 9}},
+		"2b 07 09 00 01 00":                              &GroupState{7, queue.GroupState{Data: []byte{}, At: 9}},
+		"2b 07 09 0161 00":                               &GroupState{7, queue.GroupState{Name: "a", At: 9}},
+		"2c 07 03 01000000000000000000000000000000 ac02": &Seen{7, 3, IDHash{1}, 300},
+		"2d 07 ac02":                                     &ForgetSeen{7, 300},
+	} {
+		if got := hex.EncodeToString(Append(nil, rec)); got != strings.ReplaceAll(want, " ", "") {
+			t.Errorf("%+v is written as %s, want %s", rec, got, want)
+		}
+		var in Reader
+		if err := in.Reset(Append(Begin(nil, 1), rec)); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := in.Next(); err != nil || !reflect.DeepEqual(got, rec) {
+			t.Errorf("%+v is read as %+v, %v", rec, got, err)
+		}
+	}
+}
