@@ -223,7 +223,7 @@ func (c *cursor) annotations(d Descriptor, v Value) {
 	}
 }
 
-// applicationProperties checks keys and values. 3 §3.2.5
+// applicationProperties checks keys and values. A value may be described, as the times and URIs of Microsoft's SDKs are. 3 §3.2.5
 func (c *cursor) applicationProperties(v Value) {
 	m, _ := v.Map()
 	for e := (cursor{src: m}); len(e.src) > 0; {
@@ -232,7 +232,7 @@ func (c *cursor) applicationProperties(v Value) {
 			c.fail(DecodeError, "application-properties has a key that is no string")
 			return
 		}
-		if kind := w.Kind(); kind == KindList || kind == KindMap || kind == KindArray || w.Described() {
+		if kind := w.Kind(); kind == KindList || kind == KindMap || kind == KindArray {
 			c.fail(DecodeError, "application-properties has a value of no simple type")
 			return
 		}

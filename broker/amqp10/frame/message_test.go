@@ -194,7 +194,7 @@ func TestScanRefuses(t *testing.T) {
 		{"annotation with a string for key", "00 53 72 c1 05 02 a1 01 61 40", decode, "message-annotations has a key that is neither symbol nor ulong"},
 		{"application property with a symbol for key", "00 53 74 c1 05 02 a3 01 61 40", decode, "application-properties has a key that is no string"},
 		{"application property that is a list", "00 53 74 c1 05 02 a1 01 61 45", decode, "application-properties has a value of no simple type"},
-		{"application property that is described", "00 53 74 c1 08 02 a1 01 61 00 53 01 40", decode, "application-properties has a value of no simple type"},
+		{"application property that is a described list", "00 53 74 c1 08 02 a1 01 61 00 53 01 45", decode, "application-properties has a value of no simple type"},
 		{"application property twice", "00 53 74 c1 09 04 a1 01 61 40 a1 01 61 40", decode, "map has a key twice"},
 		{"sections without end", strings.Repeat(data, 11), limit, "there are too many elements in lists, maps and arrays"},
 		{"value without end", "00 53 77 f0 00000005 ffffffff 40", limit, "there are too many elements in lists, maps and arrays"},

@@ -156,7 +156,7 @@ func (m *Modified) Decode(s State) error {
 	f := s.open(CodeModified)
 	m.DeliveryFailed = f.flag("delivery-failed")
 	m.UndeliverableHere = f.flag("undeliverable-here")
-	m.MessageAnnotations = f.symbolMap("message-annotations")
+	m.MessageAnnotations = f.mapping("message-annotations") // its keys should be symbols, but the Java SDK of Service Bus sends strings
 	return f.end()
 }
 

@@ -12,6 +12,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
+// MaxGroupState is the size of the largest state of a group.
+const MaxGroupState = shard.MaxGroupState
+
+// Lapses reports whether the node is a member of a cluster that has no valid lease just now, so that looking up an object would wait.
+func (h *Hub) Lapses() bool { return h.node.Lapses() }
+
 // HasWorkQueues reports whether all members of the cluster know work queues. Until then their settings have no effect.
 func (h *Hub) HasWorkQueues() bool { return !h.node.AwaitsLevel(feature.Locks) }
 

@@ -201,3 +201,19 @@ func TestLockedGroupHasOneOwner(t *testing.T) {
 		}
 	})
 }
+
+func TestScheduledMessagesKeepAnUnusedQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{object.Scheduling: true, "x-expires": time.Minute.Milliseconds()}})
+		b.sendAll("q", dueIn(time.Hour, "later"))
+		time.Sleep(time.Hour + 59*time.Second)
+		if b.host.Queues.Lookup("q") == nil {
+			t.Error("the queue has expired before its message was due for a minute")
+		}
+		time.Sleep(2 * time.Second)
+		if b.host.Queues.Lookup("q") != nil {
+			t.Error("the queue does not expire")
+		}
+	})
+}

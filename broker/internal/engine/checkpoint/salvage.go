@@ -45,6 +45,9 @@ func (s *State) DropUnreadable(readable func(queue.Ref) bool) Dropped {
 		}
 	}
 	s.Annotations = slices.DeleteFunc(s.Annotations, func(a Annotations) bool { return lost[itemKey{a.Queue, a.Item}] })
+	s.Seen = slices.DeleteFunc(s.Seen, func(r record.Seen) bool { // the publisher may send the message again
+		return lost[itemKey{r.Queue, r.Item}] || lost[itemKey{record.SubQueueID(r.Queue), r.Item}]
+	})
 	for i, r := range s.Retries {
 		s.Retries[i].Items = slices.DeleteFunc(r.Items, func(it queue.Aside) bool { return lost[itemKey{r.Queue, it.ID}] })
 	}
@@ -106,7 +109,8 @@ func (s *State) Renumber(ids map[uint64]uint64) (dropped map[uint64]int) {
 			return changes(q.Queue)
 		})
 	}
-	s.Annotations = slices.DeleteFunc(s.Annotations, func(a Annotations) bool { return changes(a.Queue) })
+	s.Annotations = slices.DeleteFunc(s.Annotations, func(a Annotations) bool { return changes(a.Queue) && dropped[a.Queue] > 0 })
+	s.Annotations = renumber(s.Annotations, ids, func(a *Annotations) *uint64 { return &a.Queue })
 	s.InUse = slices.DeleteFunc(s.InUse, changes)
 	s.Retries = renumber(s.Retries, ids, func(r *record.SetAside) *uint64 { return &r.Queue })
 	s.GroupStates = renumber(s.GroupStates, ids, func(r *record.GroupState) *uint64 { return &r.Queue })

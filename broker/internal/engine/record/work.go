@@ -87,7 +87,7 @@ func (r *Seen) code(c *codec.Codec) {
 	codec.Number(c, &r.Until)
 }
 
-// ForgetSeen removes a queue's oldest Seen, as far as they have ended before a time.
+// ForgetSeen removes a queue's Seen that have ended before a time.
 type ForgetSeen struct {
 	Queue  uint64
 	Before int64

@@ -165,16 +165,24 @@ func (o *PartOp) writeSeen(now int64, p *state.Part) {
 	}
 }
 
-// forgetMillis is how long an ID stays beyond its window, so that one record forgets many.
-const forgetMillis = 1000
+const (
+	// forgetMillis is how long an ID stays beyond its window, so that one record forgets many.
+	forgetMillis = 1000
+	// maxForgotten is about how many IDs one record forgets.
+	maxForgotten = 1 << 14
+)
 
 // forgetSeen has the log forget the IDs whose window has ended.
 func (q *Queue) forgetSeen(now int64) {
-	if end := q.log.Seen.Next(); end == 0 || end+forgetMillis > now || q.working().forgetting {
+	if end := q.log.Seen.End(0); end == 0 || end+forgetMillis > now || q.working().forgetting {
 		return
 	}
 	q.work.forgetting = true
-	(&RecordOp{Records: []record.Record{&record.ForgetSeen{Queue: q.log.ID, Before: now}}, Durability: q.durability, Done: func(error) {
+	before := now
+	if end := q.log.Seen.End(maxForgotten); end != 0 {
+		before = min(now, end+1)
+	}
+	(&RecordOp{Records: []record.Record{&record.ForgetSeen{Queue: q.log.ID, Before: before}}, Durability: q.durability, Done: func(error) {
 		q.work.forgetting = false
 		q.Touch()
 	}}).Run(q.shard, now)

@@ -46,6 +46,7 @@ func (q *Queue) activateDue(now int64) {
 	}
 	o.Settle = []Settlement{{Queue: q, withdrawn: settled}}
 	q.work.activating = true
+	q.Removal().Renew()
 	q.shard.Propose(now)
 	o.Write(q.shard, now)
 	q.shard.OnCommit(&activationAction{q, done})

@@ -58,6 +58,9 @@ func (t *unusedTimer) restartLocked() {
 func (t *unusedTimer) fire() {
 	if q := t.overdue(); q != nil {
 		q.later(func(q *Queue, _ int64) {
+			if q.Items().Aside().Scheduled > 0 { // they count as a use
+				t.Renew()
+			}
 			q.expired = q.Removal().consumerCount() == 0 && !q.Removal().mayHaveAbsentConsumers() && t.overdue() != nil
 		})
 	}

@@ -182,7 +182,12 @@ func (q *Queue) settleLocks(now int64, locks []shardrpc.LockChange) (until []int
 	for i, l := range locks {
 		var annotate queue.AnnotateFunc
 		if l.Annotations != nil {
-			annotate = func(old []byte) []byte { return q.host.store.Options.Annotate(old, l.Annotations) }
+			annotate = func(old []byte) []byte {
+				if all := q.host.store.Options.Annotate(old, l.Annotations); len(all) <= queue.MaxAnnotationBytes {
+					return all
+				}
+				return l.Annotations // the newest ones may have the reason of a dead letter
+			}
 		}
 		if q.Items().SettleLock(now, l.Token, l.Outcome, annotate) {
 			until[i] = now
@@ -290,7 +295,7 @@ func (q *Queue) workDeadline() (at int64) {
 	if w == nil || !w.activating {
 		at = q.Items().NextScheduled()
 	}
-	if end := q.log.Seen.Next(); end != 0 && (w == nil || !w.forgetting) {
+	if end := q.log.Seen.End(0); end != 0 && (w == nil || !w.forgetting) {
 		at = queue.Earlier(at, end+forgetMillis)
 	}
 	if w != nil && len(w.acceptors) > 0 {

@@ -13,6 +13,9 @@ import (
 // HasLease reports whether the node is a member with a valid lease.
 func (n *Node) HasLease() bool { return n.ValidLease() != 0 }
 
+// Lapses reports whether AwaitLease would wait.
+func (n *Node) Lapses() bool { return n.keeper != nil && !n.HasLease() }
+
 // ValidLease returns the number of the lease that the node may use now; zero for none.
 func (n *Node) ValidLease() uint64 {
 	if n.keeper == nil {

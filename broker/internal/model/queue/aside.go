@@ -182,12 +182,12 @@ func (q *Queue) retryTime(it *Item, o Outcome, annotations []byte) int64 {
 	return now + limit
 }
 
-// maxRetriesEnded is how many retrying items become ready in one step.
-const maxRetriesEnded = 4096
+// maxEnded is how many retries, and how many locks, end in one step.
+const maxEnded = 4096
 
 // endRetries makes the retrying items ready whose time has come.
 func (q *Queue) endRetries(now int64) {
-	for range maxRetriesEnded {
+	for range maxEnded {
 		id, due := q.work.aside.retries.due(now)
 		if !due {
 			return

@@ -105,10 +105,16 @@ func (q *Queue) unlock(id uint64) {
 	}
 }
 
+// maxKeptLocks is how many locks a queue may have for those of a consumer to outlast it. Otherwise one client could lock any backlog.
+const maxKeptLocks = 100_000
+
 // keepLocks moves the deliveries of a consumer that leaves into their locks. Those that its owner has not passed on are undone.
 func (c *Consumer) keepLocks() {
 	if pending := c.pending.all(); len(pending) > 0 {
 		c.Rewind(pending[0].Tag)
+	}
+	if w := c.queue.work; w == nil || len(w.locks.byID) > maxKeptLocks {
+		return
 	}
 	c.held.each(0, math.MaxUint64, func(it *Item) {
 		l := c.queue.work.locks.byID[it.ID]
@@ -195,10 +201,14 @@ func (q *Queue) WithdrawLocked(now int64, t Token) []Item {
 	return []Item{*l.item}
 }
 
-// expireLocks fails the deliveries whose locks are overdue.
+// expireLocks fails some deliveries whose locks are overdue.
 func (q *Queue) expireLocks(now int64) {
 	ls := &q.work.locks
-	for id, due := ls.ends.due(now); due; id, due = ls.ends.due(now) {
+	for range maxEnded {
+		id, due := ls.ends.due(now)
+		if !due {
+			return
+		}
 		q.endLock(ls.byID[id], Fail, nil)
 	}
 }

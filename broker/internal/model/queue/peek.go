@@ -58,7 +58,7 @@ const maxPeekWork = 1 << 14
 func (q *Queue) Peek(now int64, v View) (found []Peeked, next uint64) {
 	end := uint64(math.MaxUint64) // some source was not examined from this ID on
 	add := func(it *Item, s State, due int64) bool {
-		if it.ID < v.From || !v.States.has(s) || v.Group != 0 && it.Key != v.Group || s == StateReady && it.expired(now) {
+		if it.ID < v.From || it.ID >= end || !v.States.has(s) || v.Group != 0 && it.Key != v.Group || s == StateReady && it.expired(now) {
 			return false
 		}
 		p := Peeked{State: s, Due: due}
@@ -80,17 +80,23 @@ func (q *Queue) Peek(now int64, v View) (found []Peeked, next uint64) {
 			return true
 		}
 	}
+	trim := func() {
+		slices.SortFunc(found, func(a, b Peeked) int { return cmp.Compare(a.ID, b.ID) })
+		if len(found) > v.Count {
+			end = min(end, found[v.Count].ID)
+		}
+		found = slices.DeleteFunc(found, func(p Peeked) bool { return p.ID >= end })
+	}
 	q.peekLevels(v, source)
 	q.peekAside(v, source)
 	if v.States.has(StateDelivered) {
-		q.eachDelivered(func(it *Item) { add(it, StateDelivered, 0) })
+		q.eachDelivered(func(it *Item) { // they are in no order
+			if add(it, StateDelivered, 0) && len(found) > 2*v.Count {
+				trim()
+			}
+		})
 	}
-	slices.SortFunc(found, func(a, b Peeked) int { return cmp.Compare(a.ID, b.ID) })
-	if len(found) > v.Count {
-		end = min(end, found[v.Count].ID)
-	}
-	found = slices.DeleteFunc(found, func(p Peeked) bool { return p.ID >= end })
-	if end == math.MaxUint64 {
+	if trim(); end == math.MaxUint64 {
 		return found, 0
 	}
 	return found, end

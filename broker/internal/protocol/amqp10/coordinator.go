@@ -17,7 +17,6 @@ var coordinatorCapabilities = []string{frame.LocalTransactions, frame.MultiTxnsP
 
 // attachCoordinator attaches a link that controls transactions.
 func (l *incoming) attachCoordinator(a *frame.Attach) error {
-	l.terminus.SetNode(nil, false)
 	l.node.Kind = address.Coordinator
 	l.rejects = a.Source == nil || len(a.Source.Outcomes) == 0 || slices.Contains(a.Source.Outcomes, "amqp:rejected:list")
 	reply := l.reply(a)
@@ -58,7 +57,10 @@ func (l *incoming) declare(id uint32, settled bool, v frame.Value) error {
 	}
 	ts := &s.conn.transactions
 	ts.last++
-	t := &transaction{id: string(binary.BigEndian.AppendUint64(nil, ts.last)), owner: l, since: s.conn.endpoint.Seconds(), publisher: s.conn.newPublisher(nil)}
+	t := &transaction{id: string(binary.BigEndian.AppendUint64(nil, ts.last)), owner: l, since: s.conn.endpoint.Seconds()}
+	if !s.conn.awaitsToken() {
+		t.publisher = s.conn.newPublisher(nil)
+	}
 	if ts.byID == nil {
 		ts.byID = make(map[string]*transaction)
 	}
@@ -89,7 +91,7 @@ func (l *incoming) discharge(id uint32, settled bool, v frame.Value) error {
 	}
 	defer ts.remove(t)
 	switch {
-	case d.Fail:
+	case d.Fail, l.session.conn.awaitsToken(): // then it is empty
 		if t.rollback(); t.aborting() {
 			ts.rollbacks = append(ts.rollbacks, pendingRollback{transaction: t, id: id, settled: settled})
 			return nil

@@ -9,13 +9,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 )
 
 // A connection of a Service Bus listener may open without a login. It is then not live, has the deadline and the memory of a login, and may
-// only send tokens to $cbs. Its first token logs it in, and it speaks the dialect from then on. If it attaches another link first, it is an
+// only send tokens to $cbs. Its first token logs it in, and it speaks the dialect from then on. If it attaches a link to a node first, it is an
 // ordinary anonymous client, where those are admitted. A login with a shared access key chooses the dialect at once.
 //
 // Links of the dialect have no terminus that could outlive them. Package servicebus translates; the files dialect_*.go have the links.
@@ -83,7 +84,7 @@ func (c *connection) enterLate(host string) error {
 	}
 	held := c.completed
 	for _, s := range c.sessions.All() {
-		held += sessionBytes + s.waitingBytes + handleBytes*int64(s.incoming.Len()+s.outgoing.Len())
+		held += sessionBytes + s.waitingBytes + transactionBytes*int64(s.declared) + handleBytes*int64(s.incoming.Len()+s.outgoing.Len())
 		for _, l := range s.incoming.All() {
 			held += int64(l.bodyBytes) + l.entity.size()
 		}
@@ -138,10 +139,8 @@ func (c *connection) putToken(r *servicebus.Request) (servicebus.Response, error
 	}
 	d.AddGrant(g)
 	d.reviewBy(g.Expires)
-	if a := servicebus.ParseAddress(audience); a.Entity != "" {
-		if _, err := d.Namespace.Find(context.Background(), a.Entity); err != nil {
-			return servicebus.Failure(err), nil
-		}
+	if err := d.CheckAudience(audience); err != nil {
+		return servicebus.Failure(err), nil
 	}
 	return servicebus.Accepted, nil
 }
@@ -231,13 +230,12 @@ func (s *session) attachEntity(a *frame.Attach, size int) (handled bool, err err
 		return true, fault.Connection(frame.UnauthorizedAccess, "too many links before the first token")
 	case isTokens:
 		c.dialect.usesTokens = true
+	case a.Role == frame.Sender && a.Coordinator != nil: // the SDKs for .NET and Java may declare a transaction before their first token
 	case c.awaitsToken() && c.dialect.usesTokens:
 		return true, fault.Link(frame.UnauthorizedAccess, "Unauthorized access. The connection has no valid token.")
 	case c.awaitsToken():
 		err := c.becomeOrdinary()
 		return err != nil, err
-	case a.Coordinator != nil:
-		return false, nil
 	case to.Path == "":
 		return true, fault.Link(frame.NotAllowed, "a link needs the address of an entity")
 	}
@@ -246,10 +244,13 @@ func (s *session) attachEntity(a *frame.Attach, size int) (handled bool, err err
 		return true, exhausted(err)
 	}
 	l := link{session: s, handle: a.Handle, name: a.Name, entity: e}
-	if a.Role == frame.Sender {
-		err = (&incoming{link: l}).attachEntity(a)
-	} else {
+	switch {
+	case a.Role == frame.Receiver:
 		err = (&outgoing{link: l, settled: a.SenderSettleMode == frame.SenderSettled, maxMessageSize: a.MaxMessageSize}).attachEntity(a)
+	case a.Coordinator != nil:
+		err = newIncoming(l, a).attachCoordinator(a)
+	default:
+		err = (&incoming{link: l}).attachEntity(a)
 	}
 	if err != nil {
 		e.release(c)
@@ -263,7 +264,7 @@ type entityLink struct {
 	address servicebus.Address
 	counted int64 // in the connection's account
 
-	// A link has at most one of these. Without any, it is a link to $cbs.
+	// A link has at most one of these. Without any, it is a link to $cbs or to the coordinator.
 	target *servicebus.Target
 	source *servicebus.Source
 	node   *servicebus.Node
@@ -288,17 +289,26 @@ func (e *entityLink) release(c *connection) {
 	e.counted = 0
 }
 
-// review returns why a link must end; nil for one that may go on, or is not the dialect's.
-func (l *link) review() error {
+// review returns why a link must end; nil for one that may go on, or is not the dialect's. While the node cannot tell, the link
+// stays, and is reviewed again soon.
+func (l *link) review() (err error) {
+	c := l.session.conn
 	switch e := l.entity; {
 	case e == nil || l.detached:
-		return nil
+	case c.endpoint.Hub.Lapses():
+		err = errUndecided
 	case e.target != nil:
-		return e.target.Review()
+		err = e.target.Review()
 	case e.source != nil:
-		return e.source.Review()
+		err = e.source.Review()
 	case e.node != nil:
-		return e.node.Review()
+		err = e.node.Review()
 	}
-	return nil
+	if errcode.CodeOf(err) == errcode.Unavailable {
+		c.dialect.reviewBy(time.Now().Add(time.Second))
+		return nil
+	}
+	return err
 }
+
+var errUndecided = errcode.Errorf(errcode.Unavailable, "the node has no lease")

@@ -1,6 +1,7 @@
 package amqp10
 
 import (
+	"math"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -40,6 +41,15 @@ func (l *incoming) maxMessage() int64 {
 		return maxTokenRequest
 	}
 	return l.session.conn.Config.Limits.MessageBytes
+}
+
+// limits returns the limits of a delivery. A batch, or a request with messages, has elements for each of them.
+func (l *incoming) limits(d *delivery) frame.Limits {
+	limits := l.session.conn.limits()
+	if e := l.entity; e != nil && (d.batch || e.node != nil) {
+		limits.Elements += servicebus.MaxElements
+	}
+	return limits
 }
 
 // replies are the responses of a link that wait for its credit. The session's lock guards them.
@@ -178,7 +188,7 @@ func (l *outgoing) grantReplies(p *frame.Flow) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p.LinkCredit.Present {
-		r.upTo = p.DeliveryCount.Value + p.LinkCredit.Value
+		r.upTo = p.DeliveryCount.Value + min(p.LinkCredit.Value, math.MaxInt32)
 	}
 	l.sendReplies()
 }

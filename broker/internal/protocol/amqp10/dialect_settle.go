@@ -87,6 +87,12 @@ func (s *session) takeLocked(id uint32) (d lockedDelivery, ok bool) {
 	return d, ok
 }
 
+func (s *session) forgetSettled(id uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.takeLocked(id)
+}
+
 // forgetLocked follows the end of the session; mu is held.
 func (s *session) forgetLocked() {
 	if s.locked != nil {
@@ -148,18 +154,26 @@ func (s *session) settleLocked(p *frame.Disposition, last uint32) error {
 	if !p.Settled && !state.IsOutcome() {
 		return nil
 	}
+	refuse := func(first, last uint32, e *fault.Error) {
+		if t := s.conn.transactions.byID[string(transaction)]; t != nil {
+			t.fail(rollbackError("a settlement of the transaction was refused: %s", e.Text))
+		}
+		if !p.Settled {
+			s.sendSettlement(first, last, outcome.Rejected(e))
+		}
+	}
 	next := p.First // the ids before it have their answers
 	for _, id := range s.lockedBetween(p.First, last) {
-		if id != next && !p.Settled {
-			s.refuseSettlement(next, id-1, (*servicebus.Source)(nil).ErrLockLost())
+		if id != next {
+			refuse(next, id-1, servicebus.ErrMessageLockLost)
 		}
-		if err := s.settleOne(id, state, transaction, !p.Settled); err != nil && !p.Settled {
-			s.refuseSettlement(id, id, servicebus.Fault(err))
+		if err := s.settleOne(id, state, transaction, !p.Settled); err != nil {
+			refuse(id, id, servicebus.Fault(err))
 		}
 		next = id + 1
 	}
-	if int32(last-next) >= 0 && !p.Settled {
-		s.refuseSettlement(next, last, (*servicebus.Source)(nil).ErrLockLost())
+	if int32(last-next) >= 0 {
+		refuse(next, last, servicebus.ErrMessageLockLost)
 	}
 	return nil
 }
@@ -195,15 +209,19 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 	d, ok := ds.byID[id]
 	s.mu.Unlock()
 	if !ok {
-		return d.source.ErrLockLost()
+		return servicebus.ErrMessageLockLost
 	}
 	change, confirmation, err := d.source.Change(state)
 	if change.Token = d.token; err != nil {
 		return err
 	}
-	if transaction != nil { // the delivery stays, since the peer may settle it anew after a rollback
+	if transaction != nil { // the delivery stays until the commit, since the peer may settle it anew after a rollback
 		err := s.conn.inTransaction(transaction, func(t *servicebus.Transaction) error {
 			t.Settle(d.source, change)
+			t.AfterCommit(0, func() error {
+				s.forgetSettled(id)
+				return nil
+			})
 			return nil
 		})
 		if err == nil && awaited {
@@ -211,10 +229,7 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 		}
 		return err
 	}
-	s.mu.Lock()
-	s.takeLocked(id)
-	s.mu.Unlock()
-	if ds.batches == nil {
+	if s.forgetSettled(id); ds.batches == nil {
 		ds.batches = make(map[*servicebus.Source]*lockBatch)
 	}
 	b := ds.batches[d.source]
@@ -226,10 +241,6 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 	s.settlesLocks = true
 	s.touch()
 	return nil
-}
-
-func (s *session) refuseSettlement(first, last uint32, e *fault.Error) {
-	s.sendSettlement(first, last, outcome.Rejected(e))
 }
 
 func (s *session) sendSettlement(first, last uint32, state frame.State) {

@@ -106,7 +106,7 @@ func (b *broker) serve(conn net.Conn) {
 	b.mu.Lock()
 	b.clients++
 	b.mu.Unlock()
-	b.endpoint.Serve(conn, "", b.hasLeft)
+	b.endpoint.Serve(conn, busListener, b.hasLeft) // that name counts only if the configuration has it
 }
 
 // hasLeft is called when a connection has ended, with all that it had.

@@ -25,12 +25,12 @@ type incoming struct {
 	to          destination
 	count       uint32
 	credit      uint32
-	crediting   bool // in session.crediting
-	rejects     bool // the source of a coordinator link takes the outcome rejected
-	second      bool // the receiver, that is the broker, settles second
-	onlyResumes bool // no new delivery may come before the link is attached again
+	crediting   bool   // in session.crediting
+	rejects     bool   // the source of a coordinator link takes the outcome rejected
+	second      bool   // the receiver, that is the broker, settles second
+	onlyResumes bool   // no new delivery may come before the link is attached again
+	bodyBytes   uint32 // that are counted for the body of the delivery
 	delivery    delivery
-	bodyBytes   int // that are counted for its body
 
 	unwatch func() // ends watchQueue; nil where no queue is watched
 
@@ -205,6 +205,7 @@ func (l *incoming) leave(how terminus.Cause) {
 		l.entity.release(c)
 		l.delivery = delivery{}
 		l.releaseBody()
+		c.transactions.leave(l)
 	}
 	if t == nil {
 		return
@@ -347,7 +348,7 @@ func (l *incoming) begin(t *frame.Transfer) error {
 func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 	s := l.session
 	id, settled := d.id, d.settled
-	if err := s.conn.scan.Scan(payload, s.conn.limits()); err != nil {
+	if err := s.conn.scan.Scan(payload, l.limits(d)); err != nil {
 		return err
 	}
 	kind := l.node.Kind

@@ -88,11 +88,15 @@ func (s *session) attach(a *frame.Attach, size int) error {
 		out := &outgoing{link: l, settled: a.SenderSettleMode == frame.SenderSettled, maxMessageSize: a.MaxMessageSize}
 		return out.attachSource(a)
 	}
-	in := &incoming{link: l, second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
 	if a.Coordinator != nil {
-		return in.attachCoordinator(a)
+		t.SetNode(nil, false)
+		return newIncoming(l, a).attachCoordinator(a)
 	}
-	return in.attachTarget(a)
+	return newIncoming(l, a).attachTarget(a)
+}
+
+func newIncoming(l link, a *frame.Attach) *incoming {
+	return &incoming{link: l, second: a.ReceiverSettleMode == frame.ReceiverSecond, count: a.InitialDeliveryCount.Value, credit: linkCredit}
 }
 
 // refuse responds to an attach with one that has no terminus of ours, and detaches the link at once. 2 §2.6.3

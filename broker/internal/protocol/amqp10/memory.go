@@ -73,11 +73,11 @@ func (l *incoming) appendBody(payload []byte, last bool) error {
 	if size > cap(d.body) && !last {
 		size = int(min(int64(2*size), c.Config.Limits.MessageBytes))
 	}
-	if size = max(size, cap(d.body)); size > l.bodyBytes {
-		if err := c.Account().Take(int64(size-l.bodyBytes), "a message"); err != nil {
+	if size = max(size, cap(d.body)); size > int(l.bodyBytes) {
+		if err := c.Account().Take(int64(size)-int64(l.bodyBytes), "a message"); err != nil {
 			return err
 		}
-		l.bodyBytes = size
+		l.bodyBytes = uint32(size)
 	}
 	d.body = append(slices.Grow(d.body, size-len(d.body)), payload...)
 	if cap(d.body) > size { // the allocator has rounded it up

@@ -64,6 +64,9 @@ func (c *connection) handleOpen(f *frame.Frame) error {
 // goLive follows enter, and sends our open unless that was done. The idle timeout is the peer's.
 func (c *connection) goLive(idleTimeout uint32) {
 	c.rateLimiter = c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: c.mayDrop, Blockage: &c.Blockage})
+	for _, t := range c.transactions.byID { // they were declared before the first token
+		t.publisher = c.newPublisher(nil)
+	}
 	c.Out.Cork() // list the connection, and emit its event, before the client reads our open
 	if !c.opened {
 		c.sendOpen()

@@ -99,7 +99,8 @@ describe("sender", { concurrency: true }, () => {
     const name = await queue();
     const sender = client.createSender(name);
     const batch = await sender.createMessageBatch();
-    while (batch.tryAddMessage({ body: Buffer.alloc(10_000), messageId: `${batch.count}` }));
+    while (batch.tryAddMessage({ body: Buffer.alloc(100), messageId: `${batch.count}` }));
+    assert.ok(batch.count > 5000);
     await sender.sendMessages(batch);
     const got = await receive(client.createReceiver(name, { receiveMode: "receiveAndDelete" }), batch.count);
     assert.deepEqual(got.map((m) => m.messageId), got.map((_, i) => `${i}`));
@@ -116,6 +117,11 @@ describe("sender", { concurrency: true }, () => {
     await sender.sendMessages({ body: "due", scheduledEnqueueTimeUtc: due });
     has((await receive(receiver, 1))[0], { body: "due", state: "active" });
     assert.ok(new Date() >= due);
+  });
+
+  scenario("scheduleMessages of many", async (client, queue) => {
+    const numbers = await client.createSender(await queue()).scheduleMessages(withBodies(Array(2000).fill(1)), soon(600_000));
+    assert.deepEqual(numbers.map(Number), numbers.map((_, i) => i + 1));
   });
 
   scenario("scheduleMessages for a topic", async (client) => {
@@ -315,7 +321,7 @@ describe("session receiver", { concurrency: true }, () => {
     const receiver = await client.acceptSession(name, "a", manual);
     const [[m], before] = [await receive(receiver, 1), receiver.sessionLockedUntilUtc];
     const until = await receiver.renewSessionLock();
-    assert.ok(until >= before);
+    assert.ok(until >= before && m.lockedUntilUtc > until);
     const next = await client.acceptNextSession(name);
     assert.ok(new Date() >= until);
     await assert.rejects(receiver.completeMessage(m), { code: "SessionLockLost" });

@@ -10,6 +10,17 @@ import (
 type Window struct {
 	byItem btree.Map[uint64, seen]
 	byHash map[record.IDHash]uint64 // the items
+	byEnd  *btree.BTreeG[ending]    // not in the order of the items, since the duration of a window can change
+}
+
+type ending struct {
+	until int64
+	item  uint64
+}
+
+func newWindow() *Window {
+	less := func(a, b ending) bool { return a.until < b.until || a.until == b.until && a.item < b.item }
+	return &Window{byHash: make(map[record.IDHash]uint64), byEnd: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 }
 
 type seen struct {
@@ -18,7 +29,7 @@ type seen struct {
 }
 
 // seenBytes estimates the memory of one ID.
-const seenBytes = 112
+const seenBytes = 144
 
 // Find returns the item that had an ID, if its window has not ended.
 func (w *Window) Find(now int64, hash record.IDHash) (item uint64, ok bool) {
@@ -30,13 +41,13 @@ func (w *Window) Find(now int64, hash record.IDHash) (item uint64, ok bool) {
 	return item, ok && s.until > now
 }
 
-// Next returns when the oldest ID can be forgotten; zero if there is none.
-func (w *Window) Next() int64 {
+// End returns when the window of an ID ends, with the IDs counted from zero in that order. It is zero if there are not so many.
+func (w *Window) End(nth int) int64 {
 	if w == nil {
 		return 0
 	}
-	_, s, _ := w.byItem.Min()
-	return s.until
+	e, _ := w.byEnd.GetAt(nth)
+	return e.until
 }
 
 // Bytes estimates the memory of the window.
@@ -49,12 +60,16 @@ func (w *Window) Bytes() int64 {
 
 // see adds an ID, in place of an earlier one with the same hash.
 func (q *Queue) see(rec *record.Seen) {
+	if q.Seen != nil {
+		q.unsee(q.Seen.byHash[rec.Hash])
+		q.unsee(rec.Item)
+	}
 	if q.Seen == nil {
-		q.Seen = &Window{byHash: make(map[record.IDHash]uint64)}
+		q.Seen = newWindow()
 	}
 	w := q.Seen
-	w.byItem.Delete(w.byHash[rec.Hash])
 	w.byItem.Set(rec.Item, seen{rec.Hash, rec.Until})
+	w.byEnd.Set(ending{rec.Until, rec.Item})
 	w.byHash[rec.Hash], q.LastID = rec.Item, max(q.LastID, rec.Item) // the log may lack the item, whose ID must not be given again
 }
 
@@ -65,6 +80,7 @@ func (q *Queue) unsee(item uint64) {
 	}
 	if s, ok := q.Seen.byItem.Delete(item); ok {
 		delete(q.Seen.byHash, s.hash)
+		q.Seen.byEnd.Delete(ending{s.until, item})
 	}
 	if q.Seen.byItem.Len() == 0 {
 		q.Seen = nil // its map may have been large
@@ -72,9 +88,9 @@ func (q *Queue) unsee(item uint64) {
 }
 
 func (q *Queue) forgetSeen(before int64) {
-	for q.Seen != nil && q.Seen.Next() < before {
-		item, _, _ := q.Seen.byItem.Min()
-		q.unsee(item)
+	for q.Seen != nil && q.Seen.End(0) < before {
+		e, _ := q.Seen.byEnd.Min()
+		q.unsee(e.item)
 	}
 }
 

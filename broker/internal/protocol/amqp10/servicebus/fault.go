@@ -41,7 +41,8 @@ var statuses = map[frame.Condition]int32{
 
 // Errors whose texts applications know from Azure.
 var (
-	errMessageLockLost = fault.Link(messageLockLost, "The lock supplied is invalid. Either the lock expired, or the message has already been removed from the queue.")
+	// ErrMessageLockLost refuses a settlement or a renewal.
+	ErrMessageLockLost = fault.Link(messageLockLost, "The lock supplied is invalid. Either the lock expired, or the message has already been removed from the queue.")
 	// ErrSessionLockLost ends the link of a session.
 	ErrSessionLockLost = fault.Link(sessionLockLost, "The session lock has expired on the MessageSession. Accept a new MessageSession.")
 	// ErrNoSession refuses a link that has waited in vain for the next session.

@@ -43,24 +43,24 @@ type call struct {
 type operation struct {
 	right         sas.Right
 	begin         func(*call) (Job, error)
-	transactional bool
+	transactional bool // it takes part in a transaction, or only reads or locks, and then runs at once
 }
 
 var operations = map[string]operation{
-	"peek-message":               {sas.Listen, (*call).peek, false},
-	"receive-by-sequence-number": {sas.Listen, (*call).receiveDeferred, false},
-	"renew-lock":                 {sas.Listen, (*call).renewLocks, false},
+	"peek-message":               {sas.Listen, (*call).peek, true},
+	"receive-by-sequence-number": {sas.Listen, (*call).receiveDeferred, true},
+	"renew-lock":                 {sas.Listen, (*call).renewLocks, true},
 	"update-disposition":         {sas.Listen, (*call).settle, true},
 	"batch-delete-messages":      {sas.Listen, (*call).deleteMessages, false},
 	"schedule-message":           {sas.Send, (*call).scheduleMessages, false},
 	"cancel-scheduled-message":   {sas.Send, (*call).cancelScheduled, true},
-	"renew-session-lock":         {sas.Listen, (*call).renewSession, false},
-	"get-session-state":          {sas.Listen, (*call).sessionState, false},
+	"renew-session-lock":         {sas.Listen, (*call).renewSession, true},
+	"get-session-state":          {sas.Listen, (*call).sessionState, true},
 	"set-session-state":          {sas.Listen, (*call).setSessionState, true},
-	"get-message-sessions":       {sas.Listen, (*call).listSessions, false},
+	"get-message-sessions":       {sas.Listen, (*call).listSessions, true},
 	"add-rule":                   {sas.Listen, (*call).addRule, false},
 	"remove-rule":                {sas.Listen, (*call).removeRule, false},
-	"enumerate-rules":            {sas.Listen, (*call).listRules, false},
+	"enumerate-rules":            {sas.Listen, (*call).listRules, true},
 }
 
 // Begin checks a request, which may be part of a transaction, and returns its job. Jobs must start in the order of their requests.

@@ -93,6 +93,7 @@ type form struct {
 	ttl          int64 // of the entity
 	deadLetters  bool
 	subscription bool
+	sessions     bool
 }
 
 // appendHead writes a delivery up to its message's payload.
@@ -118,7 +119,7 @@ func (f form) appendHead(dst []byte, d *queue.Delivery) []byte {
 	delivery := clientAnnotations(frame.Map(fields(s.annotations).table(annotationDelivery)))
 	if d.Lock != nil {
 		delivery = frame.AppendUUID(symbol(delivery, mapping.AnnotationLockToken), tokenOf(d).UUID())
-		annotations = frame.AppendTimestamp(symbol(annotations, mapping.AnnotationLockedUntil), d.Lock.Until)
+		annotations = frame.AppendTimestamp(symbol(annotations, mapping.AnnotationLockedUntil), f.lockedUntil(d))
 	}
 	if len(delivery) > 0 {
 		dst = frame.AppendMapSection(dst, frame.CodeDeliveryAnnotations, delivery)
@@ -135,6 +136,15 @@ func (f form) appendHead(dst []byte, d *queue.Delivery) []byte {
 		dst = frame.AppendMapSection(dst, frame.CodeApplicationProperties, application)
 	}
 	return append(dst, s.rest...)
+}
+
+// lockedUntil returns the end of a delivery's lock. In a session it is never, since clients do not see that renewals move it.
+func (f form) lockedUntil(d *queue.Delivery) int64 {
+	const endOf9999 = 253402300799999
+	if f.sessions {
+		return endOf9999
+	}
+	return d.Lock.Until
 }
 
 func tokenOf(d *queue.Delivery) queue.Token { return queue.Token{ID: d.ID, Secret: d.Lock.Secret} }

@@ -45,6 +45,7 @@ func (c *Client) sourceOf(a Address, e *namespace.Entity) (*Source, error) {
 	s := &Source{Queue: e.Queue, client: c, address: a, form: form{ttl: e.TTL(), deadLetters: a.DeadLetters, subscription: e.Kind == namespace.Subscription}}
 	if !a.DeadLetters {
 		s.HasSessions, s.forwards = e.RequiresSession(), e.Forwards()
+		s.form.sessions = s.HasSessions
 		s.buries = e.HasDeadLetterQueue() || e.Arguments["x-dead-letter-exchange"] != nil
 		return s, nil
 	}
@@ -134,12 +135,12 @@ func (r *SessionRequest) Describe(reply *frame.Attach, l hub.GroupLock) {
 	reply.Properties = frame.AppendLong(symbol(nil, "com.microsoft:locked-until-utc"), l.Until*ticksPerMilli+ticksAt1970)
 }
 
-// ErrLockLost returns the error for the settlement of a delivery whose lock has ended. The receiver may be nil.
+// ErrLockLost returns the error for the settlement of a delivery whose lock has ended.
 func (s *Source) ErrLockLost() *fault.Error {
-	if s != nil && s.HasSessions {
+	if s.HasSessions {
 		return ErrSessionLockLost
 	}
-	return errMessageLockLost
+	return ErrMessageLockLost
 }
 
 // Change returns the change for a receiver's state, without a token, and the state by which the broker confirms it.

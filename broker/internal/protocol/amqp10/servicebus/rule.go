@@ -86,6 +86,9 @@ func equalitiesOf(filter fields) (map[string]any, error) {
 
 // argumentOf returns a value in the form of object.FilterEquals; nil if it has none.
 func argumentOf(v frame.Value) any {
+	if v.Described() {
+		return nil
+	}
 	if ms, _ := v.Int(); v.Kind() == frame.KindTimestamp {
 		return map[string]any{"dateTime": time.UnixMilli(ms).UTC().Format(time.RFC3339Nano)}
 	}

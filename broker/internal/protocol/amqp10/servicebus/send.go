@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,9 @@ import (
 
 // BatchFormat is the message-format of a delivery whose data sections are messages.
 const BatchFormat = 0x80013700
+
+// MaxElements is how many more elements than a message a batch or a request may have. A batch of the size that the SDKs are told has fewer.
+const MaxElements = 1 << 17
 
 // A Target is an entity to which a client sends.
 type Target struct {
@@ -89,12 +93,26 @@ func (t *Target) Publish(p *hub.Publisher, delivery *frame.Message, payload []by
 			encoded = append(encoded, b)
 		}
 	}
-	all, err := t.acceptAll(encoded, 0)
-	if err != nil {
-		return err
+	for part := range slices.Chunk(encoded[min(maxAccepted, len(encoded)):], maxAccepted) {
+		if _, err := t.acceptAll(part, 0); err != nil {
+			return err
+		}
 	}
-	return t.publishAll(p, all, token)
+	for part := range slices.Chunk(encoded, maxAccepted) {
+		all, err := t.acceptAll(part, 0)
+		if err == nil {
+			err = t.publishAll(p, all, token)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	p.Confirm(token) // a batch may be empty
+	return nil
 }
+
+// maxAccepted is how many messages of a batch are converted at a time. The others are converted twice, first only to check them.
+const maxAccepted = 1024
 
 func checkSize(e *namespace.Entity, size int) error {
 	if limit := e.MaxMessageBytes(); limit > 0 && int64(size) > limit {
@@ -141,7 +159,7 @@ func (t *Target) accept(to *accepted, encoded []byte, now int64, ticket uint64) 
 	}
 	annotations := frame.AppendTimestamp(symbol(clientAnnotations(sent), annotationEnqueued), enqueued)
 	p.AbsoluteExpiryTime = frame.Optional[int64]{}
-	if ttl := shorter(int64(in.Header.TTL.Value), t.entity.TTL()); ttl > 0 {
+	if ttl := shorter(timeToLive(&in), t.entity.TTL()); ttl > 0 {
 		annotations, to.Expiry = frame.AppendLong(symbol(annotations, annotationTTL), ttl), enqueued+ttl
 	}
 	if len(p.UserID) > 0 { // consumers of other protocols trust that property
@@ -158,6 +176,18 @@ func (t *Target) accept(to *accepted, encoded []byte, now int64, ticket uint64) 
 	_, to.Payload = section.Split(encoded, &in.Sections)
 	to.Encoding, to.Durable, to.QoS, to.Priority, to.subject = message.AMQP10, true, 1, in.Header.Priority, p.Subject
 	return to.scan.Scan(to.Properties, unlimited)
+}
+
+// timeToLive returns the time for which a sender asks; zero for none. The header holds at most 49 days, so the SDKs also set two properties.
+func timeToLive(m *frame.Message) int64 {
+	ttl, p := int64(m.Header.TTL.Value), &m.Properties
+	if ttl < math.MaxUint32 || !p.CreationTime.Present || !p.AbsoluteExpiryTime.Present {
+		return ttl
+	}
+	if long := p.AbsoluteExpiryTime.Value - p.CreationTime.Value; long <= object.MaxMillis {
+		return max(ttl, long)
+	}
+	return 0
 }
 
 // shorter returns the shorter of two durations, of which zero is for ever.
@@ -203,7 +233,6 @@ func (t *Target) publishAll(p *hub.Publisher, all []accepted, token uint64) erro
 			return namespace.ErrNotFound(t.address.Entity)
 		}
 	}
-	p.Confirm(token) // a batch may be empty
 	t.keepAlive()
 	return nil
 }

@@ -130,7 +130,9 @@ func (c *Client) Find(a Address, right sas.Right) (*namespace.Entity, error) {
 		return nil, unauthorized(a, right)
 	}
 	e, err := c.Namespace.Find(context.Background(), a.Entity)
-	if err != nil {
+	if err != nil && !c.maySee(a.Entity) {
+		return nil, unauthorized(a, right)
+	} else if err != nil {
 		return nil, err
 	}
 	on := auth.OnQueue
@@ -149,6 +151,20 @@ func (c *Client) Find(a Address, right sas.Right) (*namespace.Entity, error) {
 		return nil, unauthorized(a, right)
 	}
 	return e, nil
+}
+
+// maySee reports whether the user may learn that a name is free.
+func (c *Client) maySee(name string) bool {
+	access := c.Namespace.Access
+	return access.See(auth.OnQueue, name) == nil || access.See(auth.OnExchange, name) == nil
+}
+
+// CheckAudience returns an error if the audience of a token is an entity that is missing.
+func (c *Client) CheckAudience(audience string) (err error) {
+	if a := ParseAddress(audience); a.Entity != "" && c.maySee(a.Entity) {
+		_, err = c.Namespace.Find(context.Background(), a.Entity)
+	}
+	return err
 }
 
 // unauthorized returns the refusal with the text that applications know from Azure.

@@ -2,6 +2,8 @@ package servicebus
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 )
 
 // The operations on sessions. All but the list need a link of the same connection that has locked the session.
@@ -65,8 +67,12 @@ func (c *call) setSessionState() (Job, error) {
 	if !has && !v.IsNull() {
 		return nil, invalid("'session-state' must be binary or null.")
 	}
+	if len(state) > hub.MaxGroupState {
+		return nil, fault.Link(argumentOutOfRange, "The session state has %d bytes, the maximum is %d.", len(state), hub.MaxGroupState)
+	}
 	state = append([]byte(nil), state...) // an empty one is none: the SDK for Go cannot send null
 	return c.inSession(func(s *Source, id string, secret uint64) Job {
+		c.transaction.needSession(s.Queue, secret)
 		return c.afterCommit(len(state), func() error { return sessionError(s.Queue.Work().SetGroupState(id, secret, state)) })
 	})
 }

@@ -11,9 +11,26 @@ import (
 // changes follow the commit, so a crash in between repeats a delivery. After a rollback the messages are still locked. A nil Transaction
 // is empty.
 type Transaction struct {
-	changes map[*Source][]hub.LockChange
-	after   []func() error
-	bytes   int64
+	changes  map[*Source][]hub.LockChange
+	after    []func() error
+	sessions map[heldSession]struct{} // whose states it changes
+	bytes    int64
+}
+
+type heldSession struct {
+	queue  *hub.Queue
+	secret uint64
+}
+
+// needSession has the commit fail without the lock of a session.
+func (t *Transaction) needSession(q *hub.Queue, secret uint64) {
+	if t == nil {
+		return
+	}
+	if t.sessions == nil {
+		t.sessions = make(map[heldSession]struct{})
+	}
+	t.sessions[heldSession{q, secret}] = struct{}{}
 }
 
 // changeBytes estimates the memory of a change without its annotations.
@@ -39,16 +56,26 @@ func (c *call) afterCommit(bytes int, change func() error) Job {
 	if t == nil {
 		return func() Response { return respond(nil, change()) }
 	}
-	t.after, t.bytes = append(t.after, change), t.bytes+changeBytes+int64(bytes)
+	t.AfterCommit(bytes, change)
 	return done
+}
+
+// AfterCommit adds a change that follows the commit, and holds some bytes until then.
+func (t *Transaction) AfterCommit(bytes int, change func() error) {
+	t.after, t.bytes = append(t.after, change), t.bytes+changeBytes+int64(bytes)
 }
 
 func isAccepted(c hub.LockChange) bool { return c.Outcome == queue.Accept }
 
-// Prepare returns the settlements for the commit. It renews the locks of the messages that are settled afterwards, and fails if one is lost.
+// Prepare returns the settlements for the commit. It renews the locks for the changes that follow it, and fails if one is lost.
 func (t *Transaction) Prepare() (settlements []hub.Settlement, err error) {
 	if t == nil {
 		return nil, nil
+	}
+	for s := range t.sessions {
+		if _, err := s.queue.Work().RenewGroup(s.secret); err != nil {
+			return nil, SessionFault(err)
+		}
 	}
 	for s, changes := range t.changes {
 		var accepted, others []queue.Token
@@ -89,8 +116,10 @@ func (t *Transaction) Finish() (err error) {
 	}
 	for s, changes := range t.changes {
 		if changes = slices.DeleteFunc(changes, isAccepted); len(changes) > 0 {
-			_, failure := s.Queue.Work().Settle(changes)
-			note(failure)
+			lost, failure := s.Queue.Work().Settle(changes)
+			if note(failure); len(lost) > 0 {
+				note(s.ErrLockLost())
+			}
 		}
 	}
 	return err

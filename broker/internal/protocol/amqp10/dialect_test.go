@@ -1,0 +1,286 @@
+package amqp10_test
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// test/conformance/servicebus runs Microsoft's SDKs. These tests have what the SDKs for Go and JavaScript cannot do.
+
+const emulatorKey, busListener = "SAS_KEY_VALUE", "sb://127.0.0.1:0"
+
+// startBus starts a broker with an sb listener, and with the queues "in" and "out".
+func startBus(t testing.TB, c config.Config) *broker {
+	c.ServiceBus.EmulatorKey = config.EmulatorKeyLoopback
+	c.Listeners = []string{busListener}
+	b := start(t, c)
+	for _, name := range []string{"in", "out"} {
+		b.queue(name, object.Arguments{object.LockDuration: int64(60_000), object.DeadLetterQueue: true, object.Scheduling: true})
+	}
+	return b
+}
+
+// signature returns a token for a path.
+func signature(path, key string, lasts time.Duration) string {
+	resource, expiry := url.QueryEscape("sb://localhost/"+path), time.Now().Add(lasts).Unix()
+	mac := hmac.New(sha256.New, []byte(key))
+	fmt.Fprintf(mac, "%s\n%d", resource, expiry)
+	sig := url.QueryEscape(base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	return fmt.Sprintf("SharedAccessSignature sr=%s&sig=%s&se=%d&skn=RootManageSharedAccessKey", resource, sig, expiry)
+}
+
+// A busClient speaks the dialect in frames, one request at a time.
+type busClient struct{ controller }
+
+// The handles of a busClient. The responses of a node arrive on the handle after its own.
+const (
+	tokenLink      = 20
+	managementLink = 22
+	sendingLink    = 24
+	receivingLink  = 25
+)
+
+func (b *broker) busClient() *busClient {
+	c := &busClient{controller{peer: b.open()}}
+	c.attachNode(tokenLink, "$cbs")
+	return c
+}
+
+func (c *busClient) attachNode(handle uint32, address string) {
+	c.Helper()
+	c.sender(handle, address)
+	c.receiver(handle+1, address)
+	c.credit(handle+1, 0, 1000, false)
+}
+
+// await reads up to the next performative of a type.
+func await[P frame.Performative](c *busClient) P {
+	c.Helper()
+	for {
+		_, p, err := c.peer.next()
+		check(c, err)
+		if want, ok := p.(P); ok {
+			return want
+		}
+	}
+}
+
+// requestTo returns the transfer of a request with a body, which is an encoded value, and with properties by turns.
+func (c *busClient) requestTo(handle uint32, body []byte, properties ...string) *frame.Transfer {
+	var m frame.Map
+	for _, text := range properties {
+		m = frame.AppendString(m, text)
+	}
+	payload := append(frame.AppendDescriptor(frame.AppendMapSection(nil, frame.CodeApplicationProperties, m), frame.CodeValue), body...)
+	c.next++
+	return &frame.Transfer{Handle: handle, DeliveryID: frame.Some(c.next - 1), DeliveryTag: []byte("r"), MessageFormat: frame.Some[uint32](0), Settled: true, Payload: payload}
+}
+
+// status sends a request, and returns the status of the response.
+func (c *busClient) status(request *frame.Transfer) int64 {
+	c.Helper()
+	c.send(0, request)
+	var m frame.Message
+	check(c, m.Scan(await[*frame.Transfer](c).Payload, frame.Limits{Depth: 10, Elements: 1000}))
+	v, _ := m.Sections.ApplicationProperties.Map().Lookup("statusCode")
+	status, _ := v.Int()
+	return status
+}
+
+func (c *busClient) putToken(path, token string) int64 {
+	c.Helper()
+	return c.status(c.requestTo(tokenLink, frame.AppendString(nil, token), "operation", "put-token", "name", "sb://localhost/"+path))
+}
+
+// refusal attaches a sender that must be refused, and returns the condition.
+func (c *busClient) refusal(address string, properties frame.Map) frame.Condition {
+	c.Helper()
+	c.send(0, &frame.Attach{
+		Name: "refused", Handle: sendingLink, Role: frame.Sender, InitialDeliveryCount: frame.Some[uint32](0), Properties: properties,
+		Target: &frame.Target{Address: address, ExpiryPolicy: frame.ExpireSessionEnd},
+	})
+	detach := await[*frame.Detach](c)
+	c.send(0, &frame.Detach{Handle: sendingLink, Closed: true})
+	return detach.Error.Condition
+}
+
+func TestTokensGrantOnlyTheirPaths(t *testing.T) {
+	c := startBus(t, defaults()).busClient()
+	for why, token := range map[string]string{
+		"expired": signature("out", emulatorKey, -time.Hour), "forged": signature("out", "other", time.Hour),
+		"for a sibling": signature("in", emulatorKey, time.Hour), "for a prefix": signature("ou", emulatorKey, time.Hour), "no token": "x",
+	} {
+		if status := c.putToken("out", token); status != http.StatusUnauthorized || c.refusal("out", nil) != frame.UnauthorizedAccess {
+			t.Errorf("%s: the status is %d, or the link is not unauthorized", why, status)
+		}
+	}
+	if status := c.putToken("in", signature("in", emulatorKey, time.Hour)); status != http.StatusAccepted {
+		t.Fatalf("a good token has the status %d", status)
+	}
+	via := frame.AppendString(frame.AppendSymbol(nil, "com.microsoft:transfer-destination-address"), "out")
+	for _, got := range []frame.Condition{c.refusal("out", nil), c.refusal("out/$management", nil), c.refusal("in", via)} {
+		if got != frame.UnauthorizedAccess {
+			t.Errorf("a link beyond the token's path ends with %s", got)
+		}
+	}
+}
+
+func TestConnectionWithoutATokenEnds(t *testing.T) {
+	c := defaults()
+	c.Limits.ConnectTimeoutMillis = 100
+	p := startBus(t, c).dial()
+	p.header(frame.ProtocolAMQP)
+	p.send(0, &frame.Open{ContainerID: "test", MaxFrameSize: 4096})
+	if _, err := io.Copy(io.Discard, p.conn); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("the connection does not end")
+	}
+}
+
+// lockedMessage returns a client that has all rights, links for all purposes, and a locked message of the queue "in".
+func (b *broker) lockedMessage() (*busClient, *frame.Transfer) {
+	b.Helper()
+	c := &busClient{controller{peer: b.open()}}
+	c.coordinate(nil) // before the token, as the SDKs for .NET and Java do
+	empty, early := c.declare(), c.declare()
+	c.discharge(empty, false)
+	c.accepted()
+	c.attachNode(tokenLink, "$cbs")
+	if status := c.putToken("", signature("", emulatorKey, time.Hour)); status != http.StatusAccepted {
+		b.Fatalf("the token has the status %d", status)
+	}
+	c.attachNode(managementLink, "in/$management")
+	c.sender(1, "in")
+	c.sender(sendingLink, "out")
+	c.post(1, early, "job")
+	c.discharge(early, false)
+	c.accepted()
+	c.attach(&frame.Attach{Name: "r", Handle: receivingLink, Role: frame.Receiver, ReceiverSettleMode: frame.ReceiverSecond, Source: &frame.Source{Address: "in", ExpiryPolicy: frame.ExpireSessionEnd}})
+	c.credit(receivingLink, 0, 1, false)
+	return c, await[*frame.Transfer](c)
+}
+
+// completion returns the request that completes a delivery by its token.
+func (c *busClient) completion(d *frame.Transfer) *frame.Transfer {
+	token := [16]byte(d.DeliveryTag)
+	slices.Reverse(token[0:4])
+	slices.Reverse(token[4:6])
+	slices.Reverse(token[6:8])
+	body := frame.AppendList(frame.AppendString(nil, "lock-tokens"), frame.AppendUUID(nil, token))
+	body = frame.AppendString(frame.AppendString(body, "disposition-status"), "completed")
+	return c.requestTo(managementLink, frame.AppendMap(nil, body), "operation", "com.microsoft:update-disposition")
+}
+
+func TestTransactionsOfTheDialect(t *testing.T) {
+	for name, complete := range map[string]func(c *busClient, d *frame.Transfer, txn []byte){
+		"disposition": func(c *busClient, d *frame.Transfer, txn []byte) {
+			c.send(0, &frame.Disposition{Role: frame.Receiver, First: d.DeliveryID.Value, State: in(txn, frame.Accepted)})
+			await[*frame.Disposition](c)
+		},
+		"request": func(c *busClient, d *frame.Transfer, txn []byte) {
+			r := c.completion(d)
+			if r.State = in(txn, frame.State{}); c.status(r) != http.StatusOK {
+				c.Error("the request fails")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := startBus(t, defaults())
+			c, d := b.lockedMessage()
+			transact := func(fail bool) {
+				txn := c.declare()
+				c.post(sendingLink, txn, "result")
+				complete(c, d, txn)
+				c.discharge(txn, fail)
+			}
+			expectCounts := func(locked, sent int) {
+				t.Helper()
+				if from, to := b.counts("in"), b.counts("out"); from.Unacked != locked || from.Ready != 0 || to.Ready != sent {
+					t.Errorf("the queues have %+v and %+v, want %d locked and %d sent", from, to, locked, sent)
+				}
+			}
+			transact(true)
+			c.accepted()
+			expectCounts(1, 0)
+			transact(false)
+			c.accepted()
+			expectCounts(0, 1)
+			if transact(false); c.outcome().Code != frame.CodeRejected {
+				t.Error("a transaction with a lost lock is committed")
+			}
+			expectCounts(0, 1)
+		})
+	}
+}
+
+// TestDialectTakesWhatOtherSDKsSend has a described property and a long time to live from .NET, and strings as keys from Java.
+func TestDialectTakesWhatOtherSDKsSend(t *testing.T) {
+	c, first := startBus(t, defaults()).lockedMessage()
+	const year = 366 * 24 * 3_600_000
+	span := frame.AppendLong(frame.AppendSymbol(append(frame.AppendString(nil, "span"), 0), "com.microsoft:timespan"), 1)
+	m := (&frame.Header{TTL: frame.Some[uint32](math.MaxUint32)}).Append(nil)
+	m = (&frame.Properties{CreationTime: frame.Some[int64](1), AbsoluteExpiryTime: frame.Some[int64](1 + year)}).Append(m)
+	c.transfer(1, c.next, frame.AppendData(frame.AppendMapSection(m, frame.CodeApplicationProperties, span), nil))
+	c.next++
+	c.accepted()
+	changed := frame.AppendString(frame.AppendString(nil, "changed"), "yes")
+	c.send(0, &frame.Disposition{Role: frame.Receiver, First: first.DeliveryID.Value, State: (&frame.Modified{MessageAnnotations: changed}).State()})
+	await[*frame.Disposition](c)
+	c.credit(receivingLink, 1, 2, false)
+	var got frame.Message
+	for _, want := range [][]byte{changed, span} {
+		check(t, got.Scan(await[*frame.Transfer](c).Payload, frame.Limits{Depth: 10, Elements: 1000}))
+		if properties := got.Sections.ApplicationProperties.Map(); !slices.Equal(properties, want) {
+			t.Errorf("the application properties are %x, want %x", properties, want)
+		}
+	}
+	if lives := got.Properties.AbsoluteExpiryTime.Value - got.Properties.CreationTime.Value; lives != year {
+		t.Errorf("the message lives for %d ms, want %d", lives, year)
+	}
+}
+
+// FuzzManagementNode sends any operation with any body. The broker must end the connection or go on, and serve the next one either way.
+func FuzzManagementNode(f *testing.F) {
+	var body frame.Map
+	for _, name := range []string{"from-sequence-number", "message-count", "skip", "top", "receiver-settle-mode"} {
+		body = frame.AppendLong(frame.AppendString(body, name), 1)
+	}
+	body = frame.AppendList(frame.AppendString(body, "sequence-numbers"), frame.AppendLong(nil, 1))
+	body = frame.AppendList(frame.AppendString(body, "lock-tokens"), frame.AppendUUID(nil, [16]byte{1}))
+	body = frame.AppendList(frame.AppendString(body, "messages"), frame.AppendMap(nil, frame.AppendBinary(frame.AppendString(nil, "message"), data("x"))))
+	body = frame.AppendString(frame.AppendString(body, "disposition-status"), "suspended")
+	for _, operation := range []string{
+		"peek-message", "receive-by-sequence-number", "renew-lock", "update-disposition", "batch-delete-messages", "schedule-message",
+		"cancel-scheduled-message", "set-session-state", "get-message-sessions", "add-rule", "enumerate-rules",
+	} {
+		f.Add(operation, frame.AppendMap(nil, body))
+	}
+	b := startBus(f, defaults())
+	f.Fuzz(func(t *testing.T, operation string, body []byte) {
+		b.TB = t
+		c := b.busClient()
+		c.putToken("", signature("", emulatorKey, time.Hour))
+		c.attachNode(managementLink, "in/$management")
+		if raw, err := frame.AppendFrame(nil, 0, c.requestTo(managementLink, body, "operation", "com.microsoft:"+operation), 4096); err == nil {
+			c.write(raw)
+			if _, _, err := c.peer.next(); errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Error("the request gets no answer")
+			}
+		}
+		check(t, c.conn.Close())
+	})
+}
