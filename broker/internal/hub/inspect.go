@@ -17,9 +17,21 @@ type QueueInfo struct {
 	Logged                        bool // its messages outlive the process
 	Session                       bool // it is the queue of an MQTT session
 	Ready, Unacked, Consumers     int
+	Scheduled, Deferred, Retrying int
+	SubQueueMessages              int
 	DeadLetters                   int // pending ones, since no queue takes them
 	Bytes                         int64
 	Published, Delivered, Settled uint64
+}
+
+// SubQueueMessages returns how many messages the sub-queue of a queue has, in any state. It does not wait.
+func SubQueueMessages(parent *Queue) int {
+	sub := usedSubQueue(parent)
+	if sub == nil {
+		return 0
+	}
+	m := sub.Metrics()
+	return m.Ready + m.Unacked + m.Total()
 }
 
 // Inspect returns the queues of a virtual host, or of all when the name is empty, sorted by virtual host and name.
@@ -63,6 +75,9 @@ func (h *Hub) sum(counts func(*Queue) bool) (t QueueTotals) {
 		for _, q := range v.Queues.byName {
 			if counts(q) {
 				t.add(q)
+				if sub := usedSubQueue(q); sub != nil {
+					t.add(sub)
+				}
 			}
 		}
 		v.Queues.mu.RUnlock()

@@ -81,12 +81,23 @@ func (qs *Queues) DeadLetterQueue(q *Queue) string {
 	return ""
 }
 
+// Schedules reports whether there is a queue of a name in which messages wait for the time that they name.
+func (qs *Queues) Schedules(name string) bool {
+	q := qs.Lookup(name)
+	if q == nil || !q.Durable() || !qs.hub.HasWorkQueues() {
+		return false
+	}
+	schedules, _, _ := qs.PoliciesOf(q).Arguments.Bool(object.Scheduling)
+	return schedules
+}
+
 func (qs *Queues) info(q *Queue) QueueInfo {
 	m := q.Metrics()
 	info := QueueInfo{
 		VirtualHost: qs.host.Name(), Name: q.Name(), Spec: q.Spec(), Exclusive: q.Exclusive(), Logged: q.Durable(), Session: q.IsSession(), Leader: qs.hub.node.LeaderOf(q), Led: qs.hub.node.Leads(q),
 		Ready: m.Ready, Unacked: m.Unacked, Consumers: m.Consumers, DeadLetters: m.DeadLetters, Bytes: m.Bytes,
 		Published: m.Published, Delivered: m.Delivered, Settled: m.Settled,
+		Scheduled: m.Scheduled, Deferred: m.Deferred, Retrying: m.Retrying, SubQueueMessages: SubQueueMessages(q),
 	}
 	if !info.Session {
 		applied := qs.PoliciesOf(q)

@@ -22,6 +22,7 @@ type consumer struct {
 	tag     string
 	noAck   bool
 	hub     *hub.Consumer // set before its first delivery, immutable
+	buried  bool          // likewise; its queue is a sub-queue
 
 	// Owned by the reader.
 	settled  [outcomes][]hub.Range // since the last flush
@@ -85,6 +86,7 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	if err != nil {
 		return err
 	}
+	s.buried = s.hub.Queue().IsSubQueue()
 	if !ch.announce(s, m.NoWait) {
 		return errorf(frame.NotFound, "no queue '%s' in vhost '%s'", name, ch.conn.Host.Name())
 	}
@@ -222,7 +224,7 @@ type lastDeliver struct {
 
 func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery, last *lastDeliver) []byte {
 	m, tag := d.Message, ch.nextTag(s, d)
-	key, p := ch.envelope(d)
+	key, p := ch.envelope(s, d)
 	if last.to > 0 && last.Redelivered == d.Returned && last.RoutingKey == key && last.Exchange == m.Exchange {
 		dst = frame.RepeatDeliver(dst, dst[last.from:last.to], tag)
 	} else {
@@ -239,13 +241,20 @@ func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery, la
 }
 
 // envelope returns the routing key and the properties of a delivery, valid until the next one; ch.mu is held.
-func (ch *channel) envelope(d *queue.Delivery) (key string, p frame.Properties) {
-	if key, p, ch.scratch = mapping.AMQP091(d.Message, ch.scratch, ch.conn.frameMax); cap(ch.scratch) > keptScratch {
+func (ch *channel) envelope(s *consumer, d *queue.Delivery) (key string, p frame.Properties) {
+	room, adds := ch.conn.frameMax, d.Lock != nil || s.buried
+	if adds {
+		room -= mapping.MaxDeliveryHeaders
+	}
+	if key, p, ch.scratch = mapping.AMQP091(d.Message, ch.scratch, room); cap(ch.scratch) > keptScratch {
 		ch.scratch = nil
 	}
-	if d.Count > 0 {
+	if d.Count > 0 || adds {
 		p = withHeaders(p, func(t frame.Table) frame.Table {
-			return t.Without(headerDeliveryCount).With(headerDeliveryCount, int64(d.Count))
+			if d.Count > 0 {
+				t = t.Without(headerDeliveryCount).With(headerDeliveryCount, int64(d.Count))
+			}
+			return mapping.WithDeliveryHeaders(t, d, s.buried)
 		})
 	}
 	return key, p
@@ -296,7 +305,7 @@ func (ch *channel) get(m *frame.BasicGet) error {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	ch.conn.Out.Append(func(dst []byte) []byte {
-		key, p := ch.envelope(&d)
+		key, p := ch.envelope(s, &d)
 		dst = frame.AppendMethod(dst, ch.number, &frame.BasicGetOk{
 			DeliveryTag: ch.nextTag(s, &d), Redelivered: d.Returned, Exchange: d.Message.Exchange, RoutingKey: key, MessageCount: uint32(remaining),
 		})
@@ -337,7 +346,7 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 	if err != nil {
 		return nil, err
 	}
-	ch.getters[name] = s
+	ch.getters[name], s.buried = s, s.hub.Queue().IsSubQueue()
 	return s, nil
 }
 

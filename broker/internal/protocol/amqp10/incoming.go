@@ -470,7 +470,7 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 		m.QoS = 1
 	}
 	m.Expiry = section.Expiry(h, p)
-	if wait := section.Delay(s.conn.scan.Sections.MessageAnnotations.Map()); wait > 0 {
+	if wait := section.Delay(s.conn.scan.Sections.MessageAnnotations.Map()); wait > 0 && !l.waitsInQueue(route) {
 		with.Delay(wait)
 	}
 	if r != nil {

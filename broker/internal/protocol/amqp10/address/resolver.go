@@ -58,7 +58,7 @@ func (r Resolver) EnsureQueue(n Node) error {
 	case err == nil, errcode.CodeOf(err) == errcode.Locked: // whether it may be used is decided later
 		return nil
 	case n.deadLetters:
-		return fault.Link(frame.NotFound, "there is no queue %q: a queue has a dead-letter queue when its x-dead-letter-exchange is \"\" and its x-dead-letter-routing-key names one", n.Queue)
+		return fault.Link(frame.NotFound, "there is no queue %q: a queue has a dead-letter queue with x-dead-letter-queue, or when its x-dead-letter-exchange is \"\" and its x-dead-letter-routing-key names one", n.Queue)
 	case n.topic != "":
 		return r.createSubscription(n)
 	case n.address != "":

@@ -35,11 +35,12 @@ func parseServiceBus(name string) (n Node, ok bool) {
 	return n, true
 }
 
-// lookUpDeadLetters finds the queue of the messages that died in a queue: the one that its arguments name, or else one that is called so.
+// lookUpDeadLetters finds the queue of the messages that died in a queue: its sub-queue, the queue that its arguments name, or else one
+// that is called so.
 func (r Resolver) lookUpDeadLetters(n Node) Node {
 	of := n.Queue
 	n.Queue = of + deadLetterSuffix
-	if q, err := r.Host.Queues.Find(r.Access, of, r.Origin); err == nil {
+	if q, err := r.Host.Queues.Find(r.Access, of, r.Origin); err == nil && r.Host.Queues.SubQueue(q) == nil {
 		if to := r.Host.Queues.DeadLetterQueue(q); to != "" {
 			n.Queue = to
 		}

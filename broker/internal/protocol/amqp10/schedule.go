@@ -1,0 +1,16 @@
+package amqp10
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+)
+
+// waitsInQueue reports whether the delayed message that was scanned goes to just one queue, which keeps it until its time. A queue
+// knows only points in time, so a message with a relative delay waits before it is routed.
+func (l *incoming) waitsInQueue(r *hub.Route) bool {
+	c := l.session.conn
+	annotations := c.scan.Sections.MessageAnnotations.Map()
+	delay, _ := annotations.Lookup("x-opt-delivery-delay")
+	also, _ := mapping.ExtraKeysAMQP10(annotations) //nolint:errcheck // the route was made of them
+	return r.Exchange == "" && len(also) == 0 && mapping.Milliseconds(delay) <= 0 && c.Host.Queues.Schedules(r.Key)
+}
