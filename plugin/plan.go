@@ -444,7 +444,7 @@ func differences(there, wanted object.Object) ([]difference.Field, error) {
 func waiting(queues []admin.QueueState, k object.Key) int {
 	for _, q := range queues {
 		if k.Kind == object.KindQueue && q.VirtualHost == k.VirtualHost && q.Name == k.Name {
-			return q.Ready + q.Unacked
+			return q.Ready + q.Unacked + q.Scheduled + q.Deferred + q.Retrying + q.SubQueueMessages
 		}
 	}
 	return 0

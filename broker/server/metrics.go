@@ -202,16 +202,25 @@ func (m *monitor) byQueue() metrics.Group {
 			{Name: "turnstone_queue_delivered_total", Help: "Messages delivered since the queue was opened.", Counts: true},
 			{Name: "turnstone_queue_settled_total", Help: "Messages settled since the queue was opened.", Counts: true},
 			{Name: "turnstone_queue_dead_letters_pending", Help: "Dead letters of the queue that wait, because no other queue takes them."},
+			{Name: "turnstone_queue_scheduled", Help: "Messages of a work queue that wait for the time that they name."},
+			{Name: "turnstone_queue_deferred", Help: "Messages of a work queue that wait until a consumer asks for them."},
+			{Name: "turnstone_queue_retrying", Help: "Messages of a work queue that have come back and wait for their next delivery."},
+			{Name: "turnstone_queue_sub_queue_messages", Help: "Dead letters in the sub-queue of a work queue."},
 		},
 		Labels: []string{"vhost", "queue"},
 		Read: func(emit metrics.Emit) {
 			for _, q := range m.hub.Inspect("") {
-				if q.Led {
-					emit([]string{q.VirtualHost, q.Name},
-						float64(q.Ready), float64(q.Unacked), float64(q.Bytes), float64(q.Consumers),
-						float64(q.Published), float64(q.Delivered), float64(q.Settled), float64(q.DeadLetters),
-					)
+				if !q.Led {
+					continue
 				}
+				values := []float64{
+					float64(q.Ready), float64(q.Unacked), float64(q.Bytes), float64(q.Consumers),
+					float64(q.Published), float64(q.Delivered), float64(q.Settled), float64(q.DeadLetters),
+				}
+				if q.Scheduled+q.Deferred+q.Retrying+q.SubQueueMessages > 0 { // other queues have no such series
+					values = append(values, float64(q.Scheduled), float64(q.Deferred), float64(q.Retrying), float64(q.SubQueueMessages))
+				}
+				emit([]string{q.VirtualHost, q.Name}, values...)
 			}
 		},
 	}

@@ -89,6 +89,12 @@ type QueueState struct {
 	Published      uint64 `json:"published"` // messages enqueued since the queue was opened
 	Delivered      uint64 `json:"delivered"`
 	Settled        uint64 `json:"settled"`
+	// Scheduled, Deferred and Retrying count the messages of a work queue that are neither ready nor unacknowledged.
+	Scheduled int `json:"scheduled,omitempty"`
+	Deferred  int `json:"deferred,omitempty"`
+	Retrying  int `json:"retrying,omitempty"`
+	// SubQueueMessages counts the dead letters in its sub-queue.
+	SubQueueMessages int `json:"subQueueMessages,omitempty"`
 }
 
 // ConnectionState is a live connection in GET /v1/connections.

@@ -112,6 +112,7 @@ type Message struct {
 	Redelivered     bool            `json:"redelivered,omitempty"`
 	DeliveryCount   uint32          `json:"deliveryCount,omitempty"` // failed deliveries, in a queue that counts them
 	Remaining       int             `json:"remaining,omitempty"`     // messages behind it in its queue
+	DeathReason     string          `json:"deathReason,omitempty"`   // why it is in a sub-queue
 }
 
 // An AckMode is the settlement of the messages of a get.

@@ -30,6 +30,8 @@ type Queue struct {
 	Effective  object.Arguments `json:"effective,omitempty"`  // the arguments in force, policies included
 	Rates      QueueRates       `json:"rates"`
 	History    *QueueHistory    `json:"history,omitempty"`
+	SubQueue   string           `json:"subQueue,omitempty"` // the name of its sub-queue, if it has one
+	Parent     string           `json:"parent,omitempty"`   // the name of the queue whose sub-queue it is
 }
 
 // QueueRates are messages per second between the last two samples.

@@ -23,7 +23,7 @@ func startWithClients(t *testing.T) (*client.Client, *amqp.Channel) {
 
 func TestQueueNamesWhatHasNoEffect(t *testing.T) {
 	admin, ch := startWithClients(t)
-	process.Must(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"x-delayed-retry-min": 5, "x-mine": 1, "note": 1}))
+	process.Must(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"qpid.max_count": 5, "x-mine": 1, "note": 1}))
 	process.Must(ch.Consume("q", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"}))
 	for _, headers := range []amqp.Table{{"text": "AMQ_SCHEDULED_DELAY"}, {"_AMQ_DUPL_ID": "1"}, {"_AMQ_DUPL_ID": "1"}} {
 		process.Must(ch.PublishWithDeferredConfirm("", "q", false, false, amqp.Publishing{Headers: headers})).Wait()
@@ -33,7 +33,7 @@ func TestQueueNamesWhatHasNoEffect(t *testing.T) {
 		name, _, _ := strings.Cut(warning, " has no effect")
 		names = append(names, name)
 	}
-	const want = "the header _AMQ_DUPL_ID, the argument x-delayed-retry-min, the consumer argument x-stream-offset, the argument x-mine"
+	const want = "the header _AMQ_DUPL_ID, the argument qpid.max_count, the consumer argument x-stream-offset, the argument x-mine"
 	if got := strings.Join(names, ", "); got != want {
 		t.Errorf("got %s", got)
 	}

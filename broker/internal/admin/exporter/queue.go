@@ -40,7 +40,7 @@ func readQueues(s *scrape) (rows []queue) {
 	var all []*hub.Queue
 	for _, v := range s.options.Hub.VirtualHosts() {
 		if len(s.hosts) == 0 || slices.Contains(s.hosts, v.Name()) {
-			all = append(v.Queues.Append(all), v.Sessions().Queues()...)
+			all = append(v.Queues.AppendWithSubQueues(all), v.Sessions().Queues()...)
 		}
 	}
 	all = slices.DeleteFunc(all, func(q *hub.Queue) bool { return !s.options.Hub.Node().Leads(q) })

@@ -18,7 +18,7 @@ import (
 func (s *Server) managementRoutes() []route {
 	const get, put, post, del = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
 	m, h := s.Management, managed{s.Management}
-	named, session := []string{"vhost", "name"}, []string{"vhost", "clientID"}
+	named, session, group := []string{"vhost", "name"}, []string{"vhost", "clientID"}, []string{"vhost", "name", "group"}
 	return []route{
 		{post, loginPath, nothing, nil, s.login},
 		{get, loginPath, anyTag, nil, s.identity},
@@ -51,6 +51,15 @@ func (s *Server) managementRoutes() []route {
 		{del, "/v1/queue/messages", anyTag, named, call(withName("name", m.Purge))},
 		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get)},
 		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move))},
+		{get, "/v1/queue/messages", anyTag, []string{"vhost", "name", "from", "count", "state", "group", "encoding", "truncate"}, call(h.peek)},
+		{post, "/v1/queue/cancel", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Cancel))},
+		{post, "/v1/queue/deferred", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.TakeDeferred))},
+		{post, renewPath, anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Renew))},
+		{post, "/v1/queue/settle", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Settle))},
+		{get, "/v1/queue/groups", anyTag, []string{"vhost", "name", "skip", "count"}, call(h.groups)},
+		{get, groupStatePath, anyTag, group, call(h.groupState)},
+		{put, groupStatePath, anyTag, group, withBody(ObjectBody, auth.ActionRead, h.setGroupState)},
+		{del, groupStatePath, anyTag, group, call(h.removeGroupState)},
 		{get, "/v1/exchange", anyTag, named, call(withName("name", m.Exchange))},
 		{put, "/v1/exchange", anyTag, named, withBody(ObjectBody, auth.ActionConfigure, h.declareExchange)},
 		{del, "/v1/exchange", anyTag, []string{"vhost", "name", "ifUnused"}, call(h.deleteExchange)},

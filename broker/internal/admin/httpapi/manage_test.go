@@ -121,6 +121,9 @@ func TestManagementSchemas(t *testing.T) {
 		"RouteRequest": client.RouteRequest{}, "Route": client.Route{}, "PolicyRequest": client.PolicyRequest{}, "PolicyPreview": client.PolicyPreview{},
 		"PublishRequest": client.PublishRequest{}, "Published": client.Published{}, "GetRequest": client.GetRequest{}, "Messages": client.Messages{},
 		"MoveRequest": client.MoveRequest{}, "Moved": client.Moved{}, "LiveEvent": client.LiveEvent{},
+		"QueuedMessages": client.QueuedMessages{}, "CancelRequest": client.CancelRequest{}, "DeferredRequest": client.DeferredRequest{},
+		"RenewRequest": client.RenewRequest{}, "Renewed": client.Renewed{}, "SettleRequest": client.SettleRequest{}, "Settled": client.Settled{},
+		"Groups": client.Groups{}, "GroupState": client.GroupState{},
 	} {
 		compare(name, reflect.TypeOf(value), document.Components.Schemas[name])
 	}

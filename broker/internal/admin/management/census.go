@@ -49,7 +49,7 @@ func (s *sampler) takeCensusLocked(onQueue func(*hub.Queue, *hub.QueueMetrics), 
 	var queues []*hub.Queue
 	var m hub.QueueMetrics
 	for _, v := range s.hub.VirtualHosts() {
-		queues = append(v.Queues.Append(queues[:0]), v.Sessions().Queues()...)
+		queues = append(v.Queues.AppendWithSubQueues(queues[:0]), v.Sessions().Queues()...)
 		retained, delayed := v.MessageCounts()
 		t := &client.Totals{
 			Queues: int64(len(queues)), Exchanges: int64(v.Router().ExchangeCount()), Sessions: int64(v.Sessions().Count()),

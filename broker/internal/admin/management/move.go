@@ -3,6 +3,8 @@ package management
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -10,7 +12,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // Bounds of the messages that a move has in hand. A crash leaves at most these in both queues.
@@ -34,12 +38,15 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 		return client.Moved{}, errcode.Errorf(errcode.Invalid, "count is %d: it may not be negative", r.Count)
 	}
 	v := user.Host()
-	m := &move{host: v, batch: user.NewBatch(ctx, message.AMQP091)}
+	m := &move{host: v, formats: mapping.Formats{Logger: s.options.Logger}, batch: user.NewBatch(ctx, message.AMQP091)}
 	if err := m.batch.Check("", r.To); err != nil {
 		return client.Moved{}, err
 	}
-	if m.target = v.Queues.Lookup(r.To); m.target == nil {
+	switch m.target = v.Queues.LookupAny(r.To); {
+	case m.target == nil:
 		return client.Moved{}, noQueue(v, r.To)
+	case m.target.IsSubQueue():
+		return client.Moved{}, errcode.Errorf(errcode.Invalid, "cannot move messages to '%s': a sub-queue gets only the dead letters of its queue", r.To)
 	}
 	if m.source, err = user.Consume(r.From); err != nil {
 		return client.Moved{}, err
@@ -67,6 +74,7 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 // A move is the state of one call of Move.
 type move struct {
 	host        *hub.VirtualHost
+	formats     mapping.Formats
 	source      *inproc.Consumer
 	target      *hub.Queue
 	batch       *inproc.Batch
@@ -98,12 +106,20 @@ func (m *move) step(ctx context.Context) error {
 // gather adds messages of the source to the batch, and returns their delivery tags. A last message that found no target has no tag.
 func (m *move) gather(ctx context.Context) (tags []uint64, problem error) {
 	bytes := 0
+	window, _, _ := m.host.Queues.PoliciesOf(m.target).Arguments.Int(object.DuplicateWindow)
 	for d, err := range m.source.Get(ctx) {
 		if err != nil {
 			return tags, err
 		}
 		moved := *d.Message
 		moved.Retain = false // or it would replace the retained message of its topic
+		if m.source.Queue().IsSubQueue() && moved.Expiry <= time.Now().UnixMilli() {
+			moved.Expiry = 0 // or it would die again at once
+		}
+		// A target that has seen the message's ID would drop the message and confirm it.
+		if window > 0 && len(m.formats.ID(&moved)) > 0 && !m.formats.SetID(&moved, rand.Text()) {
+			return tags, errcode.Errorf(errcode.Invalid, "cannot give message %d a new ID for the duplicate window of queue '%s'", d.ID, m.target.Name())
+		}
 		if exists, err := m.batch.AddToQueue(m.target.Name(), &moved); err != nil || !exists {
 			return tags, cmp.Or(err, noQueue(m.host, m.target.Name()))
 		}

@@ -45,7 +45,7 @@ func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 func (c *Caller) queuesOf(hosts []*hub.VirtualHost, sessions bool) (all []*hub.Queue) {
 	owns := c.owns()
 	for _, v := range hosts {
-		if all = v.Queues.Append(all); !sessions {
+		if all = v.Queues.AppendWithSubQueues(all); !sessions {
 			continue
 		}
 		for _, session := range v.Sessions().Clients() {
@@ -92,15 +92,21 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 			VirtualHost: v.Name(), Name: q.Name(), Spec: spec, Exclusive: q.Exclusive(), Leader: s.hub.Node().LeaderOf(q),
 			Ready: m.Ready, Unacked: m.Unacked, DeadLetters: m.DeadLetters, Bytes: m.Bytes, Consumers: m.Consumers,
 			Published: m.Published, Delivered: m.Delivered, Settled: m.Settled,
+			Scheduled: m.Scheduled, Deferred: m.Deferred, Retrying: m.Retrying, SubQueueMessages: hub.SubQueueMessages(q),
 		},
 		Messages: m.Ready + m.Unacked, Type: typeOf(spec), Session: q.IsSession(), Connection: q.ExclusiveTo(),
 	}
 	out.Rates, out.History = s.sampler.tracks.ofQueue(q, history)
-	if !out.Session {
+	if q.IsSubQueue() {
+		out.Parent = strings.TrimSuffix(q.Name(), object.DeadLetterSuffix)
+	} else if !out.Session {
 		applied := v.Queues.PoliciesOf(q)
 		out.Policy, out.OperatorPolicy = applied.Policy, applied.Operator
 		out.Definition, out.Effective = v.Policies().Definition(applied), applied.Arguments
 		out.Owner = s.hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: v.Name(), Name: q.Name()})
+		if buries, _, _ := applied.Arguments.Bool(object.DeadLetterQueue); buries && q.Durable() && s.hub.HasWorkQueues() || out.SubQueueMessages > 0 {
+			out.SubQueue = q.Name() + object.DeadLetterSuffix
+		}
 	}
 	return out
 }
@@ -108,9 +114,9 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 // sessionQueuePrefix precedes the client id in the name of a session's queue.
 const sessionQueuePrefix = "mqtt-subscription-"
 
-// findQueue returns a queue to look at, which may be exclusive or belong to a session.
+// findQueue returns a queue to look at, which may be exclusive, a sub-queue, or belong to a session.
 func (c *Caller) findQueue(v *hub.VirtualHost, name string) (*hub.Queue, error) {
-	if q := v.Queues.Lookup(name); q != nil {
+	if q := v.Queues.LookupAny(name); q != nil {
 		return q, nil
 	}
 	if id, ok := strings.CutPrefix(name, sessionQueuePrefix); ok {
@@ -161,7 +167,7 @@ func (c *Caller) permitted(v *hub.VirtualHost, q *hub.Queue) (actions []string) 
 		name    string
 		refusal error
 	}{{"read", access.Read(auth.OnQueue, q.Name())}, {"publish", access.Write(auth.OnExchange, "")}, {"bind", access.Write(auth.OnQueue, q.Name())}, {"delete", access.Configure(auth.OnQueue, q.Name())}} {
-		if a.refusal == nil {
+		if a.refusal == nil && (a.name == "read" || !q.IsSubQueue()) {
 			actions = append(actions, a.name)
 		}
 	}
@@ -222,16 +228,9 @@ func (s *Service) DeleteQueue(ctx context.Context, c *Caller, vhost, name string
 	return client.Removed{Messages: n}, nil
 }
 
-// Purge removes the ready messages of a queue. It needs the permission to read the queue.
+// Purge removes the messages of a queue that are with no consumer. It needs the permission to read the queue.
 func (s *Service) Purge(c *Caller, vhost, name string) (client.Removed, error) {
-	v, access, err := s.connect(c, vhost)
-	if err != nil {
-		return client.Removed{}, err
-	}
-	if err := access.Read(auth.OnQueue, name); err != nil {
-		return client.Removed{}, err
-	}
-	q, err := v.Queues.Get(name, noConnection)
+	q, err := s.readable(c, vhost, name)
 	if err != nil {
 		return client.Removed{}, err
 	}
@@ -240,6 +239,6 @@ func (s *Service) Purge(c *Caller, vhost, name string) (client.Removed, error) {
 	if err = cmp.Or(err, stopped); err != nil {
 		return client.Removed{}, errcode.Wrap(errcode.Unavailable, "cannot purge queue '"+name+"': "+err.Error(), err)
 	}
-	s.options.logAction(c, "queue purged", "vhost", v.Name(), "queue", name, "messages", n)
+	s.options.logAction(c, "queue purged", "vhost", q.VirtualHost(), "queue", name, "messages", n)
 	return client.Removed{Messages: n}, nil
 }

@@ -122,7 +122,7 @@ func (s *sampler) sampleQueues(now time.Time) {
 		return
 	}
 	for _, v := range s.hub.VirtualHosts() {
-		t.listed = v.Queues.Append(t.listed[:0])
+		t.listed = v.Queues.AppendWithSubQueues(t.listed[:0])
 		for _, q := range t.listed {
 			m := q.Metrics()
 			t.addQueueLocked(p, q, &m)

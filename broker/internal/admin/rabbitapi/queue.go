@@ -40,6 +40,7 @@ type queue struct {
 	ReadyBytes  int64      `json:"message_bytes_ready"`
 	Stats       queueStats `json:"message_stats"`
 	DeadLetters int        `json:"messages_dlx"`
+	Retrying    int        `json:"messages_delayed,omitzero"`
 
 	MessagesDetails details `json:"messages_details"`
 	ReadyDetails    details `json:"messages_ready_details"`
@@ -79,7 +80,7 @@ func (a *API) queueOf(q client.Queue) *queue {
 		Consumers: q.Consumers, Messages: q.Messages, Ready: q.Ready, Unacked: q.Unacked, Bytes: q.Bytes, ReadyBytes: q.Bytes,
 		Stats: queueStats{q.Published, details{q.Rates.Publish}, q.Delivered, details{q.Rates.Deliver}, q.Settled, details{q.Rates.Settle}},
 	}
-	out.DeadLetters = q.DeadLetters
+	out.DeadLetters, out.Retrying = q.DeadLetters, q.Retrying
 	out.MessagesDetails, out.ReadyDetails, out.UnackedDetails = details{q.Rates.Ready + q.Rates.Unacked}, details{q.Rates.Ready}, details{q.Rates.Unacked}
 	a.place(out, q.Leader)
 	return out

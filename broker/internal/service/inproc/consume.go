@@ -32,6 +32,9 @@ func (c *Client) Consume(name string) (*Consumer, error) {
 // Close returns the unsettled messages to their places in the queue.
 func (c *Consumer) Close() { c.consumer.Close() }
 
+// Queue returns the consumer's queue.
+func (c *Consumer) Queue() *hub.Queue { return c.consumer.Queue() }
+
 // Ready returns how many messages wait in the queue.
 func (c *Consumer) Ready() (int, error) {
 	return c.consumer.Queue().Count().Ready, c.whyEmpty()
