@@ -217,11 +217,16 @@ func (p printer) message(m client.Message, received time.Time) error {
 			client.Message
 		}{received, m})
 	}
+	return p.showMessage(m, received, properties(m))
+}
+
+// showMessage writes a message as its body alone, or for people with some properties.
+func (p printer) showMessage(m client.Message, received time.Time, properties []console.Property) error {
 	body, err := m.PayloadEncoding.Decode(m.Payload)
 	if err != nil {
 		return fmt.Errorf("decode payload: %w", err)
 	}
-	shown := console.Message{Time: received, Exchange: exchangeName(m.Exchange), Key: m.RoutingKey, Properties: properties(m), Body: body}
+	shown := console.Message{Time: received, Exchange: exchangeName(m.Exchange), Key: m.RoutingKey, Properties: properties, Body: body}
 	if m.Protocol == protocolMQTT {
 		shown.Topic = m.Topic
 	}
@@ -243,6 +248,7 @@ func properties(m client.Message) []console.Property {
 	}
 	add("redelivered", m.Redelivered)
 	add("delivery-count", m.DeliveryCount)
+	add("death-reason", m.DeathReason)
 	add("retain", m.Retain)
 	if m.Protocol == protocolMQTT {
 		p := cmp.Or(m.MQTT, &client.MQTTProperties{})

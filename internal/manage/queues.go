@@ -21,14 +21,15 @@ var queueTable = layout[client.Queue]{
 }
 
 func queueFeatures(q client.Queue) []string {
-	return enabled(map[string]bool{"durable": q.Spec.Durable, "auto-delete": q.Spec.AutoDelete, "exclusive": q.Exclusive, "session": q.Session})
+	return enabled(map[string]bool{"durable": q.Spec.Durable, "auto-delete": q.Spec.AutoDelete, "exclusive": q.Exclusive, "session": q.Session, "sub-queue": q.Parent != ""})
 }
 
 func queues() verb {
 	list := queueTable.list("queues", listed[client.Queue]("queues"), withSessions)
 	list.example = "  turnstone queues --sort ready -r --limit 10\n  turnstone queues --name '^orders' --regex -o json"
 	return subject("queues", "List, declare and delete queues; get, move and purge their messages", list,
-		showQueue(), declareQueue(), deleteQueues(), purgeQueues(), getMessages(), moveMessages())
+		showQueue(), declareQueue(), deleteQueues(), purgeQueues(), getMessages(), moveMessages(),
+		peekMessages(), cancelMessages(), takeDeferred(), renewLocks(), settleLocks(), listGroups(), groupState())
 }
 
 func withSessions(set *pflag.FlagSet, q *client.Query) {
@@ -47,10 +48,15 @@ func showQueue() verb {
 			if q.DeadLetters > 0 {
 				pending = fmt.Sprint(q.DeadLetters, " pending")
 			}
+			sub := q.SubQueue
+			if sub != "" {
+				sub += " with " + count(q.SubQueueMessages, "message")
+			}
 			if err := c.describe(d,
 				field{"Name", q.Name}, field{"Virtual host", q.VirtualHost}, field{"Type", q.Type}, field{"Features", queueFeatures(q)},
 				field{"Owner", q.Owner}, field{"Leader", q.Leader}, field{"Arguments", q.Spec.Arguments}, field{"Policy", q.Policy}, field{"Operator policy", q.OperatorPolicy},
 				field{"In force", q.Effective}, field{"Ready", q.Ready}, field{"Unacknowledged", q.Unacked}, field{"Dead letters", pending},
+				field{"Scheduled", unlessZero(q.Scheduled)}, field{"Deferred", unlessZero(q.Deferred)}, field{"Retrying", unlessZero(q.Retrying)}, field{"Sub-queue", sub},
 				field{"Bytes", size(q.Bytes)}, field{"Published", q.Published}, field{"Delivered", q.Delivered}, field{"Settled", q.Settled},
 			); err != nil {
 				return err
@@ -61,6 +67,14 @@ func showQueue() verb {
 			return cmp.Or(consumerTable.section(c.printer, "Consumers", d.Consumers), bindingTable.section(c.printer, "Bindings", d.Bindings))
 		},
 	}
+}
+
+// unlessZero returns the value of a field that most queues do not need.
+func unlessZero(n int) any {
+	if n == 0 {
+		return ""
+	}
+	return n
 }
 
 func declareQueue() verb {
@@ -205,6 +219,7 @@ func moveMessages() verb {
 	var r client.MoveRequest
 	return verb{
 		use: "move FROM TO", short: "Move the ready messages of a queue to another", complete: []completer{queueNames, queueNames}, timeout: noTimeout,
+		example: "  turnstone queues move 'orders/$DeadLetterQueue' orders",
 		flags: func(set *pflag.FlagSet) {
 			set.IntVarP(&r.Count, "count", "n", 0, "move at most `N` messages (default all)")
 		},
