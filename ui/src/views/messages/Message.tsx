@@ -21,6 +21,7 @@ export function Message({ message }: Props) {
       <Facts
         of={{
           ...address,
+          "Dead letter": message.deathReason,
           Properties: Object.keys(all).length > 0 ? <Pairs of={all} /> : undefined,
           Headers: headers && <Pairs of={headers} />,
           Payload: (

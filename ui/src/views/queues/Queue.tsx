@@ -4,7 +4,7 @@ import { Card } from "../../components/Card";
 import { Chart } from "../../components/Chart";
 import { Facts, Pairs, Stats } from "../../components/Facts";
 import { Heading } from "../../components/Heading";
-import { ConnectionLink } from "../../components/links";
+import { ConnectionLink, QueueLink } from "../../components/links";
 import { Loaded } from "../../components/Loaded";
 import { Notice } from "../../components/Notice";
 import { Text } from "../../components/Text";
@@ -17,6 +17,7 @@ import { PublishAmqp } from "../messages/Publish";
 import { AppliedPolicy } from "../policies/AppliedPolicy";
 import { DeleteQueue, GetMessages, MoveMessages, Purge } from "./actions";
 import { QueueFlags } from "./columns";
+import { Work } from "./work";
 
 export function Queue() {
   const { vhost, name } = useNamed();
@@ -46,6 +47,10 @@ export function Queue() {
                 Ready: count(queue.ready),
                 Unacknowledged: count(queue.unacked),
                 ...(queue.deadLetters ? { "Pending dead letters": count(queue.deadLetters) } : {}),
+                ...(queue.scheduled ? { Scheduled: count(queue.scheduled) } : {}),
+                ...(queue.deferred ? { Deferred: count(queue.deferred) } : {}),
+                ...(queue.retrying ? { Retrying: count(queue.retrying) } : {}),
+                ...(queue.subQueue ? { "In sub-queue": count(queue.subQueueMessages ?? 0) } : {}),
                 Size: bytes(queue.bytes),
                 Consumers: count(queue.consumers),
                 In: rate(queue.rates.publish),
@@ -59,6 +64,7 @@ export function Queue() {
                 <Bindings bindings={bindings} show="source" />
               </Card>
             </div>
+            {permitted.includes("read") && <Work queue={queue} />}
             <Card title="Consumers">
               <Consumers consumers={consumers} show="connection" />
             </Card>
@@ -76,7 +82,7 @@ function Actions(details: Schema["QueueDetails"]) {
     <>
       {reads && <GetMessages queue={queue} />}
       {permitted.includes("publish") && <PublishAmqp vhost={queue.vhost} exchange="" queue={queue.name} />}
-      {reads && permitted.includes("publish") && <MoveMessages queue={queue} />}
+      {reads && (permitted.includes("publish") || !!queue.parent) && <MoveMessages queue={queue} />}
       {reads && <Purge queue={queue} />}
       {permitted.includes("delete") && <DeleteQueue {...details} />}
     </>
@@ -128,6 +134,8 @@ function Settings({ queue }: { queue: Schema["Queue"] }) {
         of={{
           Type: <QueueFlags queue={queue} />,
           Leader: queue.leader,
+          "Sub-queue": queue.subQueue && <QueueLink vhost={queue.vhost} name={queue.subQueue} />,
+          "Dead letters of": queue.parent && <QueueLink vhost={queue.vhost} name={queue.parent} />,
           Arguments: <Pairs of={queue.spec.arguments} />,
           Policy: <AppliedPolicy name={queue.policy} />,
           "Operator policy": queue.operatorPolicy,

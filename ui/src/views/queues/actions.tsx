@@ -49,7 +49,7 @@ export function GetMessages({ queue: { vhost, name } }: Props) {
   );
 }
 
-export function MoveMessages({ queue: { vhost, name, ready } }: Props) {
+export function MoveMessages({ queue: { vhost, name, ready, parent } }: Props) {
   async function run(values: Values) {
     const to = values.name("to");
     const { messages, problem } = await api.post("/v1/queue/move", {
@@ -66,6 +66,7 @@ export function MoveMessages({ queue: { vhost, name, ready } }: Props) {
       <ObjectField
         label="Target queue"
         name="to"
+        initial={parent}
         among="queues"
         vhost={vhost}
         required
@@ -76,14 +77,20 @@ export function MoveMessages({ queue: { vhost, name, ready } }: Props) {
   );
 }
 
-export function Purge({ queue: { vhost, name, ready } }: Props) {
+/** waiting returns how many messages of a queue are neither ready nor with a consumer. */
+function waiting({ scheduled = 0, deferred = 0, retrying = 0 }: Schema["Queue"]): number {
+  return scheduled + deferred + retrying;
+}
+
+export function Purge({ queue }: Props) {
+  const { vhost, name } = queue;
   async function run() {
     const { messages } = await api.delete("/v1/queue/messages", { vhost, name });
     return `Purged ${plural(messages, "message")}.`;
   }
   return (
     <Action label="Purge" title={`Purge queue “${name}”?`} danger run={run}>
-      <Consequences messages={ready} also="Unacknowledged messages stay with their consumers." />
+      <Consequences messages={queue.ready + waiting(queue)} also="Unacknowledged messages stay with their consumers." />
     </Action>
   );
 }
@@ -104,7 +111,7 @@ export function DeleteQueue({ queue, bindings }: Schema["QueueDetails"]) {
     <Action label="Delete" title={`Delete queue “${name}”?`} danger run={run}>
       <Owned owner={queue.owner} />
       <Consequences
-        messages={queue.messages}
+        messages={queue.messages + waiting(queue) + (queue.subQueueMessages ?? 0)}
         consumers={queue.consumers}
         bindings={bindings.filter((b) => b.source !== "").length}
       />

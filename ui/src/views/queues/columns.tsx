@@ -9,8 +9,12 @@ import { bytes, count, rate } from "../../lib/format";
 
 type Queue = Schema["Queue"];
 
-export function QueueFlags({ queue: { spec, type, exclusive } }: { queue: Queue }) {
-  return <Flags of={{ [type]: true, transient: !spec.durable, exclusive, "auto-delete": spec.autoDelete }} />;
+export function QueueFlags({ queue: { spec, type, exclusive, parent } }: { queue: Queue }) {
+  return (
+    <Flags
+      of={{ [type]: true, transient: !spec.durable, exclusive, "auto-delete": spec.autoDelete, "sub-queue": !!parent }}
+    />
+  );
 }
 
 function rateColumn(title: string, field: keyof Queue["rates"]): Column<Queue> {

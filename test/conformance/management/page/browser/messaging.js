@@ -36,6 +36,34 @@ scenario("a queue with an odd name: create, publish, get, move, purge and delete
   assert.equal(await queue(name), undefined);
 });
 
+scenario("a work queue: cancel a scheduled message, read a state, and move a dead letter back", async (tab, t) => {
+  if (process.env.SHORT) return t.skip("only in the long tests");
+  const settings = { "x-scheduling": true, "x-exclusive-groups": true, "x-dead-letter-queue": true };
+  await apply([{ kind: "Queue", vhost: "/", name: "work", spec: { durable: true, arguments: settings } }]);
+  const publish = (payload, headers) => call("publish", {}, { routingKey: "work", payload, properties: { headers } });
+  await publish("failed", { JMSXGroupID: "ann" });
+  await call("queue/get", {}, { queue: "work", ackMode: "reject_requeue_false" });
+  await publish("later", { "x-due": Date.now() + 3_600_000 });
+  await publish("waiting", { JMSXGroupID: "bob" });
+
+  await tab.go("queue", { vhost: "/", name: "work" });
+  await tab.button("Show messages").click();
+  await tab.act("Cancel", {}, tab.row("later"));
+  await tab.see("There are no such messages.");
+  await tab.button("Show groups").click();
+  await tab.begin("State", {}, tab.row("bob"));
+  await tab.submit();
+  await tab.see("The group has no state.", tab.dialog);
+  await tab.dismiss();
+
+  await tab.main.getByRole("link", { name: "work/$DeadLetterQueue" }).click();
+  await tab.see("Dead letters of");
+  await tab.act("Move");
+  assert.equal((await queue("work")).ready, 2);
+  await tab.go("queue", { vhost: "/", name: "work" });
+  await tab.act("Delete");
+});
+
 scenario("integers of 64 bits keep their digits", async (tab) => {
   const large = "9007199254740993"; // the first integer that JavaScript rounds
   await tab.go("queues");
