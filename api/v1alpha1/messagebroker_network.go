@@ -16,8 +16,8 @@ type Service struct {
 	// +kubebuilder:validation:Enum=ClusterIP;NodePort;LoadBalancer
 	// +optional
 	Type corev1.ServiceType `json:"type,omitempty"`
-	// Ports that are reached from outside, by a Service of their own that is called BROKER-external. Unset, a load balancer has those with
-	// TLS and those that nodePorts names, and NodePort has all. Inside of the cluster all ports are reached.
+	// Ports that the Service BROKER-external exposes. Unset, a load balancer has those with TLS and those in nodePorts, and NodePort
+	// has all. Inside the cluster all ports are reached.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=7
 	// +kubebuilder:validation:items:Enum=mqtt;mqtts;amqp;amqps;https;ws;wss
@@ -136,6 +136,14 @@ type WebSocket struct {
 	// Gateway exposes it by an HTTPRoute of the Gateway API.
 	// +optional
 	Gateway *Gateway `json:"gateway,omitempty"`
+}
+
+// ServiceBus configures how clients of Azure Service Bus come in.
+type ServiceBus struct {
+	// VHost is for users with permissions in several virtual hosts; unset, /.
+	// +kubebuilder:validation:MaxLength=255
+	// +optional
+	VHost string `json:"vhost,omitempty"`
 }
 
 // ManagementPage describes the access to the web page on the admin listener.

@@ -143,8 +143,10 @@ type Endpoints struct {
 	WS string `json:"ws,omitempty"`
 	// +optional
 	WSS string `json:"wss,omitempty"`
-	// External are the URLs from outside of the cluster that are known: those of the load balancer once it has an address, and those
-	// of Ingresses. Those of node ports begin with any node's address.
+	// ServiceBus is set once all pods follow spec.serviceBus.
+	// +optional
+	ServiceBus string `json:"serviceBus,omitempty"`
+	// External are the known URLs of the load balancer and of Ingresses. Those of node ports begin with any node's address.
 	// +optional
 	// +listType=atomic
 	External []string `json:"external,omitempty"`

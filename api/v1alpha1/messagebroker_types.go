@@ -17,8 +17,8 @@ type MessageBrokerSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self in [0, 1, 3, 5]",message="replicas must be 1, 3 or 5, or 0 to hibernate: a majority must agree, so 2 pods survive no more failures than 1, and 4 no more than 3"
 	// +optional
 	Replicas *int32 `json:"replicas,omitempty"`
-	// Standalone runs a single pod without a peer listener, which keeps transient messages off the disk. Changing it restarts
-	// the pod. Unset, a new broker has the listener, and an existing one stays as it is.
+	// Standalone runs one pod without a peer listener, which keeps transient messages off the disk. Changing it restarts
+	// the pod. Unset, it is false for new brokers and unchanged for others.
 	// +optional
 	Standalone *bool `json:"standalone,omitempty"`
 	// Image of the broker; unset, the operator's default when the broker is created, and afterwards according to
@@ -26,8 +26,8 @@ type MessageBrokerSpec struct {
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	Image string `json:"image,omitempty"`
-	// Upgrades applies to brokers without image when the operator has a new default image: Manual only sets the condition
-	// UpgradeAvailable, Automatic upgrades the brokers one after the other.
+	// Upgrades handles a new default image, if image is unset: Manual only sets the condition
+	// UpgradeAvailable, Automatic upgrades one broker at a time.
 	// +kubebuilder:validation:Enum=Manual;Automatic
 	// +optional
 	Upgrades Upgrades `json:"upgrades,omitempty"`
@@ -58,7 +58,7 @@ type MessageBrokerSpec struct {
 	// Management exposes the broker's web page. Changing it restarts nothing.
 	// +optional
 	Management *ManagementPage `json:"management,omitempty"`
-	// NetworkPolicy restricts which pods and networks may connect, in clusters that enforce NetworkPolicies. Unset, only
+	// NetworkPolicy restricts who may connect, where the cluster enforces it. Unset, only
 	// the admin port is restricted.
 	// +optional
 	NetworkPolicy *NetworkPolicy `json:"networkPolicy,omitempty"`
@@ -72,6 +72,10 @@ type MessageBrokerSpec struct {
 	// WebSocket serves MQTT over WebSocket, on ports 8083 and, with TLS, 8084. Setting and removing it restarts the pod.
 	// +optional
 	WebSocket *WebSocket `json:"webSocket,omitempty"`
+	// ServiceBus lets amqp and amqps serve Azure Service Bus too, each with and without TLS, and adds
+	// port 443. Setting and removing it restarts the pods.
+	// +optional
+	ServiceBus *ServiceBus `json:"serviceBus,omitempty"`
 	// TLS configures the server certificate and client certificates. Unset, a generated certificate authority issues
 	// the server certificate.
 	// +optional
@@ -99,8 +103,8 @@ type MessageBrokerSpec struct {
 	// +listType=atomic
 	// +optional
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
-	// AntiAffinity keeps the pods on different nodes. With Preferred, the default, pods share a node if no other is free. With
-	// Required, such a pod waits for a node. Changing it restarts the pods.
+	// AntiAffinity keeps the pods on different nodes. If none is free, a pod shares one with Preferred, the default, and
+	// waits with Required. Changing it restarts the pods.
 	// +kubebuilder:validation:Enum=Preferred;Required
 	// +optional
 	AntiAffinity AntiAffinity `json:"antiAffinity,omitempty"`
@@ -118,10 +122,9 @@ type MessageBrokerSpec struct {
 	// ProgressDeadline is how long a change or an outage may go without progress before the broker is Stalled; unset, 10m.
 	// +optional
 	ProgressDeadline Duration `json:"progressDeadline,omitempty"`
-	// PodTemplate is a strategic merge patch of the pod's template, for environment variables, volumes, sidecars, labels and
-	// other settings without a field of their own. The broker's container is called broker. Patches that grant the pod
-	// privileges on its node or of another service account, or that change the broker's command, image or mounts, are
-	// refused.
+	// PodTemplate is a strategic merge patch of the pod's template, such as for variables, volumes or sidecars. The broker's
+	// container is called broker. A patch may not grant privileges on the node or of another service account, nor change the
+	// broker's command, image or mounts.
 	// +kubebuilder:validation:Type=object
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:pruning:PreserveUnknownFields
@@ -137,12 +140,12 @@ type MessageBrokerSpec struct {
 	// ServiceAccount of the pods; unset, one without permissions.
 	// +optional
 	ServiceAccount *ServiceAccount `json:"serviceAccount,omitempty"`
-	// Credentials are Secrets with the passwords of the first users; unset, passwords are generated. Changed passwords take effect without a
+	// Credentials are Secrets with the first users' passwords; unset, those are generated. Changes need no
 	// restart.
 	// +optional
 	Credentials *Credentials `json:"credentials,omitempty"`
-	// LoginSources admit clients that have no password in the broker, and are asked in their order. Changes, also of their Secrets,
-	// take effect without a restart.
+	// LoginSources admit clients without a password in the broker, and are asked in order. Changes, also of their Secrets,
+	// need no restart.
 	// +kubebuilder:validation:MaxItems=32
 	// +listType=map
 	// +listMapKey=name

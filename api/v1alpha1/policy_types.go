@@ -40,7 +40,8 @@ type PolicySpec struct {
 	// +optional
 	Priority int32 `json:"priority,omitempty"`
 	// Definition is the settings, by RabbitMQ's names: max-length, message-ttl, dead-letter-exchange, alternate-exchange and so
-	// on.
+	// on. The keys of work queues are lock-duration, delayed-retry-type, delayed-retry-min, delayed-retry-max, scheduling,
+	// duplicate-window, dead-letter-queue, dead-letter-expired, forward-exchange and forward-routing-key.
 	// +kubebuilder:validation:MinProperties=1
 	// +kubebuilder:validation:MaxProperties=64
 	Definition map[string]apiextensionsv1.JSON `json:"definition"`

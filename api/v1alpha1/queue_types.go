@@ -14,6 +14,8 @@ import (
 // +kubebuilder:validation:XValidation:rule="(has(self.autoDelete) ? [self.autoDelete] : []) == (has(oldSelf.autoDelete) ? [oldSelf.autoDelete] : [])",message="autoDelete cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="(has(self.maxPriority) ? [self.maxPriority] : []) == (has(oldSelf.maxPriority) ? [oldSelf.maxPriority] : [])",message="maxPriority cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="(has(self.singleActiveConsumer) ? [self.singleActiveConsumer] : []) == (has(oldSelf.singleActiveConsumer) ? [oldSelf.singleActiveConsumer] : [])",message="singleActiveConsumer cannot be changed: delete and recreate the object"
+// +kubebuilder:validation:XValidation:rule="(has(self.exclusiveGroups) ? [self.exclusiveGroups] : []) == (has(oldSelf.exclusiveGroups) ? [oldSelf.exclusiveGroups] : [])",message="exclusiveGroups cannot be changed: delete and recreate the object"
+// +kubebuilder:validation:XValidation:rule="!has(self.durable) || self.durable || !(has(self.scheduling) && self.scheduling || has(self.deadLetterQueue) && self.deadLetterQueue || has(self.duplicateWindow) || has(self.forward))",message="scheduling, duplicateWindow, deadLetterQueue and forward need a durable queue"
 type QueueSpec struct {
 	// BrokerRef names the broker.
 	BrokerRef  BrokerReference `json:"brokerRef"`
@@ -55,6 +57,7 @@ type QueueSpec struct {
 // QueueSettings are the arguments of a queue that have a field of their own.
 // +kubebuilder:validation:XValidation:rule="!has(self.overflow) || has(self.maxLength) || has(self.maxLengthBytes)",message="overflow needs maxLength or maxLengthBytes: without them the queue never overflows"
 // +kubebuilder:validation:XValidation:rule="!has(self.lastValueKey) || !has(self.messageGroups)",message="lastValueKey and messageGroups exclude each other: only one message per key is queued"
+// +kubebuilder:validation:XValidation:rule="!has(self.exclusiveGroups) || !self.exclusiveGroups || !(has(self.messageGroups) || has(self.lastValueKey) || has(self.maxPriority) || has(self.singleActiveConsumer) && self.singleActiveConsumer || has(self.forward) || has(self.overflow) && self.overflow == 'drop-head')",message="exclusiveGroups excludes messageGroups, lastValueKey, maxPriority, singleActiveConsumer, forward and the overflow drop-head: a group has one consumer, one order and no gaps"
 type QueueSettings struct {
 	// MessageTTL is the longest time a message waits in the queue, such as 30s or 7d.
 	// +kubebuilder:validation:Type=string
@@ -108,6 +111,7 @@ type QueueSettings struct {
 	// +kubebuilder:validation:XValidation:rule="size(bytes(self)) <= 255 && !self.contains('\u0000')",message="lastValueKey must be at most 255 bytes of UTF-8 without NUL"
 	// +optional
 	LastValueKey *string `json:"lastValueKey,omitempty"`
+	WorkSettings `json:",inline"`
 }
 
 // MessageGroups is how a queue gives groups of messages to its consumers.

@@ -193,7 +193,7 @@ func normalValue(field, text string) (any, error) {
 		return unit.Parse(text)
 	}
 	switch field {
-	case "messageTTL", "expires", "rotationOverlap": // of the type metav1.Duration
+	case "messageTTL", "expires", "rotationOverlap", "lockDuration", "duplicateWindow", "minDelay", "maxDelay": // of the type metav1.Duration
 		length, err := Duration(text).Parse()
 		return length.String(), err
 	}

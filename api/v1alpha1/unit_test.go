@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,10 +29,11 @@ type unitField struct {
 }
 
 func unitFields() (all []unitField) {
+	durations := []string{"messageTTL", "expires", "rotationOverlap", "lockDuration", "duplicateWindow", "minDelay", "maxDelay"}
 	var visit func(kind string, path []string, s apiextensionsv1.JSONSchemaProps)
 	visit = func(kind string, path []string, s apiextensionsv1.JSONSchemaProps) {
 		name := path[len(path)-1]
-		if v1alpha1.UnitOf(name) != v1alpha1.NoUnit || name == "messageTTL" || name == "expires" || name == "rotationOverlap" {
+		if v1alpha1.UnitOf(name) != v1alpha1.NoUnit || slices.Contains(durations, name) {
 			all = append(all, unitField{kind, path})
 		}
 		for name, inner := range s.Properties {

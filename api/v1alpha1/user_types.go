@@ -12,6 +12,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="!has(self.ownershipPolicy) || self.ownershipPolicy != 'Shared' || has(self.passwordSecretRef) || has(self.passwordHashSecretRef) || has(self.serviceAccountName)",message="a Shared user needs passwordSecretRef: a generated password cannot be shared"
 // +kubebuilder:validation:XValidation:rule="(has(self.serviceAccountName) ? [self.serviceAccountName] : []) == (has(oldSelf.serviceAccountName) ? [oldSelf.serviceAccountName] : [])",message="serviceAccountName cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="!has(self.serviceAccountName) || !(has(self.name) || has(self.passwordSecretRef) || has(self.passwordHashSecretRef) || has(self.passwordRevision))",message="a service account has its own name and no password: remove name and the fields of passwords"
+// +kubebuilder:validation:XValidation:rule="!has(self.accessKey) || !has(self.ownershipPolicy) || self.ownershipPolicy != 'Shared'",message="a Shared user cannot have accessKey: a generated key cannot be shared"
 type UserSpec struct {
 	// BrokerRef names the broker.
 	BrokerRef  BrokerReference `json:"brokerRef"`
@@ -48,6 +49,10 @@ type UserSpec struct {
 	// +kubebuilder:validation:XValidation:rule="[self.contains('d') ? duration('0s' + self.substring(self.indexOf('d') + 1)) + (timestamp(int(self.split('d')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration('0s') && d <= duration('720h'))",message="rotationOverlap must be between 0s and 720h, written like 90s, 1h30m or 7d"
 	// +optional
 	RotationOverlap *metav1.Duration `json:"rotationOverlap,omitempty"`
+	// AccessKey generates a shared access key for clients of Azure Service Bus. The binding then has sharedAccessKey and
+	// connectionString. A MessageBroker needs spec.serviceBus for it.
+	// +optional
+	AccessKey *AccessKey `json:"accessKey,omitempty"`
 	// ClientIDs are patterns of the MQTT client ids that the user may have: * is any text, %u the user's name in the
 	// broker. Without patterns, any client id is allowed.
 	// +kubebuilder:validation:MaxItems=64
@@ -88,6 +93,14 @@ type UserSpec struct {
 	// +kubebuilder:validation:Enum=Retain;Delete;DeleteIfUnused
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
+}
+
+// AccessKey describes the generated shared access key of a user.
+type AccessKey struct {
+	// Revision of the key: another number generates a new key. The previous key stays valid until the revision after that.
+	// +kubebuilder:validation:Minimum=0
+	// +optional
+	Revision int32 `json:"revision,omitempty"`
 }
 
 // PasswordReference names a key of a Secret in the namespace.

@@ -117,7 +117,7 @@ func (s *scope) adoptData(ctx context.Context) error {
 func (s *scope) credentialSecrets() []string {
 	return []string{
 		resource.AdminSecret(s.broker.Name), resource.DefaultUserSecret(s.broker.Name), resource.AuthoritySecret(s.broker.Name), resource.ServerSecret(s.broker.Name),
-		resource.MonitoringSecret(s.broker.Name), resource.PeersName(s.broker.Name),
+		resource.MonitoringSecret(s.broker.Name), resource.PeersName(s.broker.Name), resource.EncryptionSecret(s.broker.Name),
 	}
 }
 

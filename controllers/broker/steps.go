@@ -29,13 +29,14 @@ var basics = []step{
 }
 
 // mounted are the steps without which a new pod cannot start.
-var mounted = []string{"certificates", "peer certificate", "credentials"}
+var mounted = []string{"certificates", "peer certificate", "credentials", "encryption key"}
 
 // steps in order: objects that a pod mounts come before the pod.
 var steps = []step{
 	{"certificates", certificates, nil},
 	{"peer certificate", peerCertificate, []string{"certificates"}},
 	{"credentials", credentials, []string{"certificates"}},
+	{"encryption key", encryptionKey, nil},
 	{"spec", acceptSpec, nil},
 	{"replicas", replicas, nil},
 	{"login files", loginFiles, []string{"spec"}},

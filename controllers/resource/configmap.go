@@ -37,7 +37,7 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 	c.DataDir = dataDir
 	c.Listeners = nil
 	for _, p := range portsOf(b) {
-		c.Listeners = append(c.Listeners, fmt.Sprintf("%s://:%d", p.name, p.number))
+		c.Listeners = append(c.Listeners, fmt.Sprintf("%s://:%d", schemeOf(b, p.name), p.number))
 	}
 	c.TLS.CertFile, c.TLS.KeyFile = tlsDir+"/"+corev1.TLSCertKey, tlsDir+"/"+corev1.TLSPrivateKeyKey
 	c.Log.Format = "json"
@@ -52,10 +52,15 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 	if t := b.Spec.TLS; t != nil {
 		for _, l := range t.Listeners {
 			cert, key := listenerKeys(l.Listener)
-			c.TLS.Certificates = append(c.TLS.Certificates, config.ListenerCertificate{Listener: l.Listener, CertFile: tlsDir + "/" + cert, KeyFile: tlsDir + "/" + key})
+			c.TLS.Certificates = append(c.TLS.Certificates, config.ListenerCertificate{
+				Listener: schemeOf(b, l.Listener), CertFile: tlsDir + "/" + cert, KeyFile: tlsDir + "/" + key,
+			})
 		}
 	}
 	askClients(&c, b.Spec.TLS)
+	if err := configureServiceBus(&c, b); err != nil {
+		return config.Config{}, err
+	}
 	unlimited := c.Limits.MemoryBytes
 	c.Limits.MemoryBytes = 0 // the broker reads the memory limit of its container
 	if err := choose(&c, b.Spec.Configuration); err != nil {

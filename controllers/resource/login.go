@@ -48,7 +48,10 @@ func loginSource(b *v1alpha1.MessageBroker, given v1alpha1.LoginSource, issuer I
 		return nil, err
 	}
 	for _, name := range s.Listeners {
-		if !slices.ContainsFunc(portsOf(b), func(p port) bool { return p.name == name }) {
+		if scheme := schemeOf(b, name); scheme != name {
+			return nil, fmt.Errorf("listeners: spec.serviceBus joins amqp and amqps: name %s in place of %s", scheme, name)
+		}
+		if !slices.ContainsFunc(portsOf(b), func(p port) bool { return schemeOf(b, p.name) == name }) {
 			return nil, fmt.Errorf("listeners: the broker has no listener %q: name https, or one of spec.listeners such as mqtts", name)
 		}
 	}

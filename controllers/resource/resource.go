@@ -228,6 +228,7 @@ func ClientService(b *v1alpha1.MessageBroker, exposed []string) *corev1.Service 
 			s.Spec.Ports[i].AppProtocol = nil
 		}
 	}
+	addServiceBusPort(s, b)
 	return s
 }
 
@@ -236,6 +237,7 @@ func ExternalService(b *v1alpha1.MessageBroker, exposed []string) *corev1.Servic
 	s := service(b, ExternalName(b.Name))
 	expose(s, b)
 	s.Spec.Ports = slices.DeleteFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return !slices.Contains(exposed, p.Name) })
+	addServiceBusPort(s, b)
 	return s
 }
 

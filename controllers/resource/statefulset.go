@@ -185,6 +185,9 @@ func pod(b *v1alpha1.MessageBroker, image string, c config.Config) corev1.PodSpe
 	if b.Spec.Restore != nil {
 		restoreBackup(&p, b, image)
 	}
+	if b.Spec.ServiceBus != nil {
+		mountEncryption(&p, b)
+	}
 	if isMember(b) {
 		makeMember(&p, b)
 	}

@@ -254,6 +254,10 @@ func (x *index) settle(m *brokerState, e *entry, now time.Time, refresh time.Dur
 			delete(m.retries, r)
 		}
 		return
+	case reason == condition.ServiceBusMissing:
+		r.outageReported = true // so that a change of the broker's fingerprint triggers a reconcile
+		delete(m.retries, r)
+		return
 	case reason == condition.NamespaceNotAllowed, reason == condition.LoginSourceMissing:
 		delete(m.retries, r) // a new verdict triggers a reconcile
 		return

@@ -56,6 +56,8 @@ type entry struct {
 	secret  secret          // of a user; a link has only the version
 	link    json.RawMessage // the spec of a link with the values of its Secrets
 
+	accessKey accessKey // of a user
+
 	// The decisions of the reconcile's steps.
 
 	state      condition.State

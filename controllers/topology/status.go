@@ -171,7 +171,7 @@ func (e *entry) details(o v1alpha1.Topology) {
 			return
 		}
 		o.Status.Username = o.NameInBroker()
-		o.Status.PasswordVersion = e.secret.version
+		o.Status.PasswordVersion = e.passwordVersion()
 		o.Status.Binding = &v1alpha1.LocalReference{Name: CredentialsSecret(o.Name)}
 	case *v1alpha1.Link:
 		if e.state.Ready {

@@ -193,7 +193,7 @@ func (r *Reconciler) compare(s *scope) []*entry {
 func (e *entry) newSecrets() bool {
 	switch o := e.object.(type) {
 	case *v1alpha1.User:
-		return o.Status.PasswordVersion != e.secret.version
+		return o.Status.PasswordVersion != e.passwordVersion() || e.accessKey.removed
 	case *v1alpha1.Link:
 		return o.Status.SecretsVersion != e.secret.version
 	}

@@ -211,13 +211,8 @@ const defaultGroupBuckets = int64(1024)
 
 // settings writes the typed arguments of a queue; a typed one wins over a raw one of the same name.
 func settings(a object.Arguments, s v1alpha1.QueueSettings) {
-	millis := func(name string, d *metav1.Duration) {
-		if d != nil {
-			a[name] = int64(d.Duration / time.Millisecond)
-		}
-	}
-	millis("x-message-ttl", s.MessageTTL)
-	millis("x-expires", s.Expires)
+	setMillis(a, "x-message-ttl", s.MessageTTL)
+	setMillis(a, "x-expires", s.Expires)
 	setValue(a, "x-max-length", s.MaxLength)
 	setValue(a, "x-max-length-bytes", s.MaxLengthBytes)
 	setValue(a, "x-delivery-limit", s.DeliveryLimit)
@@ -236,6 +231,34 @@ func settings(a object.Arguments, s v1alpha1.QueueSettings) {
 	if d := s.DeadLetter; d != nil {
 		a["x-dead-letter-exchange"] = d.Exchange
 		setValue(a, "x-dead-letter-routing-key", d.RoutingKey)
+	}
+	workSettings(a, s.WorkSettings)
+}
+
+// defaultRetryMillis is the delayedRetry.minDelay of a queue that has none.
+const defaultRetryMillis = int64(1000)
+
+func workSettings(a object.Arguments, s v1alpha1.WorkSettings) {
+	setMillis(a, object.LockDuration, s.LockDuration)
+	setMillis(a, object.DuplicateWindow, s.DuplicateWindow)
+	setValue(a, object.Scheduling, s.Scheduling)
+	setValue(a, object.ExclusiveGroups, s.ExclusiveGroups)
+	setValue(a, object.DeadLetterQueue, s.DeadLetterQueue)
+	setValue(a, object.DeadLetterExpired, s.DeadLetterExpired)
+	if r := s.DelayedRetry; r != nil {
+		a[object.DelayedRetryType], a[object.DelayedRetryMin] = cmp.Or(r.Type, object.RetryAll), defaultRetryMillis
+		setMillis(a, object.DelayedRetryMin, r.MinDelay)
+		setMillis(a, object.DelayedRetryMax, r.MaxDelay)
+	}
+	if f := s.Forward; f != nil {
+		a[object.ForwardExchange] = f.Exchange
+		setValue(a, object.ForwardRoutingKey, f.RoutingKey)
+	}
+}
+
+func setMillis(a object.Arguments, name string, d *metav1.Duration) {
+	if d != nil {
+		a[name] = int64(d.Duration / time.Millisecond)
 	}
 }
 
@@ -256,6 +279,8 @@ func valueOf(v *int64) int64 {
 var argumentUnits = map[string]v1alpha1.Unit{
 	"x-message-ttl": v1alpha1.Millis, "x-expires": v1alpha1.Millis, "x-consumer-timeout": v1alpha1.Millis,
 	"x-max-length-bytes": v1alpha1.Bytes, "x-max-in-memory-bytes": v1alpha1.Bytes,
+	object.LockDuration: v1alpha1.Millis, object.DuplicateWindow: v1alpha1.Millis,
+	object.DelayedRetryMin: v1alpha1.Millis, object.DelayedRetryMax: v1alpha1.Millis,
 }
 
 // argumentsWithUnits is rawArguments with numbers for text such as 1Gi and 7d. The prefix turns a key into the name of a queue's argument.

@@ -86,6 +86,9 @@ func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1alph
 		// Neither the password of the earlier User nor the permission to send its Secret applies to another broker.
 		had.Data, had.Annotations = nil, nil
 	}
+	if err := r.loadAccessKey(ctx, s, e, u, had); err != nil {
+		return err
+	}
 	switch {
 	case u.Spec.ServiceAccountName != "":
 		e.secret = noPassword
@@ -309,12 +312,15 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1alp
 	} else {
 		b = resource.CredentialSecret(s.broker, CredentialsSecret(u.Name), name, e.secret.password, from.Data[resource.KeyCA])
 	}
+	e.accessKey.addTo(b, s.broker, u)
 	b.Namespace = u.Namespace // which may be another than the broker's
 	b.OwnerReferences = []metav1.OwnerReference{{
 		APIVersion: v1alpha1.GroupVersion.String(), Kind: "User", Name: u.Name, UID: u.UID, Controller: new(true),
 	}}
 	b.Annotations = map[string]string{}
-	for key, value := range map[string]string{annotationSource: e.secret.source, annotationRevision: revisionText(u)} {
+	for key, value := range map[string]string{
+		annotationSource: e.secret.source, annotationRevision: revisionText(u), annotationKeyRevision: keyRevisionText(u),
+	} {
 		if value != "" {
 			b.Annotations[key] = value
 		}
@@ -376,7 +382,7 @@ func (r *Reconciler) writeBindings(ctx context.Context, s *scope) {
 			if b.Annotations == nil {
 				b.Annotations = map[string]string{}
 			}
-			for _, key := range []string{annotationSource, annotationRevision} {
+			for _, key := range []string{annotationSource, annotationRevision, annotationKeyRevision} {
 				delete(b.Annotations, key)
 			}
 			maps.Copy(b.Annotations, wanted.Annotations)
@@ -425,12 +431,13 @@ func (r *Reconciler) patchBinding(ctx context.Context, u *v1alpha1.User, had *co
 	return nil
 }
 
-// withPassword returns the spec of a user with the password fields, which are not part of digests.
+// withPassword returns the spec of a user with the fields of passwords and keys, which are not part of digests.
 func (e *entry) withPassword() (json.RawMessage, error) {
 	spec, err := object.Decode[object.UserSpec](e.wanted)
 	if err != nil {
 		return nil, err
 	}
+	spec.PrimaryKey, spec.SecondaryKey, spec.NoKeys = e.accessKey.current, e.accessKey.previous, e.accessKey.removed
 	if spec.NoPassword = e.secret == noPassword; spec.NoPassword {
 		return json.Marshal(spec)
 	}

@@ -37,6 +37,7 @@ var embedded = []string{
 	"probes.startup",
 	"restore.s3",
 	"routes.[].parentRefs",
+	"service.ipFamilies",
 	"tls.listeners.[].secretRef",
 	"tolerations",
 	"topologySpreadConstraints",

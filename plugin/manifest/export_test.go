@@ -106,7 +106,9 @@ func TestSampleIsWhole(t *testing.T) {
 		object.KindExchange: reflect.TypeFor[object.ExchangeSpec](), object.KindQueue: reflect.TypeFor[object.QueueSpec](),
 		object.KindBinding: reflect.TypeFor[object.BindingSpec](), object.KindLink: reflect.TypeFor[object.LinkSpec](),
 	}
-	secret := []string{"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous"} // of a user: nothing that export writes
+	secret := []string{ // of a user: nothing that export writes
+		"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous", "primaryKey", "secondaryKey", "noKeys", "sealedKeys",
+	}
 	had := make(map[object.Kind]map[string]any)
 	for _, kind := range object.Kinds {
 		if specs[kind] == nil {

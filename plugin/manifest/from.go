@@ -250,28 +250,20 @@ func unlessTrue(b bool) *bool {
 // queueSettings returns the arguments of a queue that have a field, with values that the field can have, and the rest.
 func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Arguments) {
 	rest = maps.Clone(a)
-	const longest = int64(1193 * time.Hour / time.Millisecond)
-	s.MessageTTL = millis(takeInt(rest, "x-message-ttl", 0, longest))
-	s.Expires = millis(takeInt(rest, "x-expires", 1, longest))
+	s.MessageTTL = millis(takeInt(rest, "x-message-ttl", 0, maxMillis))
+	s.Expires = millis(takeInt(rest, "x-expires", 1, maxMillis))
 	s.MaxLength = takeInt(rest, "x-max-length", 0, math.MaxInt64)
 	s.MaxLengthBytes = takeInt(rest, "x-max-length-bytes", 0, math.MaxInt64)
 	s.DeliveryLimit = takeInt(rest, "x-delivery-limit", -1, math.MaxUint32)
 	if p := takeInt(rest, "x-max-priority", 1, math.MaxUint8); p != nil {
 		s.MaxPriority = new(int32(*p))
 	}
-	if b, ok := rest["x-single-active-consumer"].(bool); ok {
-		s.SingleActiveConsumer = &b
-		delete(rest, "x-single-active-consumer")
-	}
+	s.SingleActiveConsumer = takeBool(rest, "x-single-active-consumer")
 	if k := takeText(rest, "x-last-value-key"); k != nil && *k != "" {
 		s.LastValueKey = k
 	}
 	if n := takeInt(rest, "x-group-buckets", 1, object.MaxGroupBuckets); n != nil {
-		s.MessageGroups = &v1alpha1.MessageGroups{Buckets: *n}
-		if b, ok := rest["x-group-rebalance"].(bool); ok {
-			s.MessageGroups.Rebalance = &b
-			delete(rest, "x-group-rebalance")
-		}
+		s.MessageGroups = &v1alpha1.MessageGroups{Buckets: *n, Rebalance: takeBool(rest, "x-group-rebalance")}
 	}
 	overflows := []any{"drop-head", "reject-publish", "reject-publish-dlx"}
 	if o := rest["x-overflow"]; slices.Contains(overflows, o) && (s.MaxLength != nil || s.MaxLengthBytes != nil) {
@@ -281,7 +273,41 @@ func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Ar
 	if x := takeText(rest, "x-dead-letter-exchange"); x != nil {
 		s.DeadLetter = &v1alpha1.DeadLetter{Exchange: *x, RoutingKey: takeText(rest, "x-dead-letter-routing-key")}
 	}
+	s.WorkSettings = takeWorkSettings(rest)
 	return s, rest
+}
+
+// maxMillis is the longest duration that the fields of a queue admit.
+const maxMillis = int64(1193 * time.Hour / time.Millisecond)
+
+func takeWorkSettings(a object.Arguments) v1alpha1.WorkSettings {
+	s := v1alpha1.WorkSettings{
+		LockDuration:      millis(takeInt(a, object.LockDuration, 0, maxMillis)),
+		DuplicateWindow:   millis(takeInt(a, object.DuplicateWindow, 1, maxMillis)),
+		Scheduling:        takeBool(a, object.Scheduling),
+		ExclusiveGroups:   takeBool(a, object.ExclusiveGroups),
+		DeadLetterQueue:   takeBool(a, object.DeadLetterQueue),
+		DeadLetterExpired: takeBool(a, object.DeadLetterExpired),
+	}
+	if kind, _ := a[object.DelayedRetryType].(string); slices.Contains(object.DelayedRetryTypes, kind) {
+		if delay := millis(takeInt(a, object.DelayedRetryMin, 0, maxMillis)); delay != nil { // the field would add its default
+			s.DelayedRetry = &v1alpha1.DelayedRetry{Type: kind, MinDelay: delay, MaxDelay: millis(takeInt(a, object.DelayedRetryMax, 0, maxMillis))}
+			delete(a, object.DelayedRetryType)
+		}
+	}
+	if x := takeText(a, object.ForwardExchange); x != nil {
+		s.Forward = &v1alpha1.Forward{Exchange: *x, RoutingKey: takeText(a, object.ForwardRoutingKey)}
+	}
+	return s
+}
+
+func takeBool(a object.Arguments, name string) *bool {
+	b, ok := a[name].(bool)
+	if !ok {
+		return nil
+	}
+	delete(a, name)
+	return &b
 }
 
 func takeInt(a object.Arguments, name string, minimum, limit int64) *int64 {

@@ -214,7 +214,7 @@ func (p *pod) local(c brokerconfig.Config) brokerconfig.Config {
 		scheme, _, _ := strings.Cut(l, "://")
 		c.Listeners[i] = scheme + "://127.0.0.1:0"
 	}
-	for _, file := range []*string{&c.DataDir, &c.TLS.CertFile, &c.TLS.KeyFile, &c.TLS.ClientCAFile, &c.TLS.CRLFile} {
+	for _, file := range []*string{&c.DataDir, &c.TLS.CertFile, &c.TLS.KeyFile, &c.TLS.ClientCAFile, &c.TLS.CRLFile, &c.Auth.EncryptionKeyFile} {
 		if *file != "" {
 			*file = filepath.Join(p.root, *file)
 		}

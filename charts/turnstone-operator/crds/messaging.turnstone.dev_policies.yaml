@@ -134,7 +134,8 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                 description: |-
                   Definition is the settings, by RabbitMQ's names: max-length, message-ttl, dead-letter-exchange, alternate-exchange and so
-                  on.
+                  on. The keys of work queues are lock-duration, delayed-retry-type, delayed-retry-min, delayed-retry-max, scheduling,
+                  duplicate-window, dead-letter-queue, dead-letter-expired, forward-exchange and forward-routing-key.
                 maxProperties: 64
                 minProperties: 1
                 type: object

@@ -257,12 +257,58 @@ spec:
                     required:
                     - exchange
                     type: object
+                  deadLetterExpired:
+                    description: DeadLetterExpired false drops expired messages, which are otherwise dead letters.
+                    type: boolean
+                  deadLetterQueue:
+                    description: DeadLetterQueue gives the queue the sub-queue NAME/$DeadLetterQueue for the dead letters that no exchange takes.
+                    type: boolean
+                  delayedRetry:
+                    description: DelayedRetry lets a message that comes back wait before it is delivered again.
+                    properties:
+                      maxDelay:
+                        description: MaxDelay is the longest wait; unset or 0s is no limit.
+                        maxLength: 32
+                        pattern: ^([0-9]{1,5}d)?[^d]*$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: delayedRetry.maxDelay must be between 0s and 1193h, written like 90s, 1h30m or 7d
+                          rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''0s'') && d <= duration(''1193h''))'
+                      minDelay:
+                        description: MinDelay is how long a message waits for each time that it has come back; unset, 1s.
+                        maxLength: 32
+                        pattern: ^([0-9]{1,5}d)?[^d]*$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: delayedRetry.minDelay must be between 0s and 1193h, written like 90s, 1h30m or 7d
+                          rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''0s'') && d <= duration(''1193h''))'
+                      type:
+                        default: all
+                        description: 'Type selects the messages that wait: those whose delivery has failed, those that were returned without a failure, or all.'
+                        enum:
+                        - disabled
+                        - all
+                        - failed
+                        - returned
+                        type: string
+                    type: object
                   deliveryLimit:
                     description: DeliveryLimit is the number of redeliveries of a message; -1 is no limit.
                     format: int64
                     maximum: 4294967295
                     minimum: -1
                     type: integer
+                  duplicateWindow:
+                    description: DuplicateWindow is for how long the queue drops messages with the ID of an earlier message; 0s drops none.
+                    maxLength: 32
+                    pattern: ^([0-9]{1,5}d)?[^d]*$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: duplicateWindow must be between 0s and 1193h, written like 90s, 1h30m or 7d
+                      rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''0s'') && d <= duration(''1193h''))'
+                  exclusiveGroups:
+                    description: 'ExclusiveGroups gives each group of messages to one consumer at a time, and stores a state for it: the sessions of Service Bus.'
+                    type: boolean
                   expires:
                     description: Expires deletes the queue after it was unused for this long.
                     maxLength: 32
@@ -271,6 +317,26 @@ spec:
                     x-kubernetes-validations:
                     - message: expires must be between 1ms and 1193h, written like 90s, 1h30m or 7d
                       rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''1ms'') && d <= duration(''1193h''))'
+                  forward:
+                    description: Forward has the queue pass its messages on to an exchange.
+                    properties:
+                      exchange:
+                        description: Exchange to publish them to; empty is the default exchange.
+                        maxLength: 255
+                        type: string
+                        x-kubernetes-validations:
+                        - message: forward.exchange must be at most 255 bytes of UTF-8 without NUL
+                          rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+                      routingKey:
+                        description: RoutingKey to publish them with; unset, that of the message.
+                        maxLength: 255
+                        type: string
+                        x-kubernetes-validations:
+                        - message: forward.routingKey must be at most 255 bytes of UTF-8 without NUL
+                          rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+                    required:
+                    - exchange
+                    type: object
                   lastValueKey:
                     description: LastValueKey keeps only the newest message for each value of this header, application property or user property; $routing-key stands for the routing key or topic.
                     maxLength: 255
@@ -279,6 +345,14 @@ spec:
                     x-kubernetes-validations:
                     - message: lastValueKey must be at most 255 bytes of UTF-8 without NUL
                       rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+                  lockDuration:
+                    description: LockDuration is how long a consumer has a message before it returns to the queue, unless its lock is renewed; 0s is no lock.
+                    maxLength: 32
+                    pattern: ^([0-9]{1,5}d)?[^d]*$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: lockDuration must be between 0s and 1193h, written like 90s, 1h30m or 7d
+                      rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''0s'') && d <= duration(''1193h''))'
                   maxLength:
                     description: MaxLength is the largest number of messages in the queue.
                     format: int64
@@ -335,6 +409,9 @@ spec:
                     x-kubernetes-validations:
                     - message: pattern must be a regular expression in RE2 syntax
                       rule: '''''.matches(self) ? true : true'
+                  scheduling:
+                    description: Scheduling lets messages that name a later time wait in the queue, where they can be listed and cancelled.
+                    type: boolean
                   singleActiveConsumer:
                     description: SingleActiveConsumer delivers to one consumer at a time.
                     type: boolean
@@ -346,6 +423,8 @@ spec:
                   rule: '!has(self.overflow) || has(self.maxLength) || has(self.maxLengthBytes)'
                 - message: 'lastValueKey and messageGroups exclude each other: only one message per key is queued'
                   rule: '!has(self.lastValueKey) || !has(self.messageGroups)'
+                - message: 'exclusiveGroups excludes messageGroups, lastValueKey, maxPriority, singleActiveConsumer, forward and the overflow drop-head: a group has one consumer, one order and no gaps'
+                  rule: '!has(self.exclusiveGroups) || !self.exclusiveGroups || !(has(self.messageGroups) || has(self.lastValueKey) || has(self.maxPriority) || has(self.singleActiveConsumer) && self.singleActiveConsumer || has(self.forward) || has(self.overflow) && self.overflow == ''drop-head'')'
               retainAllowed:
                 description: RetainAllowed false drops the retain flag of published messages.
                 type: boolean

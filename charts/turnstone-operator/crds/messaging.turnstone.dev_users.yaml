@@ -61,6 +61,15 @@ spec:
           spec:
             description: UserSpec is the wanted state of a User.
             properties:
+              accessKey:
+                description: AccessKey generates a shared access key for clients of Azure Service Bus. The binding then has sharedAccessKey and connectionString. A MessageBroker needs spec.serviceBus for it.
+                properties:
+                  revision:
+                    description: 'Revision of the key: another number generates a new key. The previous key stays valid until the revision after that.'
+                    format: int32
+                    minimum: 0
+                    type: integer
+                type: object
               adopt:
                 description: Adopt takes over a resource that exists in the broker with another owner or other settings, and updates it. Settings that cannot change in place are reported in the condition Ready. A resource without an owner and with equal settings is taken over without this field.
                 type: boolean
@@ -296,6 +305,8 @@ spec:
               rule: '(has(self.serviceAccountName) ? [self.serviceAccountName] : []) == (has(oldSelf.serviceAccountName) ? [oldSelf.serviceAccountName] : [])'
             - message: 'a service account has its own name and no password: remove name and the fields of passwords'
               rule: '!has(self.serviceAccountName) || !(has(self.name) || has(self.passwordSecretRef) || has(self.passwordHashSecretRef) || has(self.passwordRevision))'
+            - message: 'a Shared user cannot have accessKey: a generated key cannot be shared'
+              rule: '!has(self.accessKey) || !has(self.ownershipPolicy) || self.ownershipPolicy != ''Shared'''
           status:
             default:
               observedGeneration: -1

@@ -659,7 +659,7 @@ spec:
                 - message: allowedNamespaces needs names or a selector; an empty selector {} allows every namespace
                   rule: has(self.names) || has(self.selector) || has(self.restricted)
               antiAffinity:
-                description: AntiAffinity keeps the pods on different nodes. With Preferred, the default, pods share a node if no other is free. With Required, such a pod waits for a node. Changing it restarts the pods.
+                description: AntiAffinity keeps the pods on different nodes. If none is free, a pod shares one with Preferred, the default, and waits with Required. Changing it restarts the pods.
                 enum:
                 - Preferred
                 - Required
@@ -1205,7 +1205,7 @@ spec:
                       rule: 'type(self) == int || !self.contains(''.'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''1ms'') && v <= duration(''60000ms''))'
                 type: object
               credentials:
-                description: Credentials are Secrets with the passwords of the first users; unset, passwords are generated. Changed passwords take effect without a restart.
+                description: Credentials are Secrets with the first users' passwords; unset, those are generated. Changes need no restart.
                 properties:
                   admin:
                     description: Admin is the administrator account of the operator.
@@ -1300,7 +1300,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               loginSources:
-                description: LoginSources admit clients that have no password in the broker, and are asked in their order. Changes, also of their Secrets, take effect without a restart.
+                description: LoginSources admit clients without a password in the broker, and are asked in order. Changes, also of their Secrets, need no restart.
                 items:
                   description: LoginSource is an entry of the chain of login sources.
                   properties:
@@ -1752,7 +1752,7 @@ spec:
                     type: object
                 type: object
               networkPolicy:
-                description: NetworkPolicy restricts which pods and networks may connect, in clusters that enforce NetworkPolicies. Unset, only the admin port is restricted.
+                description: NetworkPolicy restricts who may connect, where the cluster enforces it. Unset, only the admin port is restricted.
                 properties:
                   adminFrom:
                     description: AdminFrom are the peers that may connect to the port of the admin API and of the metrics, beside the namespace of the operator; empty adds none.
@@ -1989,7 +1989,7 @@ spec:
                     type: boolean
                 type: object
               podTemplate:
-                description: PodTemplate is a strategic merge patch of the pod's template, for environment variables, volumes, sidecars, labels and other settings without a field of their own. The broker's container is called broker. Patches that grant the pod privileges on its node or of another service account, or that change the broker's command, image or mounts, are refused.
+                description: PodTemplate is a strategic merge patch of the pod's template, such as for variables, volumes or sidecars. The broker's container is called broker. A patch may not grant privileges on the node or of another service account, nor change the broker's command, image or mounts.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               priorityClassName:
@@ -2231,7 +2231,6 @@ spec:
                   ipFamilies:
                     description: IPFamilies of the Services, the first one primary. The broker itself listens on all.
                     items:
-                      description: IPFamily represents the IP Family (IPv4 or IPv6). This type is used to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
                       enum:
                       - IPv4
                       - IPv6
@@ -2303,7 +2302,7 @@ spec:
                         type: integer
                     type: object
                   ports:
-                    description: Ports that are reached from outside, by a Service of their own that is called BROKER-external. Unset, a load balancer has those with TLS and those that nodePorts names, and NodePort has all. Inside of the cluster all ports are reached.
+                    description: Ports that the Service BROKER-external exposes. Unset, a load balancer has those with TLS and those in nodePorts, and NodePort has all. Inside the cluster all ports are reached.
                     items:
                       enum:
                       - mqtt
@@ -2353,8 +2352,16 @@ spec:
                 x-kubernetes-validations:
                 - message: annotations are for the ServiceAccount that the operator makes, name is for another one
                   rule: '!(has(self.name) && has(self.annotations))'
+              serviceBus:
+                description: ServiceBus lets amqp and amqps serve Azure Service Bus too, each with and without TLS, and adds port 443. Setting and removing it restarts the pods.
+                properties:
+                  vhost:
+                    description: VHost is for users with permissions in several virtual hosts; unset, /.
+                    maxLength: 255
+                    type: string
+                type: object
               standalone:
-                description: Standalone runs a single pod without a peer listener, which keeps transient messages off the disk. Changing it restarts the pod. Unset, a new broker has the listener, and an existing one stays as it is.
+                description: Standalone runs one pod without a peer listener, which keeps transient messages off the disk. Changing it restarts the pod. Unset, it is false for new brokers and unchanged for others.
                 type: boolean
               storage:
                 default: {}
@@ -2618,7 +2625,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               upgrades:
-                description: 'Upgrades applies to brokers without image when the operator has a new default image: Manual only sets the condition UpgradeAvailable, Automatic upgrades the brokers one after the other.'
+                description: 'Upgrades handles a new default image, if image is unset: Manual only sets the condition UpgradeAvailable, Automatic upgrades one broker at a time.'
                 enum:
                 - Manual
                 - Automatic
@@ -2841,7 +2848,7 @@ spec:
                   amqps:
                     type: string
                   external:
-                    description: 'External are the URLs from outside of the cluster that are known: those of the load balancer once it has an address, and those of Ingresses. Those of node ports begin with any node''s address.'
+                    description: External are the known URLs of the load balancer and of Ingresses. Those of node ports begin with any node's address.
                     items:
                       type: string
                     type: array
@@ -2849,6 +2856,9 @@ spec:
                   mqtt:
                     type: string
                   mqtts:
+                    type: string
+                  serviceBus:
+                    description: ServiceBus is set once all pods follow spec.serviceBus.
                     type: string
                   ws:
                     description: WS and WSS are set when spec.webSocket is.

@@ -1,0 +1,39 @@
+package broker
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
+)
+
+// encryptionKey maintains the Secret under whose key the broker stores shared access keys. The key is generated once. It outlasts
+// spec.serviceBus, since the data may have keys that need it.
+func encryptionKey(ctx context.Context, s *scope) (wait, error) {
+	if s.broker.Spec.ServiceBus == nil {
+		return wait{}, nil
+	}
+	old, err := s.secret(ctx, resource.Encryption(s.broker, nil))
+	if err != nil {
+		return wait{}, err
+	}
+	key := old.Data[resource.KeyEncryption]
+	if len(key) == 0 {
+		key = []byte(object.NewAccessKey())
+	}
+	_, err = s.keep(ctx, old, resource.Encryption(s.broker, key))
+	return wait{}, err
+}
+
+// serviceBusEndpoint returns status.endpoints.serviceBus, for which Users with keys wait. It is empty while a pod lacks the encryption key:
+// that pod would store their keys under a key of its own, which its successor does not read.
+func (s *scope) serviceBusEndpoint() string {
+	lacksKey := func(p *corev1.Pod) bool { return exists(p) && !resource.MountsEncryption(s.broker, p) }
+	if s.broker.Spec.ServiceBus == nil || count(s.pods, exists) == 0 && !s.finished("statefulset") || slices.ContainsFunc(s.pods, lacksKey) {
+		return ""
+	}
+	return resource.ServiceBusEndpoint(s.broker)
+}
