@@ -74,7 +74,7 @@ ENV TURNSTONE_DATA=/var/lib/turnstone/data \
     TURNSTONE_RABBITMQ_DIR=/etc/rabbitmq \
     TURNSTONE_MOSQUITTO_CONFIG=/mosquitto/config/mosquitto.conf:/etc/mosquitto/mosquitto.conf
 USER 65532:65532
-EXPOSE 1883 8883 5672 5671 15672 15671
+EXPOSE 1883 8883 5672 5671 5300 15672 15671
 VOLUME /var/lib/turnstone
 ENTRYPOINT ["/turnstone"]
 CMD ["serve"]
