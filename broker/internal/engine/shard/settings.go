@@ -65,7 +65,7 @@ func (h *Host) NewQueue(name string, spec object.QueueSpec, i Identity) *Queue {
 func (q *Queue) begin() {
 	s := q.host.store.Options.Settings(q)
 	q.log.Items = queue.New(s.Options)
-	q.log.Items.Clock = q.host.store.now
+	q.log.Items.Sources = &q.host.store.sources
 	q.apply(s)
 }
 

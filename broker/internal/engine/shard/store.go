@@ -30,8 +30,8 @@ type Store struct {
 	clock           *delay.Clock
 	transientDelays *delay.Transient[*Host]
 	outlines        body.Allowance
-	now             func() int64 // Now, which all queues share
-	bodies          atomic.Int64 // bytes of durable messages that queues hold in memory
+	sources         queue.Sources // of all queues
+	bodies          atomic.Int64  // bytes of durable messages that queues hold in memory
 
 	unretained, unexamined occasion // of warnings
 
@@ -80,7 +80,7 @@ const outlineShare = 8
 
 // NewStore returns a store without shards.
 func NewStore(n *node.Node, o Options) *Store {
-	st := &Store{Node: n, Options: o, member: standalone{}, clock: delay.NewClock(n.Now), now: n.Now}
+	st := &Store{Node: n, Options: o, member: standalone{}, clock: delay.NewClock(n.Now), sources: queue.Sources{Now: n.Now, Secret: NewSecret}}
 	st.outlines.Limit = func() int64 { return n.Budget().Limit() / outlineShare }
 	st.transientDelays = delay.NewTransient(st.clock, deliverTransient)
 	st.replicas = state.NewSet(n.Replication() != nil, st.newHost)

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"math"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
@@ -60,6 +62,9 @@ func (q *Queue) locks() bool {
 	w := q.Items().Options().Work
 	return w != nil && w.LockMillis > 0
 }
+
+// NewSecret returns the secret for a new lock of an item or a group.
+func NewSecret() uint64 { return 1 + rand.Uint64N(math.MaxUint64) }
 
 // Bounds of a call.
 const (

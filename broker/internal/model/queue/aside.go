@@ -169,7 +169,7 @@ func (q *Queue) retryTime(it *Item, o Outcome, annotations []byte) int64 {
 	if it.Has(Deferred) || !(w.RetriesFailed && o != Release || w.RetriesReturned && o != Fail) {
 		return 0
 	}
-	now := q.Clock()
+	now := q.Sources.Now()
 	if annotations != nil && w.RetryAt != nil {
 		if at := w.RetryAt(annotations); at > now {
 			return min(at, Forever-1)

@@ -59,6 +59,29 @@ func (c *Consumer) Adopt(runs []Run, next uint64) {
 
 // claim has a consumer hold the ready items of a run under their tags.
 func (c *Consumer) claim(r Run) {
+	between := func(from, to uint32) Run {
+		return Run{Tag: r.Tag + uint64(from), ID: r.ID + uint64(from), Length: to - from, Count: r.Count}
+	}
+	first := uint32(0)
+	for i := first; c.queue.work != nil && i < r.Length; i++ {
+		if c.queue.hasMovedOn(r.ID+uint64(i), r.Count) {
+			c.claimAll(between(first, i))
+			first = i + 1
+		}
+	}
+	c.claimAll(between(first, r.Length))
+}
+
+// hasMovedOn reports whether the delivery of an item with a count is known to have ended without its consumer, which a lock allows.
+func (q *Queue) hasMovedOn(id uint64, count uint32) bool {
+	e, isAside := q.work.aside.items.Get(id)
+	return q.work.locks.byID[id] != nil || isAside && (e.Has(Deferred|Scheduled) || q.locksAll() && e.Count > count)
+}
+
+func (c *Consumer) claimAll(r Run) {
+	if r.Length == 0 {
+		return
+	}
 	q := c.queue
 	last := r.ID + uint64(r.Length) - 1
 	if q.work != nil { // the log may lack the end of a retry
@@ -76,7 +99,7 @@ func (c *Consumer) claim(r Run) {
 			it.markReturned(&q.options)
 		}
 		tag := r.Tag + it.ID - r.ID
-		if !c.mayHold(&it) || !c.held.restore(tag, it) {
+		if q.locksAll() && it.Count > r.Count || !c.mayHold(&it) || !c.held.restore(tag, it) {
 			q.put(it)
 			continue
 		}
@@ -122,7 +145,7 @@ func (g *groups) adopt(q *Queue, c *Consumer, it *Item) {
 // Locate calls fn for the parts of a run with the consumer that holds them, and returns how many deliveries these are. Items that
 // c, which may be nil, does not hold but that are ready go to a consumer that is made for them. They were delivered by another
 // leader, or have returned while their node was absent. Done ends that consumer; the caller has settled the items by then, or they
-// are ready again.
+// are ready again. A queue with locks makes no such consumer: their locks have ended.
 func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, done func()) {
 	var standIn *Consumer
 	for r.Length > 0 {
@@ -136,7 +159,7 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 		if held {
 			n += int(part.Length)
 			fn(c, tags)
-		} else {
+		} else if !q.locksAll() {
 			if standIn == nil {
 				standIn = q.AddConsumer(ConsumerOptions{Passive: true})
 				end := r.Tag + uint64(r.Length)

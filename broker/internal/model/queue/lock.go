@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
-	"math/rand/v2"
 )
 
 // A lock gives a delivery a deadline, and a token by which anybody can settle or renew it. When the deadline passes, the delivery has
@@ -34,8 +33,11 @@ func TokenOf(u [16]byte) Token {
 	return Token{Secret: binary.BigEndian.Uint64(u[:]), ID: binary.BigEndian.Uint64(u[8:])}
 }
 
-// NewSecret returns a secret that no earlier lock of an item or a group had, under any leader.
-func NewSecret() uint64 { return 1 + rand.Uint64N(math.MaxUint64) }
+// Sources are what a queue that locks or retries needs from its owner.
+type Sources struct {
+	Now    func() int64
+	Secret func() uint64 // returns one that no earlier lock had, under any leader
+}
 
 // locks are those of a queue's items.
 type locks struct {
@@ -61,16 +63,19 @@ func (q *Queue) lockMillis() int64 { return cmp.Or(q.options.work().LockMillis, 
 
 // locksDeliveries reports whether the consumer's unsettled deliveries have locks.
 func (c *Consumer) locksDeliveries() bool {
-	return c.keepsLocks || c.queue.options.Work != nil && c.queue.options.Work.LockMillis > 0
+	return c.keepsLocks || c.queue.locksAll()
 }
+
+// locksAll reports whether the deliveries of every consumer have locks.
+func (q *Queue) locksAll() bool { return q.options.Work != nil && q.options.Work.LockMillis > 0 }
 
 // lock locks an item that is counted as unacked; the caller says where the item is. The tenure may be nil.
 func (q *Queue) lock(it *Item, t *tenure) *lock {
-	ls, l := &q.working().locks, &lock{given: Lock{Secret: NewSecret()}}
+	ls, l := &q.working().locks, &lock{given: Lock{Secret: q.Sources.Secret()}}
 	if t != nil && t.until != 0 {
 		l.tenure, l.given.Until = t, t.until
 	} else {
-		l.until = q.Clock() + q.lockMillis()
+		l.until = q.Sources.Now() + q.lockMillis()
 		l.given.Until = l.until
 		ls.ends.add(l.until, it.ID)
 	}

@@ -24,9 +24,8 @@ type Queue struct {
 	Totals      Totals
 
 	// Effort limits the filters of the queue; nil for no limit.
-	Effort *Effort
-	// Clock returns the time. Only a queue that locks or retries needs it.
-	Clock func() int64
+	Effort  *Effort
+	Sources *Sources
 	// MaybeDelivered is the ID below which items may have been delivered before a restart. They count as returned.
 	MaybeDelivered uint64
 	Deaths         Deaths // here to share a word with the next fields
@@ -68,7 +67,7 @@ func New(o Options) *Queue {
 // Emptied returns a queue with the same options and totals, without items and consumers.
 func (q *Queue) Emptied() *Queue {
 	empty := New(q.options)
-	empty.next, empty.Totals, empty.Clock = q.next, q.Totals, q.Clock
+	empty.next, empty.Totals, empty.Sources = q.next, q.Totals, q.Sources
 	return empty
 }
 

@@ -57,12 +57,12 @@ type workshop struct {
 func newWorkshop(t *testing.T, r *rand.Rand, exclusive bool) *workshop {
 	o := Options{NoDeadLetter: true, Work: &WorkOptions{LockMillis: modelLock, RetryMin: modelRetryMin, RetryMax: modelRetryMax, RetriesFailed: true, ExclusiveGroups: exclusive}}
 	w := &workshop{T: t, rand: r, queue: New(o), replica: New(o), exclusive: exclusive, now: 1, jobs: map[uint64]*job{}}
-	w.queue.Clock = func() int64 { return w.now }
+	w.queue.Sources = &Sources{Now: func() int64 { return w.now }, Secret: r.Uint64}
 	return w
 }
 
 func (w *workshop) play() {
-	operations := []func(){w.publish, w.publish, w.schedule, w.cancel, w.join, w.leave, w.settle, w.settle, w.settle, w.renew, w.takeDeferred, w.discard, w.wait}
+	operations := []func(){w.publish, w.publish, w.schedule, w.cancel, w.join, w.leave, w.settle, w.settle, w.settle, w.renew, w.settleLate, w.takeDeferred, w.discard, w.wait}
 	for step := 0; step < 400 && !w.Failed(); step++ {
 		operations[w.rand.IntN(len(operations))]()
 		w.pump()
@@ -148,7 +148,7 @@ func (w *workshop) join() {
 	}
 	k, o := new(worker), ConsumerOptions{Limit: 1 + w.rand.IntN(4), Locks: !w.exclusive}
 	if w.exclusive && w.rand.IntN(3) > 0 {
-		k.key, k.secret = 1+w.rand.Uint64N(modelGroups), NewSecret()
+		k.key, k.secret = 1+w.rand.Uint64N(modelGroups), w.rand.Uint64()
 		k.until = w.queue.LockGroup(w.now, k.key, k.secret)
 		if free := w.owner(k.key) == nil; free != (k.until == w.now+modelLock) {
 			w.Errorf("LockGroup = %d at %d, and the group is free: %t", k.until, w.now, free)
@@ -212,6 +212,25 @@ func (w *workshop) settle() {
 		if t := w.lost[w.rand.IntN(len(w.lost))]; w.queue.SettleLock(w.now, t, Accept, nil) || w.queue.Renew(w.now, t) != 0 {
 			w.Errorf("an old token of item %d works", t.ID)
 		}
+	}
+}
+
+// settleLate repeats what another node does for a consumer that has not learned of the end of a lock. Nothing may change.
+func (w *workshop) settleLate() {
+	if len(w.lost) == 0 {
+		return
+	}
+	id := w.lost[w.rand.IntN(len(w.lost))].ID
+	run := Run{Tag: 1, ID: id, Length: 1}
+	if w.queue.SettleRun(nil, run, Accept, nil) {
+		w.Errorf("item %d is accepted after the end of its lock", id)
+	}
+	if j := w.jobs[id]; j != nil && j.count > 0 {
+		c := w.queue.AddConsumer(ConsumerOptions{Passive: true})
+		if c.Adopt([]Run{run}, 2); c.Unsettled() > 0 {
+			w.Errorf("item %d is adopted after the end of its lock", id)
+		}
+		c.Remove(Release)
 	}
 }
 

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -143,7 +144,7 @@ func (w Work) Use() {
 
 // LockGroup locks a group, also one without messages. It fails with errcode.Locked if another client has it.
 func (w Work) LockGroup(group string) (GroupLock, error) {
-	args := &shardrpc.Work{Group: group, Named: true, Secret: queue.NewSecret()}
+	args := &shardrpc.Work{Group: group, Named: true, Secret: shard.NewSecret()}
 	r, err := w.call(shardrpc.LockGroup, args)
 	l, _ := groupLockOf(args, r)
 	return l, err
@@ -152,7 +153,7 @@ func (w Work) LockGroup(group string) (GroupLock, error) {
 // StartLockNextGroup locks the free group with the oldest message. If there is none for some seconds, done gets false. The rules of a Sink
 // apply to done.
 func (w Work) StartLockNextGroup(done func(l GroupLock, ok bool, err error)) {
-	args := &shardrpc.Work{Secret: queue.NewSecret()}
+	args := &shardrpc.Work{Secret: shard.NewSecret()}
 	w.start(shardrpc.LockGroup, args, func(r *shardrpc.WorkResult, err error) {
 		l, ok := groupLockOf(args, r)
 		done(l, ok, err)
