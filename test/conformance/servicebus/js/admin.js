@@ -14,7 +14,7 @@ const missing = { code: "MessageEntityNotFoundError" };
 const exists = { code: "MessageEntityAlreadyExistsError", statusCode: 409 };
 const invalid = (message) => ({ statusCode: 400, message });
 const unauthorized = { code: "UnauthorizedRequestError" };
-const markup = `<a b="c">&amp; 'ü'\n]]></a>`;
+const markup = `<a b="c">&amp; 'ü'\t]]></a>`;
 
 const has = (actual, expected) => assert.deepEqual(Object.fromEntries(Object.keys(expected).map((key) => [key, actual[key]])), expected);
 const isRecent = (date) => assert.ok(Math.abs(Date.now() - date) < 600_000, `${date}`);
