@@ -295,6 +295,25 @@ func TestRacesLeaveNoOrphans(t *testing.T) {
 	}
 }
 
+func TestChangesAreRecorded(t *testing.T) {
+	b := start(t)
+	var events []string
+	ns := namespace.Own(b.ns.Hub, b.ns.Host, func(event string, details ...any) {
+		events = append(events, event)
+		b.contains(event, fmt.Sprintf("%s", details), "!"+testKey)
+	})
+	topic := namespace.Definition{Kind: namespace.Topic, Path: "t", Settings: namespace.Defaults()}
+	must(ns.Create(t.Context(), topic))
+	must(ns.Create(t.Context(), namespace.Definition{Kind: namespace.Subscription, Path: "t/Subscriptions/s", Settings: namespace.Defaults()}))
+	topic.Keys = []namespace.Key{{Name: "k", Rights: []string{"Send"}, Primary: testKey}}
+	must(ns.Replace(t.Context(), topic))
+	must(ns.Replace(t.Context(), topic))
+	must(0, ns.Delete(t.Context(), namespace.Topic, "t"))
+	if got, want := strings.Join(events, ", "), "exchange created, binding created, queue created, exchange updated, queue deleted, exchange deleted"; got != want {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestDurations(t *testing.T) {
 	for text, want := range map[string]string{
 		"PT90S": "PT1M30S", "P1Y": "P365D", "P1W": "P7D", "PT0.5S": "PT0.5S", "PT0S": "PT0S", "P1DT1H": "P1DT1H", "pt1m": "PT1M", neverText: neverText,

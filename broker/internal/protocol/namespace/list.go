@@ -36,10 +36,13 @@ func (ns Namespace) List(ctx context.Context, kind Kind, topic *Entity, skip, n 
 	if err := ns.Hub.Node().AwaitLease(ctx); err != nil {
 		return nil, err
 	}
-	folder := queueFolder
-	if kind == Topic {
+	var folder string
+	switch kind {
+	case Queue:
+		folder = queueFolder
+	case Topic:
 		folder = topicFolder
-	} else if kind == Subscription {
+	case Subscription:
 		folder = subscriptionFolder(topic.Name)
 	}
 	at := 0
