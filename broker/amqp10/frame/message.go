@@ -212,18 +212,18 @@ func sectionKind(d Descriptor) Kind {
 	return KindMap
 }
 
-// annotations checks the keys. Those of a footer may also be strings, as rhea sends them. 3 §3.2.10
+// annotations checks the keys. 3 §3.2.10
 func (c *cursor) annotations(d Descriptor, v Value) {
 	m, _ := v.Map()
 	for e := (cursor{src: m}); len(e.src) > 0; e.unchecked() {
-		if k := e.unchecked(); k.Kind() != KindSymbol && k.Kind() != KindUlong && (d != CodeFooter || k.Kind() != KindString) || k.Described() {
+		if k := e.unchecked(); k.Kind() != KindSymbol && k.Kind() != KindUlong || k.Described() {
 			c.fail(DecodeError, "%s has a key that is neither symbol nor ulong", d)
 			return
 		}
 	}
 }
 
-// applicationProperties checks keys and values. 3 §3.2.5
+// applicationProperties checks keys and values. A value may be described, as the times and URIs of Microsoft's SDKs are. 3 §3.2.5
 func (c *cursor) applicationProperties(v Value) {
 	m, _ := v.Map()
 	for e := (cursor{src: m}); len(e.src) > 0; {
@@ -232,7 +232,7 @@ func (c *cursor) applicationProperties(v Value) {
 			c.fail(DecodeError, "application-properties has a key that is no string")
 			return
 		}
-		if kind := w.Kind(); kind == KindList || kind == KindMap || kind == KindArray || w.Described() {
+		if kind := w.Kind(); kind == KindList || kind == KindMap || kind == KindArray {
 			c.fail(DecodeError, "application-properties has a value of no simple type")
 			return
 		}
