@@ -105,7 +105,7 @@ type rule struct {
 // ruleOf returns the name of the entity at a path, and its rule of a name. Clients can write anything into the metadata, so the rule is zero
 // unless it is well-formed and gives a right.
 func (v *Verifier) ruleOf(vhost, path, name string) (entity string, r rule) {
-	entity, metadata, ok := (*v.lookup.Load())(vhost, path)
+	entity, metadata, ok := v.o.Lookup(vhost, path)
 	if !ok {
 		return "", rule{}
 	}

@@ -44,7 +44,6 @@ type Verifier struct {
 	Accepted, Refused atomic.Uint64
 
 	o      Options
-	lookup atomic.Pointer[Lookup]
 	audit  atomic.Pointer[audit.Log] // nil without one
 	sealer atomic.Pointer[sealer]    // nil until the secret was read
 	logged atomic.Int64              // the minute since 1970 in which the log last had a key that does not open
@@ -55,13 +54,8 @@ func New(o Options) *Verifier {
 	if o.Secret == nil {
 		o.Secret = func(bool) ([]byte, error) { return processSecret(), nil }
 	}
-	v := &Verifier{o: o}
-	v.SetLookup(o.Lookup)
-	return v
+	return &Verifier{o: o}
 }
-
-// SetLookup replaces Options.Lookup.
-func (v *Verifier) SetLookup(l Lookup) { v.lookup.Store(&l) }
 
 // SetAudit sets the log, which may be nil, in which the verifier records its refusals. Its callers record the logins.
 func (v *Verifier) SetAudit(l *audit.Log) { v.audit.Store(l) }
