@@ -93,7 +93,7 @@ func (a *Attach) Decode(body []byte, l Limits) error {
 	a.MaxMessageSize = f.optUlong("max-message-size").Value
 	a.OfferedCapabilities = f.symbols("offered-capabilities")
 	a.DesiredCapabilities = f.symbols("desired-capabilities")
-	a.Properties = f.symbolMap("properties")
+	a.Properties = f.mapping("properties") // its keys should be symbols, but uAMQP sends strings
 	if a.Role == Sender && !a.InitialDeliveryCount.Present {
 		f.missing("initial-delivery-count of a sender")
 	}

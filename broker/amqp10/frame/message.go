@@ -212,11 +212,11 @@ func sectionKind(d Descriptor) Kind {
 	return KindMap
 }
 
-// annotations checks the keys. 3 §3.2.10
+// annotations checks the keys. A footer may also have strings, as rhea sends them. 3 §3.2.10
 func (c *cursor) annotations(d Descriptor, v Value) {
 	m, _ := v.Map()
 	for e := (cursor{src: m}); len(e.src) > 0; e.unchecked() {
-		if k := e.unchecked(); k.Kind() != KindSymbol && k.Kind() != KindUlong || k.Described() {
+		if k := e.unchecked(); k.Kind() != KindSymbol && k.Kind() != KindUlong && (d != CodeFooter || k.Kind() != KindString) || k.Described() {
 			c.fail(DecodeError, "%s has a key that is neither symbol nor ulong", d)
 			return
 		}

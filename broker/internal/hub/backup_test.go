@@ -16,13 +16,17 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
-// backUp asks a node for a backup. It returns the response, and the manifest and the journal of the archive in it.
-func (n *failoverNode) backUp() (w *httptest.ResponseRecorder, m backup.Manifest, journal string) {
+func (b *bench) askForBackup() *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(http.MethodGet, "/v1/backup", nil), httptest.NewRecorder()
 	r.RemoteAddr = "127.0.0.1:1"
 	r.SetBasicAuth("guest", "guest")
-	httpapi.New(httpapi.Options{Hub: n.hub, Logger: slog.New(slog.DiscardHandler), Free: func() int64 { return -1 }}).ServeHTTP(w, r)
-	if w.Code != http.StatusOK {
+	httpapi.New(httpapi.Options{Hub: b.hub, Logger: slog.New(slog.DiscardHandler), Free: func() int64 { return -1 }}).ServeHTTP(w, r)
+	return w
+}
+
+// backUp asks a node for a backup. It returns the response, and the manifest and the journal of the archive in it.
+func (n *failoverNode) backUp() (w *httptest.ResponseRecorder, m backup.Manifest, journal string) {
+	if w = n.askForBackup(); w.Code != http.StatusOK {
 		return w, m, ""
 	}
 	disk := vfs.NewMemory()

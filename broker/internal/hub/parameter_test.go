@@ -123,7 +123,7 @@ func TestClusterStoresNewerObjectsAfterItsUpgrade(t *testing.T) {
 		}
 
 		f.replace(f.nodes[2], f.powerOff(f.nodes[2])) // the new user has ended the login of guest
-		eventually(t, "the level has risen", func() bool { return f.nodes[0].hub.Catalog().FeatureLevel() == feature.Parameters })
+		eventually(t, "the level has risen", func() bool { return f.nodes[0].hub.Catalog().FeatureLevel() == feature.Supported })
 		f.awaitLeases()
 		wantAll(t, f.nodes[1].hub, ofLevelFour...)
 		for _, o := range ofLevelFour {

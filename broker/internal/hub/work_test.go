@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -108,8 +109,8 @@ func (b *bench) takeLocked(name string, n int) (tokens []queue.Token) {
 }
 
 func TestWorkQueueSurvivesRestarts(t *testing.T) {
-	for _, checkpoint := range []bool{false, true} {
-		t.Run(fmt.Sprint("checkpoint ", checkpoint), func(t *testing.T) {
+	for _, from := range []string{"log", "checkpoint", "backup"} {
+		t.Run(from, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fs := vfs.NewMemory()
 				b := open(t, fs, small())
@@ -128,8 +129,13 @@ func TestWorkQueueSurvivesRestarts(t *testing.T) {
 					t.Errorf("Cancel of a locked and a scheduled message = %d, %v", n, err)
 				}
 				b.expectStates("q", "deferred=deferred failed=retrying locked=delivered later=scheduled")
-				if checkpoint {
+				switch from {
+				case "checkpoint":
 					b.hub.Storage().Checkpoint()
+				case "backup":
+					fs = vfs.NewMemory()
+					_, err := backup.Extract(b.askForBackup().Body, fs, "data", nil)
+					check(t, err)
 				}
 				b.close()
 

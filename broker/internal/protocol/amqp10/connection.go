@@ -274,7 +274,9 @@ func (c *connection) handleFrame(f *frame.Frame) error {
 		return c.handleBegin(f)
 	}
 	s := c.sessions.Get(f.Channel)
-	if s == nil {
+	if s == nil && d == frame.CodeDetach && c.dialect != nil {
+		return nil // the SDK for Python detaches links after the end of their session
+	} else if s == nil {
 		return fault.Connection(frame.NotAllowed, "%s on channel %d, where no session is", d, f.Channel)
 	}
 	return s.handle(d, f)

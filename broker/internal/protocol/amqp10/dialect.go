@@ -245,8 +245,8 @@ func (s *session) attachEntity(a *frame.Attach, size int) (handled bool, err err
 	}
 	l := link{session: s, handle: a.Handle, name: a.Name, entity: e}
 	switch {
-	case a.Role == frame.Receiver:
-		err = (&outgoing{link: l, settled: a.SenderSettleMode == frame.SenderSettled, maxMessageSize: a.MaxMessageSize}).attachEntity(a)
+	case a.Role == frame.Receiver: // its max-message-size does not count: the SDK for Python names 1 MiB, and takes more
+		err = (&outgoing{link: l, settled: a.SenderSettleMode == frame.SenderSettled}).attachEntity(a)
 	case a.Coordinator != nil:
 		err = newIncoming(l, a).attachCoordinator(a)
 	default:

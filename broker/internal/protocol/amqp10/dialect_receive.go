@@ -84,7 +84,7 @@ func (l *outgoing) joinSource(reply *frame.Attach) (err error) {
 	}
 	if e.session != nil {
 		e.session.reply = nil
-		s.conn.dialect.HoldSession(e.source.Queue, e.session.lock)
+		s.conn.dialect.HoldSession(l.name, e.source.Queue, e.session.lock)
 	}
 	s.outgoing.Set(l.handle, l)
 	return l.confirmAttach(reply)
@@ -183,7 +183,7 @@ func (l *outgoing) leaveEntity() {
 		}
 	case l.hub != nil:
 		if l.hub.Close(); e.session != nil {
-			s.conn.dialect.DropSession(e.source.Queue, e.session.lock)
+			s.conn.dialect.DropSession(l.name, e.source.Queue, e.session.lock)
 		}
 		l.releaseUnsent()
 	}

@@ -43,10 +43,10 @@ func (l *incoming) maxMessage() int64 {
 	return l.session.conn.Config.Limits.MessageBytes
 }
 
-// limits returns the limits of a delivery. A batch, or a request with messages, has elements for each of them.
+// limits returns the limits of a delivery in the dialect. A batch, or a request with messages, has elements for each of them.
 func (l *incoming) limits(d *delivery) frame.Limits {
 	limits := l.session.conn.limits()
-	if e := l.entity; e != nil && (d.batch || e.node != nil) {
+	if d.batch || l.entity.node != nil {
 		limits.Elements += servicebus.MaxElements
 	}
 	return limits

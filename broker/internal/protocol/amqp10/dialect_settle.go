@@ -248,8 +248,8 @@ func (s *session) sendSettlement(first, last uint32, state frame.State) {
 }
 
 func (s *session) appendSettlement(dst []byte, first, last uint32, state frame.State) []byte {
-	p := frame.Disposition{Role: frame.Sender, First: first, Last: frame.Some(last), Settled: true, State: state}
-	dst, _ = frame.AppendDisposition(dst, s.channel, &p, s.conn.maxSent) // it fits into the smallest frame
+	p := frame.Disposition{Role: frame.Sender, First: first, Last: frame.Some(last), Settled: true, State: state, Batchable: true} // see servicebus.Whole
+	dst, _ = frame.AppendDisposition(dst, s.channel, &p, s.conn.maxSent)                                                           // it fits into the smallest frame
 	return dst
 }
 

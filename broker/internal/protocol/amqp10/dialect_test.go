@@ -91,13 +91,17 @@ func (c *busClient) requestTo(handle uint32, body []byte, properties ...string) 
 	return &frame.Transfer{Handle: handle, DeliveryID: frame.Some(c.next - 1), DeliveryTag: []byte("r"), MessageFormat: frame.Some[uint32](0), Settled: true, Payload: payload}
 }
 
-// status sends a request, and returns the status of the response.
-func (c *busClient) status(request *frame.Transfer) int64 {
+// ask sends a request, and returns the response.
+func (c *busClient) ask(request *frame.Transfer) (m frame.Message) {
 	c.Helper()
 	c.send(0, request)
-	var m frame.Message
 	check(c, m.Scan(await[*frame.Transfer](c).Payload, frame.Limits{Depth: 10, Elements: 1000}))
-	v, _ := m.Sections.ApplicationProperties.Map().Lookup("statusCode")
+	return m
+}
+
+func (c *busClient) status(request *frame.Transfer) int64 {
+	c.Helper()
+	v, _ := c.ask(request).Sections.ApplicationProperties.Map().Lookup("statusCode")
 	status, _ := v.Int()
 	return status
 }
@@ -116,6 +120,9 @@ func (c *busClient) refusal(address string, properties frame.Map) frame.Conditio
 	})
 	detach := await[*frame.Detach](c)
 	c.send(0, &frame.Detach{Handle: sendingLink, Closed: true})
+	if detach.Error.Info == nil {
+		c.Error("an error lacks its info, which the SDK for Python reads")
+	}
 	return detach.Error.Condition
 }
 
@@ -169,7 +176,8 @@ func (b *broker) lockedMessage() (*busClient, *frame.Transfer) {
 	c.post(1, early, "job")
 	c.discharge(early, false)
 	c.accepted()
-	c.attach(&frame.Attach{Name: "r", Handle: receivingLink, Role: frame.Receiver, ReceiverSettleMode: frame.ReceiverSecond, Source: &frame.Source{Address: "in", ExpiryPolicy: frame.ExpireSessionEnd}})
+	source := &frame.Source{Address: "in", ExpiryPolicy: frame.ExpireSessionEnd}
+	c.attach(&frame.Attach{Name: "r", Handle: receivingLink, Role: frame.Receiver, ReceiverSettleMode: frame.ReceiverSecond, MaxMessageSize: 1, Source: source})
 	c.credit(receivingLink, 0, 1, false)
 	return c, await[*frame.Transfer](c)
 }
@@ -227,14 +235,15 @@ func TestTransactionsOfTheDialect(t *testing.T) {
 	}
 }
 
-// TestDialectTakesWhatOtherSDKsSend has a described property and a long time to live from .NET, and strings as keys from Java.
+// TestDialectTakesWhatOtherSDKsSend has a described property and a long time to live from .NET, strings as keys from Java, and a section
+// out of order and a low max-message-size from Python.
 func TestDialectTakesWhatOtherSDKsSend(t *testing.T) {
 	c, first := startBus(t, defaults()).lockedMessage()
 	const year = 366 * 24 * 3_600_000
 	span := frame.AppendLong(frame.AppendSymbol(append(frame.AppendString(nil, "span"), 0), "com.microsoft:timespan"), 1)
 	m := (&frame.Header{TTL: frame.Some[uint32](math.MaxUint32)}).Append(nil)
 	m = (&frame.Properties{CreationTime: frame.Some[int64](1), AbsoluteExpiryTime: frame.Some[int64](1 + year)}).Append(m)
-	c.transfer(1, c.next, frame.AppendData(frame.AppendMapSection(m, frame.CodeApplicationProperties, span), nil))
+	c.transfer(1, c.next, frame.AppendMapSection(frame.AppendData(m, nil), frame.CodeApplicationProperties, span))
 	c.next++
 	c.accepted()
 	changed := frame.AppendString(frame.AppendString(nil, "changed"), "yes")
@@ -250,6 +259,30 @@ func TestDialectTakesWhatOtherSDKsSend(t *testing.T) {
 	}
 	if lives := got.Properties.AbsoluteExpiryTime.Value - got.Properties.CreationTime.Value; lives != year {
 		t.Errorf("the message lives for %d ms, want %d", lives, year)
+	}
+}
+
+func TestRequestHasTheSessionOfItsLink(t *testing.T) {
+	b := startBus(t, defaults())
+	b.queue("sessions", object.Arguments{object.ExclusiveGroups: true})
+	c := b.busClient()
+	c.putToken("", signature("", emulatorKey, time.Hour))
+	c.attachNode(managementLink, "sessions/$management")
+	c.sender(sendingLink, "sessions")
+	for _, id := range []string{"a", "b", "b"} {
+		c.transfer(sendingLink, c.next, frame.AppendData((&frame.Properties{GroupID: []byte(id)}).Append(nil), nil))
+		c.next++
+		c.accepted()
+	}
+	filter := frame.AppendString(frame.AppendSymbol(nil, frame.SessionFilter), "b")
+	c.attach(&frame.Attach{Name: "r", Handle: receivingLink, Role: frame.Receiver, Source: &frame.Source{Address: "sessions", Filter: filter, ExpiryPolicy: frame.ExpireSessionEnd}})
+	peek := frame.AppendMap(nil, frame.AppendInt(frame.AppendString(nil, "message-count"), 9))
+	for link, want := range map[string]int{"r": 2, "other": 3} {
+		response := c.ask(c.requestTo(managementLink, peek, "operation", "com.microsoft:peek-message", "associated-link-name", link))
+		body, _ := response.Sections.Body.Value().Map()
+		if messages, _ := body.Lookup("messages"); messages.Len() != want {
+			t.Errorf("a peek for the link %q shows %d messages, want %d", link, messages.Len(), want)
+		}
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 // writer returns the writer of the outcomes of deliveries that the peer sent; mu is held.
 func (s *session) writer() outcome.Writer {
-	w := outcome.Writer{Session: s, Channel: s.channel, MaxFrame: s.conn.maxSent}
+	w := outcome.Writer{Session: s, Channel: s.channel, MaxFrame: s.conn.maxSent, Whole: s.conn.dialect != nil}
 	if !s.closed {
 		w.Out = s.conn.Out
 	}

@@ -348,7 +348,12 @@ func (l *incoming) begin(t *frame.Transfer) error {
 func (l *incoming) receive(d *delivery, payload []byte, owned bool) error {
 	s := l.session
 	id, settled := d.id, d.settled
-	if err := s.conn.scan.Scan(payload, l.limits(d)); err != nil {
+	if l.entity != nil {
+		var err error
+		if payload, err = servicebus.Scan(&s.conn.scan, payload, l.limits(d)); err != nil {
+			return err
+		}
+	} else if err := s.conn.scan.Scan(payload, s.conn.limits()); err != nil {
 		return err
 	}
 	kind := l.node.Kind

@@ -139,8 +139,12 @@ func (c *connection) sendOpen() {
 	} {
 		properties = frame.AppendString(frame.AppendSymbol(properties, p[0]), p[1])
 	}
+	maxFrame := c.Config.AMQP.FrameMaxBytes
+	if c.dialect != nil { // uAMQP fails to send frames that are larger than those it takes
+		maxFrame = c.maxSent
+	}
 	c.send(0, &frame.Open{
-		ContainerID: "turnstone-" + c.endpoint.Hub.Incarnation(), MaxFrameSize: uint32(c.Config.AMQP.FrameMaxBytes),
+		ContainerID: "turnstone-" + c.endpoint.Hub.Incarnation(), MaxFrameSize: uint32(maxFrame),
 		ChannelMax: uint16(c.maxChannels() - 1), IdleTimeout: uint32(c.announcedIdle()),
 		OfferedCapabilities: offered, Properties: properties,
 	})

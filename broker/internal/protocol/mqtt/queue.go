@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -236,7 +237,10 @@ func (q *queueConsumer) append(dst []byte, d *queue.Delivery) []byte {
 	}
 	m := *d.Message
 	if topic.CheckName(m.Topic(), 0) != nil {
-		m.Key = q.filter
+		if m.Key = q.filter; m.Encoding != message.MQTT {
+			m.Mapping = topic.SwapDots // which Topic reverses for any name
+			m.Key = m.Mapping.Key(q.filter)
+		}
 	}
 	var id uint16
 	f := packet.PublishFlags{}

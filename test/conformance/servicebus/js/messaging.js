@@ -89,7 +89,7 @@ describe("sender", { concurrency: true }, () => {
 
   scenario("sendMessages of AMQP bodies", async (client, queue) => {
     const name = await queue();
-    const sent = [{ bodyType: "value", body: { a: 1 } }, { bodyType: "sequence", body: [[1, 2], [3]] }, { bodyType: "data", body: Buffer.from([0, 255]) }];
+    const sent = [{ bodyType: "value", body: { a: 1 }, footer: { f: "x" } }, { bodyType: "sequence", body: [[1, 2], [3]] }, { bodyType: "data", body: Buffer.from([0, 255]) }];
     await client.createSender(name).sendMessages(sent);
     const got = await receive(client.createReceiver(name), sent.length);
     got.forEach((m, i) => has(m._rawAmqpMessage, sent[i]));

@@ -28,10 +28,11 @@ func (e *Error) Error() string { return string(e.Condition) + ": " + e.Text }
 // maxDescription is how many bytes of a description fit into the smallest frame, beside a performative and a condition.
 const maxDescription = frame.MinMax - 160
 
-// Wire returns the error as a performative carries it, with as much of its text as fits into the smallest frame.
+// Wire returns the error as a performative carries it, with as much of its text as fits into the smallest frame. It has an empty
+// info, since Microsoft's SDK for Python fails on an error without one.
 func (e *Error) Wire() *frame.Error {
 	text := mapping.Text(e.Text)
-	return &frame.Error{Condition: e.Condition, Description: strings.ToValidUTF8(text[:min(len(text), maxDescription)], "")}
+	return &frame.Error{Condition: e.Condition, Description: strings.ToValidUTF8(text[:min(len(text), maxDescription)], ""), Info: frame.Map{}}
 }
 
 func errorf(s frame.Scope, c frame.Condition, format string, args ...any) *Error {

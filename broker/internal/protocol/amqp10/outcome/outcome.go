@@ -59,6 +59,7 @@ type Writer struct {
 	Out      *outbox.Outbox // nil when the session has ended
 	Channel  uint16
 	MaxFrame int
+	Whole    bool // a disposition has all its fields, for which it must be batchable
 }
 
 // Send sends the outcome of deliveries.
@@ -69,7 +70,7 @@ func (w Writer) Send(ids IDs, state frame.State) {
 }
 
 func (w *Writer) append(dst []byte, ids IDs, state frame.State) []byte {
-	p := frame.Disposition{Role: frame.Receiver, First: ids.First, Settled: !ids.Second, State: state}
+	p := frame.Disposition{Role: frame.Receiver, First: ids.First, Settled: !ids.Second, State: state, Batchable: w.Whole}
 	if ids.Last != ids.First {
 		p.Last = frame.Some(ids.Last)
 	}

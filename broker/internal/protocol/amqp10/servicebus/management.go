@@ -37,6 +37,7 @@ type call struct {
 	fields
 	entity      *namespace.Entity
 	transaction *Transaction // nil outside one
+	link        string       // the name of the receiver or sender for which it is made; empty for none
 }
 
 // An operation checks a call on the reader, and returns its job.
@@ -78,7 +79,8 @@ func (n *Node) Begin(r *Request, t *Transaction) (Job, error) {
 		return nil, err
 	}
 	body, _ := r.body.Map()
-	return op.begin(&call{Node: n, fields: fields(body), entity: e, transaction: t})
+	link, _ := r.properties.text("associated-link-name")
+	return op.begin(&call{Node: n, fields: fields(body), entity: e, transaction: t, link: link})
 }
 
 func (c *call) source() (*Source, error) { return c.client.sourceOf(c.address, c.entity) }

@@ -39,14 +39,6 @@ func (f form) messages(all []queue.Peeked, whole bool) frame.Map {
 	return frame.AppendList(key(nil, "messages"), list)
 }
 
-// sessionID returns the session that the request names; nil for none.
-func (c *call) sessionID() *string {
-	if id, named := c.text("session-id"); named {
-		return &id
-	}
-	return nil
-}
-
 // peek shows the messages of a source, or the scheduled messages of a topic.
 func (c *call) peek() (Job, error) {
 	var q *hub.Queue
@@ -64,11 +56,12 @@ func (c *call) peek() (Job, error) {
 		return nil, invalid("'message-count' must be at least 1.")
 	}
 	omitsBody, _ := c.get("omit-message-body").Bool()
+	session := c.sessionID(q)
 	return func() Response {
 		if q == nil {
 			return noContent
 		}
-		found, err := peek(q, queue.View{From: uint64(max(from, 0)), Count: int(min(count, maxPeeked))}, c.sessionID())
+		found, err := peek(q, queue.View{From: uint64(max(from, 0)), Count: int(min(count, maxPeeked))}, session)
 		if err == nil && len(found) == 0 {
 			return noContent
 		}
@@ -107,8 +100,9 @@ func (c *call) deleteMessages() (Job, error) {
 	if !limited {
 		before = math.MaxInt64
 	}
+	session := c.sessionID(s.Queue)
 	return func() Response {
-		deleted, err := deleteOldest(s.Queue, int(min(count, maxDeleted)), before, c.sessionID())
+		deleted, err := deleteOldest(s.Queue, int(min(count, maxDeleted)), before, session)
 		if err == nil && deleted == 0 {
 			return noContent
 		}

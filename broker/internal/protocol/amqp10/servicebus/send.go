@@ -141,7 +141,8 @@ const maxIDBytes = 512
 // accept converts a message: it is durable, has an ID and the time at which it is enqueued, and lives for at most the entity's time.
 func (t *Target) accept(to *accepted, encoded []byte, now int64, ticket uint64) error {
 	var in frame.Message
-	if err := in.Scan(encoded, t.client.Limits); err != nil {
+	encoded, err := Scan(&in, encoded, t.client.Limits)
+	if err != nil {
 		return invalid("The message cannot be decoded: %v", err)
 	}
 	p, sent := in.Properties, in.Sections.MessageAnnotations.Map()

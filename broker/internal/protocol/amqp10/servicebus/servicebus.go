@@ -25,6 +25,7 @@ type Client struct {
 
 	grants   map[string]*sas.Grant // by their paths
 	sessions map[sessionKey]uint64 // the secrets of the sessions that its links have locked
+	byLink   map[sessionKey]string // their IDs, with the names of the links as keys
 }
 
 type sessionKey struct {
@@ -180,15 +181,16 @@ func unauthorized(a Address, right sas.Right) error {
 }
 
 // HoldSession records that a link of the client has locked a session.
-func (c *Client) HoldSession(q *hub.Queue, l hub.GroupLock) {
+func (c *Client) HoldSession(link string, q *hub.Queue, l hub.GroupLock) {
 	if c.sessions == nil {
-		c.sessions = make(map[sessionKey]uint64)
+		c.sessions, c.byLink = make(map[sessionKey]uint64), make(map[sessionKey]string)
 	}
-	c.sessions[sessionKey{q, l.Group}] = l.Secret
+	c.sessions[sessionKey{q, l.Group}], c.byLink[sessionKey{q, link}] = l.Secret, l.Group
 }
 
 // DropSession is the reverse of HoldSession.
-func (c *Client) DropSession(q *hub.Queue, l hub.GroupLock) {
+func (c *Client) DropSession(link string, q *hub.Queue, l hub.GroupLock) {
+	delete(c.byLink, sessionKey{q, link})
 	if key := (sessionKey{q, l.Group}); c.sessions[key] == l.Secret {
 		delete(c.sessions, key)
 	}

@@ -8,16 +8,28 @@ import (
 
 // The operations on sessions. All but the list need a link of the same connection that has locked the session.
 
-// session returns the session that the request names, with the secret of its lock.
-func (c *call) session(s *Source) (id string, secret uint64, err error) {
+// sessionID returns the session of the request; nil for none. The SDK for Go often names only the link that has locked it.
+func (c *call) sessionID(q *hub.Queue) *string {
 	id, named := c.text("session-id")
-	if !named || !s.HasSessions {
-		return "", 0, notAllowed("The request needs a 'session-id', and an entity that requires sessions.")
+	if !named {
+		id, named = c.client.byLink[sessionKey{q, c.link}]
 	}
-	if secret = c.client.sessions[sessionKey{s.Queue, id}]; secret == 0 {
+	if !named {
+		return nil
+	}
+	return &id
+}
+
+// session returns the session of the request, with the secret of its lock.
+func (c *call) session(s *Source) (id string, secret uint64, err error) {
+	named := c.sessionID(s.Queue)
+	switch {
+	case !s.HasSessions || named == nil && c.link == "":
+		return "", 0, notAllowed("The request needs a 'session-id', and an entity that requires sessions.")
+	case named == nil || c.client.sessions[sessionKey{s.Queue, *named}] == 0:
 		return "", 0, ErrSessionLockLost
 	}
-	return id, secret, nil
+	return *named, c.client.sessions[sessionKey{s.Queue, *named}], nil
 }
 
 // inSession returns the job that runs a function with the source and the session of the request.
