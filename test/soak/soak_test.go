@@ -21,6 +21,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/test/churn"
+	"github.com/turnstone-mq/turnstone/test/jobs"
 )
 
 var (
@@ -35,7 +36,7 @@ var (
 	endings   = flag.String("soak.endings", "kill,term,power", "how processes end, separated by commas")
 )
 
-// ordinaryRun is the length from which a run must replace members of every kind of churn.
+// ordinaryRun is the length from which a run must replace members of every kind of churn, and get jobs done.
 const ordinaryRun = 30 * time.Second
 
 // soak is the work with one seed and one data directory.
@@ -44,6 +45,7 @@ type soak struct {
 	rng             *rand.Rand
 	random          func() *rand.Rand // makes one for a workload
 	churn           []*churn.Client
+	jobs            *jobs.Ledger // nil without that workload
 	hasGuest        bool
 	broker          *broker
 	faults          *faults
@@ -70,6 +72,9 @@ func listed(names *string, name string) bool {
 // has reports whether a feature takes part.
 func (s *soak) has(feature string) bool { return !listed(off, feature) }
 
+// wanted reports whether a workload takes part.
+func wanted(name string) bool { return (*only == "" || listed(only, name)) && !listed(off, name) }
+
 func TestSoak(t *testing.T) {
 	if *program == "" {
 		*program = filepath.Join(t.TempDir(), "turnstone")
@@ -82,18 +87,22 @@ func TestSoak(t *testing.T) {
 		first = uint64(time.Now().Unix())
 	}
 	until := time.Now().Add(*duration)
-	replaced := churn.Counts{}
+	replaced, done := churn.Counts{}, jobs.Counts{}
 	for n := first; time.Now().Before(until) && !t.Failed(); n++ {
-		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced) })
+		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done) })
 	}
 	t.Logf("replacements: %v", replaced)
 	if err := replaced.Check(); err != nil && *duration >= ordinaryRun && !t.Failed() {
 		t.Error(err)
 	}
+	t.Logf("jobs: %v", done)
+	if err := done.Check(); err != nil && wanted("jobs") && *duration >= ordinaryRun && !t.Failed() {
+		t.Error(err)
+	}
 }
 
-// run works with one seed for so long, and adds the replacements of its churn to the counts.
-func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts) {
+// run works with one seed for so long, and adds the replacements of its churn and the operations of its jobs to the counts.
+func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts) {
 	s := newSoak(t, seed)
 	workloads := s.workloads()
 	for until := time.Now().Add(long); time.Now().Before(until) && !s.faults.any(); {
@@ -103,6 +112,9 @@ func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts) {
 		s.life(workloads, 0)
 	}
 	replaced.Add(s.churn...)
+	if s.jobs != nil {
+		done.Add(s.jobs)
+	}
 	for _, n := range s.faults.notes {
 		t.Log(n)
 	}
@@ -145,7 +157,6 @@ func newSoak(t *testing.T, seed uint64) *soak {
 }
 
 func (s *soak) workloads() (all []workload) {
-	wanted := func(name string) bool { return (*only == "" || listed(only, name)) && s.has(name) }
 	add := func(name string, make func(n int) workload) {
 		if !wanted(name) {
 			return
@@ -172,6 +183,9 @@ func (s *soak) workloads() (all []workload) {
 	}
 	for _, c := range s.churn {
 		all = append(all, &churner{history{name: c.Name, soak: s}, c})
+	}
+	if wanted("jobs") {
+		all = append(all, newWorkers(s))
 	}
 	return all
 }
