@@ -126,15 +126,17 @@ func (r *round) begin() error {
 	return steps(found, start)
 }
 
+// startMQTT starts the clients that an older feature level does not serve, and the churn.
 func (r *round) startMQTT() error {
 	err := r.clients.StartMQTT(r.ctx)
-	if r.churnFrom = r.history.Now(); err == nil && r.injectedBug == "" { // the churn would delay the finding of an injected bug
-		r.clients.StartChurn(r.ctx)
+	if r.churnFrom = r.history.Now(); err != nil || r.injectedBug != "" { // more clients would delay the finding of an injected bug
+		return err
 	}
-	return err
+	r.clients.StartChurn(r.ctx)
+	return r.clients.StartJobs(r.ctx)
 }
 
-// stopClients stops the clients, and counts the replacements of the churn. In a round of ordinary length each kind must have some.
+// stopClients stops the clients, and counts the work of the churn and the jobs. In a round of ordinary length they must have done some.
 func (r *round) stopClients() error {
 	ordinary := r.history.Now()-r.churnFrom >= churnTime
 	if err := r.clients.Stop(r.ctx); err != nil {
@@ -145,7 +147,12 @@ func (r *round) stopClients() error {
 	for kind, n := range replaced {
 		r.counts["replacements of "+string(kind)] = n
 	}
-	if err := replaced.Check(); err != nil && ordinary {
+	done := r.clients.Jobs()
+	fmt.Fprintf(r.output, "  jobs: %v\n", done)
+	for name, n := range done {
+		r.counts["jobs: "+name] = n
+	}
+	if err := errors.Join(replaced.Check(), done.Check()); err != nil && ordinary && r.injectedBug == "" {
 		r.history.Violate(history.ExpectationFailed, err.Error())
 	}
 	return nil

@@ -21,10 +21,11 @@ import (
 
 // The ports of each node. Clients reach them by the node's loopback device, on which the default user may log in.
 const (
-	AMQPPort  = 5672
-	MQTTPort  = 1883
-	adminPort = 15672
-	peerPort  = 25671
+	AMQPPort       = 5672
+	ServiceBusPort = 5300
+	MQTTPort       = 1883
+	adminPort      = 15672
+	peerPort       = 25671
 )
 
 // User and Password log in the default user, and the administrator that the workload puts in its place.
@@ -35,7 +36,7 @@ const diskBytes = 512 << 20
 // configuration has small segments and a short log, so that seconds suffice for compactions and snapshots.
 const configuration = `
 dataDir: %q
-listeners: ["peer://%s", "amqp://127.0.0.1:%d", "mqtt://127.0.0.1:%d", "http://127.0.0.1:%d"]
+listeners: ["peer://%s", "amqp://127.0.0.1:%d", "mqtt://127.0.0.1:%d", "http://127.0.0.1:%d"%s]
 cluster: {name: %q, certificates: %q, maxLagBytes: 4194304}
 storage: {segmentBytes: 1048576, shards: %d}
 auth: {anonymous: always}
@@ -64,10 +65,6 @@ func newNode(c *Cluster, name string, host *network.Host) (*Node, error) {
 	if err := host.Mount(n.disk, diskBytes); err != nil {
 		return nil, err
 	}
-	text := fmt.Appendf(nil, configuration, n.dataDir(), n.peerAddress(), AMQPPort, MQTTPort, adminPort, name, c.path("certificates"), c.options.Shards)
-	if err := os.WriteFile(n.configPath(), text, 0o600); err != nil {
-		return nil, err
-	}
 	// A kept connection would fail the first request to the next process.
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return host.Dial(ctx, adminPort) }}
 	track := request.Tracker(func(what string) func() { return c.options.History.Ask(name, what) })
@@ -77,6 +74,17 @@ func newNode(c *Cluster, name string, host *network.Host) (*Node, error) {
 		Wrap: func(http.RoundTripper) http.RoundTripper { return track.Transport(transport) },
 	})
 	return n, err
+}
+
+// configure writes the configuration for the node's version. The program of an earlier release may not know Service Bus.
+func (n *Node) configure() error {
+	var listener, settings string
+	if n.version.Binary == "" {
+		listener, settings = fmt.Sprintf(`, "sb://127.0.0.1:%d"`, ServiceBusPort), "serviceBus: {emulatorKey: loopback}\n"
+	}
+	c := n.cluster
+	text := fmt.Appendf(nil, configuration, n.dataDir(), n.peerAddress(), AMQPPort, MQTTPort, adminPort, listener, n.Name, c.path("certificates"), c.options.Shards)
+	return os.WriteFile(n.configPath(), append(text, settings...), 0o600)
 }
 
 func (n *Node) String() string      { return n.Name }

@@ -74,6 +74,9 @@ func (n *Node) logPath() string { return n.cluster.path(n.Name + ".log") }
 // Restart kills the node's process, if it has one, and starts another.
 func (n *Node) Restart(l Launch) error {
 	n.Kill()
+	if err := n.configure(); err != nil {
+		return err
+	}
 	log, err := os.OpenFile(n.logPath(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err

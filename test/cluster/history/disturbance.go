@@ -74,6 +74,13 @@ func (h *History) Skew() {
 	h.skewedFrom = min(h.skewedFrom, h.Now())
 }
 
+// Skewed reports whether Skew was called.
+func (h *History) Skewed() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.skewedFrom != Never
+}
+
 // mayHaveTimedOut reports whether a request that fails at a time may have waited through a loss of the majority, and through another
 // fault right after it.
 func (h *History) mayHaveTimedOut(at Time) bool {

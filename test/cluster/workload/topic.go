@@ -16,8 +16,8 @@ const (
 	news        = "news"
 	wills       = "wills"
 	later       = "later"
-	jobs        = "jobs"
-	workers     = "$share/workers/" + jobs
+	tasks       = "tasks"
+	workers     = "$share/workers/" + tasks
 )
 
 func onTopic(topic string, qos uint8) route { return route{key: topic, topic: topic, qos: qos} }
@@ -31,7 +31,7 @@ func newDevices() []*device {
 		{id: "device-5-qos2", version: packet.V5, route: onTopic(exactlyOnce, 2), topics: []string{exactlyOnce}},
 		{id: "observer", version: packet.V5, route: delayed, topics: []string{later, wills}},
 		// The group always has this member, so none of its messages may be dropped.
-		{id: "foreman", version: packet.V311, route: onTopic(jobs, 1), topics: []string{jobs}, group: workers},
+		{id: "foreman", version: packet.V311, route: onTopic(tasks, 1), topics: []string{tasks}, group: workers},
 	}
 }
 
@@ -48,7 +48,7 @@ func (w *Workload) topicClients(home int) []client {
 		mqttClient("MQTT publisher of QoS 0 to news", publish(openMQTT, prompt(onTopic(news, 0)))),
 		mqttClient("MQTT publisher of QoS 1 to news", publish(openMQTT, prompt(onTopic(news, 1)))),
 		amqpClient("0-9-1 publisher to news", publish(open091, prompt(route{exchange: "amq.topic", key: news, topic: news, qos: 1}))),
-		mqttClient("MQTT publisher to jobs", publish(openMQTT, onTopic(jobs, 1))),
+		mqttClient("MQTT publisher to tasks", publish(openMQTT, onTopic(tasks, 1))),
 		mqttClient("MQTT listener", w.listen(fmt.Sprint("listener-", home))),
 		mqttClient("MQTT witness", witness),
 		mqttClient("MQTT worker", share),

@@ -132,7 +132,7 @@ func (w *Workload) declare(ctx context.Context) error {
 	})))
 }
 
-// Drain acknowledges all messages after Stop, and checks that the exclusive names are free.
+// Drain acknowledges all messages after Stop, compares the work queues with their ledger, and checks that the exclusive names are free.
 func (w *Workload) Drain(ctx context.Context) error {
 	for _, q := range queues {
 		if err := w.drain(ctx, q.Name); err != nil {
@@ -140,6 +140,9 @@ func (w *Workload) Drain(ctx context.Context) error {
 		}
 	}
 	if err := w.drainDevices(ctx); err != nil {
+		return err
+	}
+	if err := w.inspectJobs(ctx); err != nil {
 		return err
 	}
 	return w.once(ctx, amqpClient("claim each exclusive name", with091(w.claimAll)))
