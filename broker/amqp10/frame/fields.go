@@ -376,13 +376,20 @@ func (f *fields) mapping(name string) Map {
 // symbolMap reads a map whose keys are symbols. 2 §2.8.13
 func (f *fields) symbolMap(name string) Map {
 	m := f.mapping(name)
-	for c := (cursor{src: m}); len(c.src) > 0; {
-		if k := c.unchecked(); k.Kind() != KindSymbol || k.Described() {
-			f.fail(DecodeError, "%s of %s has a key that is no symbol", name, f.of)
-		}
-		c.unchecked()
+	if !m.HasSymbolKeys() {
+		f.fail(DecodeError, "%s of %s has a key that is no symbol", name, f.of)
 	}
 	return m
+}
+
+// HasSymbolKeys reports whether all keys are symbols without a descriptor.
+func (m Map) HasSymbolKeys() bool {
+	for c := (cursor{src: m}); len(c.src) > 0; c.unchecked() {
+		if k := c.unchecked(); k.Kind() != KindSymbol || k.Described() {
+			return false
+		}
+	}
+	return true
 }
 
 // error reads an error; nil when absent.

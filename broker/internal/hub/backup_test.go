@@ -24,6 +24,19 @@ func (b *bench) askForBackup() *httptest.ResponseRecorder {
 	return w
 }
 
+// restoredDisk returns a disk with the journal of a backup, for open.
+func (b *bench) restoredDisk() vfs.FS {
+	disk := vfs.NewMemory()
+	_, err := backup.Extract(b.askForBackup().Body, disk, "data", nil)
+	check(b.T, err)
+	names, err := disk.List("data/journal")
+	check(b.T, err)
+	for _, name := range names {
+		check(b.T, disk.Rename("data/journal/"+name, "data/"+name))
+	}
+	return disk
+}
+
 // backUp asks a node for a backup. It returns the response, and the manifest and the journal of the archive in it.
 func (n *failoverNode) backUp() (w *httptest.ResponseRecorder, m backup.Manifest, journal string) {
 	if w = n.askForBackup(); w.Code != http.StatusOK {

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -112,7 +111,7 @@ func TestWorkQueueSurvivesRestarts(t *testing.T) {
 	for _, from := range []string{"log", "checkpoint", "backup"} {
 		t.Run(from, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fs := vfs.NewMemory()
+				var fs vfs.FS = vfs.NewMemory()
 				b := open(t, fs, small())
 				b.raiseToLocks()
 				work := b.queue("q", object.QueueSpec{Durable: true, Arguments: workArguments(nil)}).Work()
@@ -133,9 +132,7 @@ func TestWorkQueueSurvivesRestarts(t *testing.T) {
 				case "checkpoint":
 					b.hub.Storage().Checkpoint()
 				case "backup":
-					fs = vfs.NewMemory()
-					_, err := backup.Extract(b.askForBackup().Body, fs, "data", nil)
-					check(t, err)
+					fs = b.restoredDisk()
 				}
 				b.close()
 

@@ -71,6 +71,9 @@ func (s *session) hasHandle(h uint32) bool {
 
 // attach claims the terminus for an attach of a size, and attaches a link of the right kind to it.
 func (s *session) attach(a *frame.Attach, size int) error {
+	if s.conn.dialect == nil && !a.Properties.HasSymbolKeys() {
+		return fault.Session(frame.DecodeError, "properties of attach has a key that is no symbol")
+	}
 	if a.Role == frame.Sender && a.Coordinator == nil && a.Target == nil {
 		return fault.Link(frame.InvalidField, "attach of a sender without a target")
 	}

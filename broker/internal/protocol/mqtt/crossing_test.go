@@ -56,6 +56,29 @@ func TestMessagesOfAMQP(t *testing.T) {
 	s.expect(`publish last "x" qos=1 id=2`)
 }
 
+func TestMessageWithoutTopicHasTheNameOfItsQueue(t *testing.T) {
+	b := newBroker(t)
+	v, a := b.other()
+	if _, err := v.Queues.Declare(t.Context(), a, hub.QueueDeclaration{Name: "a/b.c"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := v.Exchanges.Bind(t.Context(), a, hub.Binding{Source: "amq.fanout", Destination: "a/b.c"}); err != nil {
+		t.Fatal(err)
+	}
+	s := b.connected("s", true)
+	s.subscribe("$queue/a/b.c", 0)
+	p := v.NewPublisher(hub.PublisherOptions{Access: a, Origin: b.hub.NewOrigin(), Encoding: message.AMQP091})
+	r, err := p.Route([]byte("amq.fanout"), nil)
+	if err == nil {
+		_, err = p.Publish(r, &message.Message{Exchange: r.Exchange, Encoding: message.AMQP091, Payload: []byte("x")}, nil, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Flush()
+	s.expect(`publish $queue/a/b.c "x"`)
+}
+
 // TestRefusedMessage: a message that a full queue refuses is not acknowledged, nor is a later one; an earlier one
 // is, and the connection ends. [MQTT-4.8.0-2]
 func TestRefusedMessage(t *testing.T) {

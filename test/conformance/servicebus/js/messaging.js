@@ -92,7 +92,7 @@ describe("sender", { concurrency: true }, () => {
     const sent = [{ bodyType: "value", body: { a: 1 }, footer: { f: "x" } }, { bodyType: "sequence", body: [[1, 2], [3]] }, { bodyType: "data", body: Buffer.from([0, 255]) }];
     await client.createSender(name).sendMessages(sent);
     const got = await receive(client.createReceiver(name), sent.length);
-    got.forEach((m, i) => has(m._rawAmqpMessage, sent[i]));
+    got.forEach((m, i) => has({ ...m._rawAmqpMessage, body: m.body }, sent[i]));
   });
 
   scenario("createMessageBatch", async (client, queue) => {

@@ -22,10 +22,8 @@ func Of(state frame.State) (o queue.Outcome, annotations frame.Map, err error) {
 	case frame.CodeModified:
 		var m frame.Modified
 		err := m.Decode(state)
-		for k := range m.MessageAnnotations.All() {
-			if k.Kind() != frame.KindSymbol || k.Described() {
-				return queue.Release, nil, fault.Session(frame.DecodeError, "message-annotations of modified has a key that is no symbol")
-			}
+		if !m.MessageAnnotations.HasSymbolKeys() {
+			return queue.Release, nil, fault.Session(frame.DecodeError, "message-annotations of modified has a key that is no symbol")
 		}
 		o := queue.Release
 		switch {
