@@ -41,7 +41,7 @@ func TestServiceBusDialect(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer response.Body.Close()          //nolint:errcheck // it was read
+		defer response.Body.Close()
 		body, _ := io.ReadAll(response.Body) // the caller compares what has come
 		return string(body)
 	}

@@ -11,6 +11,6 @@ func (l *incoming) waitsInQueue(r *hub.Route) bool {
 	c := l.session.conn
 	annotations := c.scan.Sections.MessageAnnotations.Map()
 	delay, _ := annotations.Lookup("x-opt-delivery-delay")
-	also, _ := mapping.ExtraKeysAMQP10(annotations) //nolint:errcheck // the route was made of them
+	also, _ := mapping.ExtraKeysAMQP10(annotations) // the route was made of them
 	return r.Exchange == "" && len(also) == 0 && mapping.Milliseconds(delay) <= 0 && c.Host.Queues.Schedules(r.Key)
 }

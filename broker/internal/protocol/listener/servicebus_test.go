@@ -59,7 +59,7 @@ func answerTo(conn net.Conn, line string, headers ...string) string {
 	if err != nil {
 		return err.Error()
 	}
-	defer response.Body.Close()          //nolint:errcheck // it was read
+	defer response.Body.Close()
 	body, _ := io.ReadAll(response.Body) // the caller compares what has come
 	return fmt.Sprint(response.StatusCode, " ", string(body))
 }
