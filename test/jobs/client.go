@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A Client sends jobs, and works on those of all clients of its ledger. One goroutine has it at a time.
+// A Client sends jobs, and works on the jobs of all clients of its ledger. One goroutine has it at a time.
 type Client struct {
 	Name   string // also begins the IDs of its messages
 	ledger *Ledger

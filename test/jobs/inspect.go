@@ -93,7 +93,7 @@ func (c *connection) listSession(found *contents, name string) error {
 	}
 }
 
-// listSource adds the messages of a source, or only those of a session unless that is empty.
+// listSource adds the messages of a source, or only one session's messages if a session is named.
 func (c *connection) listSource(found *contents, s source, session string) error {
 	const pageSize = 250
 	for from := int64(0); ; {

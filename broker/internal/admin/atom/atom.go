@@ -45,7 +45,7 @@ type Handler struct {
 // New returns a handler.
 func New(o Options) *Handler { return &Handler{o, time.Now()} }
 
-// statuses are those of all responses.
+// statuses lists the status codes that responses can have.
 var statuses = [...]int{
 	http.StatusOK, http.StatusCreated, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
 	http.StatusMethodNotAllowed, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusInternalServerError, http.StatusServiceUnavailable,

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// The types of nodes of JSON beside those of values.
+// The types of JSON nodes that are no plain values.
 const objectType, arrayType = "object", "array"
 
 // toUTF8 returns a text without its byte order mark. Windows PowerShell writes UTF-16.

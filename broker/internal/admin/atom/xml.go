@@ -58,7 +58,7 @@ const (
 	maxNodes     = 4096
 )
 
-// decodeXML returns the root of a document. It refuses a DTD, and so knows no entities but those of XML itself.
+// decodeXML returns the root of a document. It refuses a DTD, and so knows only XML's predefined entities.
 func decodeXML(r io.Reader) (*node, error) {
 	body, err := io.ReadAll(r)
 	if err != nil {

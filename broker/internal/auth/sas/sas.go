@@ -61,7 +61,7 @@ func New(o Options) *Verifier {
 func (v *Verifier) SetAudit(l *audit.Log) { v.audit.Store(l) }
 
 // Verify returns what a shared access signature or a JSON Web Token grants at an audience, which is a URI or a path. The credentials have
-// the peer's origin; their VirtualHost, if set, is the only one that the peer may enter. The errors are those of
+// the peer's origin; their VirtualHost, if set, is the only one that the peer may enter. It returns the same errors as
 // auth.Authority.Authenticate: their texts are for the peer, and auth.Reason is for the log.
 func (v *Verifier) Verify(ctx context.Context, c auth.Credentials, token, audience string) (g *Grant, err error) {
 	c = originOf(c)

@@ -39,7 +39,7 @@ type Sources struct {
 	Secret func() uint64 // returns one that no earlier lock had, under any leader
 }
 
-// locks are those of a queue's items.
+// locks holds the locks of a queue's items.
 type locks struct {
 	byID map[uint64]*lock // nil while there are none
 	ends timeline
@@ -110,7 +110,7 @@ func (q *Queue) unlock(id uint64) {
 	}
 }
 
-// maxKeptLocks is how many locks a queue may have for those of a consumer to outlast it. Otherwise one client could lock any backlog.
+// maxKeptLocks is the number of locks in a queue above which they end with their consumer. Otherwise one client could lock any backlog.
 const maxKeptLocks = 100_000
 
 // keepLocks moves the deliveries of a consumer that leaves into their locks. Those that its owner has not passed on are undone.

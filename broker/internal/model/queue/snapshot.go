@@ -94,7 +94,7 @@ func (s *Snapshot) Select(wanted func(first, last uint64) bool) *Snapshot {
 	return selected
 }
 
-// Blocks calls write for each block of the items, for RestoreBlock in the same order: that of IDs, level by level, and then
+// Blocks calls write for each block of the items, for RestoreBlock in the same order: by ID, level by level, and then
 // those that are aside.
 func (s *Snapshot) Blocks(write func([]byte)) {
 	for i := range s.levels {

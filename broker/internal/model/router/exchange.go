@@ -14,7 +14,7 @@ type exchange[T comparable] struct {
 	alternate string               // empty for none
 	index     index[T]             // of the bindings that begin here
 	out       int                  // how many there are
-	onward    list[T]              // those of them that end at an exchange
+	onward    list[T]              // the ones that end at an exchange
 	rules     int                  // how many of them have a rule that depends on the message
 	sieves    map[string]*sieve[T] // by key; see rule.go
 }

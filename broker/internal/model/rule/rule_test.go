@@ -17,7 +17,7 @@ import (
 
 // Scenarios are text: commands, a line "----", their output, a blank line. Each command is echoed with its result.
 //
-//	message JSON      a table like that of x-filter-equals, for the rest of the block
+//	message JSON      a table as in x-filter-equals, for the rest of the block
 //	parameters JSON   for the rest of the block
 //	sql TEXT | jms TEXT | equals JSON | action TEXT | arguments JSON
 func TestScenarios(t *testing.T) {

@@ -51,7 +51,7 @@ func keyword(word string) (string, bool) {
 type lexer struct {
 	text string
 	at   int
-	sql  bool // the grammar is that of SQL filters and actions
+	sql  bool // it reads the grammar of SQL filters and actions
 }
 
 func (l *lexer) next() (token, *Error) {

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// The SQL grammar is that of the rules of Azure Service Bus. Its names have the scope sys or user, and its types are checked when a
+// The SQL grammar follows the rules of Azure Service Bus. Its names have the scope sys or user, and its types are checked when a
 // message is there. Properties decide how the case of a user's name counts.
 
 // CompileSQL compiles a filter in the SQL grammar. The keys of parameters have no @. An error is an *Error.

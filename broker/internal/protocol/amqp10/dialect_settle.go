@@ -17,7 +17,7 @@ import (
 // only remembers the token of each delivery-id. The peer may also settle by a request, or let the lock expire, and tells the session
 // neither. So the oldest tokens are forgotten when there are too many.
 
-// lockedDeliveries are those of a session.
+// lockedDeliveries holds the tokens of a session's deliveries.
 type lockedDeliveries struct {
 	// Guarded by session.mu.
 	byID   map[uint32]lockedDelivery

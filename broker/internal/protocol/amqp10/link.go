@@ -18,7 +18,7 @@ type link struct {
 	detached bool // our detach was sent: everything but the peer's is ignored; owned by the reader
 	creator  bool // the joined node was made for the link
 	name     string
-	owned    string      // a queue that is deleted with the link: that of a dynamic node; empty for none
+	owned    string      // a dynamic node's queue, which is deleted with the link; empty for none
 	terminus *linkEnd    // nil for a link that was refused, and in the dialect
 	entity   *entityLink // nil except in the dialect
 

@@ -91,7 +91,7 @@ func readEntries(entries frame.Map, form uint8, to *rule.Fields) {
 	}
 }
 
-// The described types in which .NET writes times. Their numbers are ticks; those of an instant count from the year 1.
+// The described types in which .NET writes times. Their numbers are ticks, which an instant counts from the year 1.
 const (
 	symbolInstant = "com.microsoft:datetime-offset"
 	symbolSpan    = "com.microsoft:timespan"

@@ -22,14 +22,14 @@ type Definition struct {
 	Kind Kind
 	Path string // see SubscriptionPath
 	Settings
-	// Rules are those of a new subscription. Without any, it gets DefaultRule.
+	// Rules are given to a new subscription. Without any, it gets DefaultRule.
 	Rules []Rule
 	// Sender and DeadLetterSender authorize a new ForwardTo and ForwardDeadLettersTo. Nil stands for the user's own access.
 	Sender, DeadLetterSender Sender
 }
 
 const (
-	// maxPath is the size of the longest path in bytes, which is that of the longest name in the catalogue.
+	// maxPath is the size of the longest path in bytes. The catalogue allows no longer name.
 	maxPath = 255
 	// maxShortName is the length of the longest name of a subscription or a rule.
 	maxShortName = 50

@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// The folders of the hub's directory beside those of subscriptions.
+// The folders of the hub's directory. Each topic also has one for its subscriptions.
 const (
 	queueFolder = "queues"
 	topicFolder = "topics"

@@ -138,7 +138,7 @@ func (e *Entity) Times() (created, updated time.Time) {
 	return at(keyCreated), at(keyUpdated)
 }
 
-// encode returns the arguments and the metadata of some settings, except those of targets and keys. A nil value leaves an entry out.
+// encode returns the arguments and the metadata of some settings, without targets and keys. A nil value leaves an entry out.
 func (s *Settings) encode(kind Kind) (a, m object.Arguments) {
 	millis := func(d time.Duration) any { return when(d.Milliseconds() <= object.MaxMillis, d.Milliseconds()) }
 	window, size := when(s.DetectsDuplicates, millis(s.DuplicateWindow)), when(s.MaxMegabytes < Unlimited, s.MaxMegabytes*megabyte)

@@ -19,11 +19,11 @@ import (
 // notScheduled is the number of a message that was not found: it was a duplicate, or is due already. Cancelling it does nothing.
 const notScheduled = 0
 
-// A scheduleCursor lets the search of a request begin where that of the link's previous request has ended.
+// A scheduleCursor lets the search of a request begin where the link's previous search has ended.
 type scheduleCursor struct {
 	queue *hub.Queue
 	at    time.Time     // of the previous request
-	next  <-chan uint64 // gets an ID that is not above those of later messages, when that request is done
+	next  <-chan uint64 // gets a lower bound for the IDs of later messages, when that request is done
 }
 
 // maxCursorAge is how long a link may pause before its cursor is not worth using: others may have scheduled much meanwhile.
