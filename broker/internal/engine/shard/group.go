@@ -157,7 +157,7 @@ func (q groups) grant(now int64, key, secret uint64, r *shardrpc.WorkResult) err
 	return err
 }
 
-// dismissAcceptors answers the acceptors of a queue that has ended, or has another leader.
+// dismissAcceptors ends all waiting calls without a group. It runs when the queue is deleted or gets another leader.
 func (q groups) dismissAcceptors() {
 	if q.work == nil {
 		return

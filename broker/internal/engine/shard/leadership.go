@@ -102,7 +102,7 @@ func (q *Queue) takeOver(now int64) {
 	if q.unconfigured {
 		q.reconfigure(now)
 	}
-	if q.hadConsumer = q.log.Used; q.shard.service == nil || q.locks() { // otherwise the nodes report their deliveries
+	if q.hadConsumer = q.log.Used; q.shard.service == nil || q.Items().LocksAll() { // otherwise the nodes report their deliveries
 		q.Items().EndRestore()
 	}
 	q.expiry.Renew()

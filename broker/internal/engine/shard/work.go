@@ -57,12 +57,6 @@ func (q *Queue) keySource() *arguments.KeySource {
 	return &q.work.keys
 }
 
-// locks reports whether the queue locks its deliveries, which may then outlast their consumers.
-func (q *Queue) locks() bool {
-	w := q.Items().Options().Work
-	return w != nil && w.LockMillis > 0
-}
-
 // NewSecret returns the secret for a new lock of an item or a group.
 func NewSecret() uint64 { return 1 + rand.Uint64N(math.MaxUint64) }
 
@@ -136,7 +130,7 @@ func (q *Queue) Work(now int64, c *shardrpc.Call, done func(*shardrpc.Result)) {
 	}
 }
 
-// answerAction answers a call when the log has its changes.
+// An answerAction delays the result of a call until its changes are committed.
 type answerAction struct {
 	result *shardrpc.Result
 	done   func(*shardrpc.Result)

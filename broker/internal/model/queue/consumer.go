@@ -267,7 +267,7 @@ func (c *Consumer) SettleAnnotated(from, to uint64, o Outcome, of AnnotateFunc) 
 // nil if they have not changed.
 func (q *Queue) back(c *Consumer, it *Item, o Outcome, left []byte) {
 	q.unacked--
-	q.unlock(it.ID)
+	q.unlock(it)
 	if o == Undeliverable || o == FailUndeliverable {
 		o = q.refuse(c, it, o)
 	}

@@ -57,6 +57,7 @@ func (t *groupTable) set(key uint64, g groupEntry) {
 type exclusive struct {
 	ready    pairs                     // the key and the ID of each ready item
 	others   pairs                     // the key and the ID of the other items that are aside
+	locked   pairs                     // the key and the ID of each locked item
 	expiries timeline                  // of the ready items
 	free     btree.Map[uint64, uint64] // the keys of the groups with ready items and no tenure, by their first items
 
@@ -146,7 +147,7 @@ func (w *work) beginTenure(key uint64, c *Consumer) *tenure {
 func (q *Queue) endTenure(t *tenure, o Outcome) {
 	w := q.work
 	for id := range t.taken {
-		q.endLock(w.locks.byID[id], o, nil)
+		q.endLock(w.locks.of(id), o, nil)
 	}
 	x := w.exclusive
 	if delete(x.tenures, t.key); t.secret != 0 {

@@ -32,7 +32,7 @@ func (c *Consumer) Rewind(tag uint64) (undone bool) {
 	h.each(tag, h.next-1, func(it *Item) {
 		undone = true
 		q.unacked--
-		q.unlock(it.ID)
+		q.unlock(it)
 		q.Totals.Delivered--
 		if q.groups != nil && it.Key != 0 {
 			q.groups.settled(q, it.Key)
@@ -75,7 +75,7 @@ func (c *Consumer) claim(r Run) {
 // hasMovedOn reports whether the delivery of an item with a count is known to have ended without its consumer, which a lock allows.
 func (q *Queue) hasMovedOn(id uint64, count uint32) bool {
 	e, isAside := q.work.aside.items.Get(id)
-	return q.work.locks.byID[id] != nil || isAside && (e.Has(Deferred|Scheduled) || q.locksAll() && e.Count > count)
+	return q.work.locks.of(id) != nil || isAside && (e.Has(Deferred|Scheduled) || q.LocksAll() && e.Count > count)
 }
 
 func (c *Consumer) claimAll(r Run) {
@@ -99,7 +99,7 @@ func (c *Consumer) claimAll(r Run) {
 			it.markReturned(&q.options)
 		}
 		tag := r.Tag + it.ID - r.ID
-		if q.locksAll() && it.Count > r.Count || !c.mayHold(&it) || !c.held.restore(tag, it) {
+		if q.LocksAll() && it.Count > r.Count || !c.mayHold(&it) || !c.held.restore(tag, it) {
 			q.put(it)
 			continue
 		}
@@ -159,7 +159,7 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 		if held {
 			n += int(part.Length)
 			fn(c, tags)
-		} else if !q.locksAll() {
+		} else if !q.LocksAll() {
 			if standIn == nil {
 				standIn = q.AddConsumer(ConsumerOptions{Passive: true})
 				end := r.Tag + uint64(r.Length)

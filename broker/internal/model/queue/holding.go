@@ -132,6 +132,14 @@ func (h *holding) resize(n int) {
 
 func (h *holding) slot(tag uint64) *held { return &h.ring[tag&uint64(len(h.ring)-1)] }
 
+// get returns the item of a live tag.
+func (h *holding) get(tag uint64) Item {
+	if tag < h.first {
+		return h.old[tag]
+	}
+	return h.slot(tag).item
+}
+
 // each removes the live tags from from to to, in order, and calls fn for them. The range is cut to the held tags, so
 // that a client cannot make it long. The item is valid during the call, in which the consumer must get no delivery.
 func (h *holding) each(from, to uint64, fn func(*Item)) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+
+	"github.com/tidwall/btree"
 )
 
 // A lock gives a delivery a deadline, and a token by which anybody can settle or renew it. When the deadline passes, the delivery has
@@ -41,8 +43,14 @@ type Sources struct {
 
 // locks holds the locks of a queue's items.
 type locks struct {
-	byID map[uint64]*lock // nil while there are none
+	byID btree.Map[uint64, *lock] // ordered for Peek
 	ends timeline
+}
+
+// of returns the lock of an item; nil for none.
+func (ls *locks) of(id uint64) *lock {
+	l, _ := ls.byID.Get(id)
+	return l
 }
 
 type lock struct {
@@ -56,6 +64,14 @@ type lock struct {
 	item   *Item
 }
 
+// locked returns a copy of the lock's item.
+func (l *lock) locked() Item {
+	if l.holder == nil {
+		return *l.item
+	}
+	return l.holder.held.get(l.tag)
+}
+
 // lockBytes estimates the memory of a lock.
 const lockBytes = 192
 
@@ -63,11 +79,11 @@ func (q *Queue) lockMillis() int64 { return cmp.Or(q.options.work().LockMillis, 
 
 // locksDeliveries reports whether the consumer's unsettled deliveries have locks.
 func (c *Consumer) locksDeliveries() bool {
-	return c.keepsLocks || c.queue.locksAll()
+	return c.keepsLocks || c.queue.LocksAll()
 }
 
-// locksAll reports whether the deliveries of every consumer have locks.
-func (q *Queue) locksAll() bool { return q.options.Work != nil && q.options.Work.LockMillis > 0 }
+// LocksAll reports whether the deliveries of every consumer have locks.
+func (q *Queue) LocksAll() bool { return q.options.Work != nil && q.options.Work.LockMillis > 0 }
 
 // lock locks an item that is counted as unacked; the caller says where the item is. The tenure may be nil.
 func (q *Queue) lock(it *Item, t *tenure) *lock {
@@ -79,10 +95,10 @@ func (q *Queue) lock(it *Item, t *tenure) *lock {
 		l.given.Until = l.until
 		ls.ends.add(l.until, it.ID)
 	}
-	if ls.byID == nil {
-		ls.byID = make(map[uint64]*lock)
+	ls.byID.Set(it.ID, l)
+	if x := q.work.exclusive; x != nil {
+		x.locked.add(it.Key, it.ID)
 	}
-	ls.byID[it.ID] = l
 	return l
 }
 
@@ -94,19 +110,22 @@ func (c *Consumer) lockHeld(it *Item, tag uint64) *Lock {
 }
 
 // unlock ends the lock of an item, if it has one.
-func (q *Queue) unlock(id uint64) {
-	if q.work == nil || q.work.locks.byID[id] == nil {
+func (q *Queue) unlock(it *Item) {
+	if q.work == nil {
 		return
 	}
 	ls := &q.work.locks
-	l := ls.byID[id]
-	if l.tenure == nil {
-		ls.ends.remove(l.until, id)
-	} else {
-		delete(l.tenure.taken, id)
+	l, locked := ls.byID.Delete(it.ID)
+	if !locked {
+		return
 	}
-	if delete(ls.byID, id); len(ls.byID) == 0 {
-		ls.byID = nil // it may have been large
+	if l.tenure == nil {
+		ls.ends.remove(l.until, it.ID)
+	} else {
+		delete(l.tenure.taken, it.ID)
+	}
+	if x := q.work.exclusive; x != nil {
+		x.locked.remove(it.Key, it.ID)
 	}
 }
 
@@ -118,11 +137,11 @@ func (c *Consumer) keepLocks() {
 	if pending := c.pending.all(); len(pending) > 0 {
 		c.Rewind(pending[0].Tag)
 	}
-	if w := c.queue.work; w == nil || len(w.locks.byID) > maxKeptLocks {
+	if w := c.queue.work; w == nil || w.locks.byID.Len() > maxKeptLocks {
 		return
 	}
 	c.held.each(0, math.MaxUint64, func(it *Item) {
-		l := c.queue.work.locks.byID[it.ID]
+		l := c.queue.work.locks.of(it.ID)
 		l.holder, l.item = nil, new(*it)
 	})
 }
@@ -132,11 +151,12 @@ func (q *Queue) eachLocked(fn func(*Item)) {
 	if q.work == nil {
 		return
 	}
-	for _, l := range q.work.locks.byID {
+	q.work.locks.byID.Scan(func(_ uint64, l *lock) bool {
 		if l.holder == nil {
 			fn(l.item)
 		}
-	}
+		return true
+	})
 }
 
 // lockOf returns the lock with a token; nil if it has ended, or is overdue.
@@ -144,7 +164,7 @@ func (q *Queue) lockOf(now int64, t Token) *lock {
 	if q.work == nil {
 		return nil
 	}
-	l := q.work.locks.byID[t.ID]
+	l := q.work.locks.of(t.ID)
 	if l == nil || l.given.Secret != t.Secret || l.deadline() <= now {
 		return nil
 	}
@@ -214,6 +234,6 @@ func (q *Queue) expireLocks(now int64) {
 		if !due {
 			return
 		}
-		q.endLock(ls.byID[id], Fail, nil)
+		q.endLock(ls.of(id), Fail, nil)
 	}
 }

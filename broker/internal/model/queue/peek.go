@@ -50,8 +50,11 @@ type Peeked struct {
 	Due   int64 // when a retrying or scheduled item becomes ready
 }
 
-// maxPeekWork is how many items that are aside one Peek examines.
+// maxPeekWork is how many items of each ordered source one Peek examines.
 const maxPeekWork = 1 << 14
+
+// An examiner takes the items of one source in the order of their IDs, and returns false when it has enough.
+type examiner func(it *Item, s State, due int64) bool
 
 // Peek returns items in the order of their IDs, wherever they are, and changes nothing. Next is the ID from which another call may find
 // more; zero if there are none.
@@ -66,15 +69,14 @@ func (q *Queue) Peek(now int64, v View) (found []Peeked, next uint64) {
 		found = append(found, p)
 		return true
 	}
-	// source returns the function that examines the items of one ordered source, and returns false when it has enough.
-	source := func() func(*asideItem) bool {
+	source := func() examiner {
 		added, examined := 0, 0
-		return func(e *asideItem) bool {
+		return func(it *Item, s State, due int64) bool {
 			if examined++; added >= v.Count || examined > maxPeekWork {
-				end = min(end, e.ID)
+				end = min(end, it.ID)
 				return false
 			}
-			if s, due := e.state(); add(&e.Item, s, due) {
+			if add(it, s, due) {
 				added++
 			}
 			return true
@@ -90,7 +92,8 @@ func (q *Queue) Peek(now int64, v View) (found []Peeked, next uint64) {
 	q.peekLevels(v, source)
 	q.peekAside(v, source)
 	if v.States.has(StateDelivered) {
-		q.eachDelivered(func(it *Item) { // they are in no order
+		q.peekLocked(v, source())
+		q.eachUnlocked(func(it *Item) { // they have no index, since every delivery of a plain queue would pay for it
 			if add(it, StateDelivered, 0) && len(found) > 2*v.Count {
 				trim()
 			}
@@ -114,12 +117,11 @@ func (e *asideItem) state() (_ State, due int64) {
 	return StateReady, 0
 }
 
-func (q *Queue) peekLevels(v View, source func() func(*asideItem) bool) {
-	var e asideItem
+func (q *Queue) peekLevels(v View, source func() examiner) {
 	for i := 0; i < len(q.levels) && v.States.has(StateReady); i++ {
 		examine := source()
 		q.levels[i].sift(v.From, func(it *Item) verdict {
-			if e.Item = *it; examine(&e) {
+			if examine(it, StateReady, 0) {
 				return leave
 			}
 			return stop
@@ -127,20 +129,58 @@ func (q *Queue) peekLevels(v View, source func() func(*asideItem) bool) {
 	}
 }
 
-func (q *Queue) peekAside(v View, source func() func(*asideItem) bool) {
+func (q *Queue) peekAside(v View, source func() examiner) {
 	if q.work == nil {
 		return
 	}
 	items, x := &q.work.aside.items, q.work.exclusive
-	var at asideItem
+	var it Item // shared by all calls, which avoids an allocation for each
+	show := func(examine examiner, e asideItem) bool {
+		s, due := e.state()
+		it = e.Item
+		return examine(&it, s, due)
+	}
 	if x == nil || v.Group == 0 {
 		examine := source()
-		items.Ascend(v.From, func(_ uint64, e asideItem) bool { at = e; return examine(&at) })
+		items.Ascend(v.From, func(_ uint64, e asideItem) bool { return show(examine, e) })
 		return
 	}
 	for _, members := range [...]*pairs{&x.ready, &x.others} {
 		examine := source()
-		members.ascend(v.Group, v.From, func(id uint64) bool { at, _ = items.Get(id); return examine(&at) })
+		members.ascend(v.Group, v.From, func(id uint64) bool { e, _ := items.Get(id); return show(examine, e) })
+	}
+}
+
+func (q *Queue) peekLocked(v View, examine examiner) {
+	if q.work == nil {
+		return
+	}
+	var it Item
+	show := func(_ uint64, l *lock) bool {
+		it = l.locked()
+		return examine(&it, StateDelivered, 0)
+	}
+	if ls, x := &q.work.locks, q.work.exclusive; x == nil || v.Group == 0 {
+		ls.byID.Ascend(v.From, show)
+	} else {
+		x.locked.ascend(v.Group, v.From, func(id uint64) bool { return show(id, ls.of(id)) })
+	}
+}
+
+// eachUnlocked calls fn for the items that consumers hold without a lock.
+func (q *Queue) eachUnlocked(fn func(*Item)) {
+	if q.work != nil && q.work.locks.byID.Len() == q.unacked {
+		return
+	}
+	for c := range q.Consumers.all() {
+		if c.keepsLocks {
+			continue
+		}
+		c.held.items(func(it *Item) {
+			if q.work == nil || q.work.locks.of(it.ID) == nil {
+				fn(it)
+			}
+		})
 	}
 }
 

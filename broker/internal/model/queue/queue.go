@@ -510,7 +510,7 @@ const (
 func (q *Queue) IndexBytes() int64 {
 	n := int64(q.unacked) * unsettledBytes
 	if w := q.work; w != nil {
-		n += int64(w.aside.items.Len()*asideBytes+len(w.locks.byID)*lockBytes+w.groups.byKey.Len()*groupBytes) + w.groups.stateBytes
+		n += int64(w.aside.items.Len()*asideBytes+w.locks.byID.Len()*lockBytes+w.groups.byKey.Len()*groupBytes) + w.groups.stateBytes
 		if w.exclusive != nil {
 			n += int64(len(w.exclusive.tenures)) * groupBytes
 		}

@@ -18,7 +18,7 @@ func (c *Consumer) Withdraw(from, to uint64) (items []Item) {
 // withdrawn accounts for a delivery that the owner has taken.
 func (q *Queue) withdrawn(it *Item) {
 	q.unacked--
-	q.unlock(it.ID)
+	q.unlock(it)
 	if !it.Durable {
 		q.held -= it.held()
 	}

@@ -87,7 +87,7 @@ func (q *Queue) workDeadline() int64 {
 	return at
 }
 
-// Earlier returns the earlier of two times, of which zero is never.
+// Earlier returns the earlier of two times, or the shorter of two durations. Zero is never.
 func Earlier(a, b int64) int64 {
 	if a == 0 || b != 0 && b < a {
 		return b

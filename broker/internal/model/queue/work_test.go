@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -399,5 +400,40 @@ func (w *workshop) checkIdle() {
 				w.Errorf("item %d waits beside an idle consumer", id)
 			}
 		}
+	}
+}
+
+// TestPeekShowsEachDeliveryOnce has deliveries with and without locks, also at one consumer.
+func TestPeekShowsEachDeliveryOnce(t *testing.T) {
+	w := newWorkshop(t, rand.New(rand.NewPCG(1, 1)), false)
+	q, locking := w.queue, w.queue.options
+	q.Configure(Options{})
+	q.AddConsumer(ConsumerOptions{})
+	q.AddConsumer(ConsumerOptions{Locks: true})
+	for i := range 40 {
+		if w.publish(); i == 20 {
+			q.Configure(locking)
+		}
+	}
+	isDelivered := func(p Peeked, id uint64) bool { return p.ID == id && p.State == StateDelivered }
+	if got := w.peekAll(q, 0); !slices.EqualFunc(got, slices.Sorted(maps.Keys(w.jobs)), isDelivered) {
+		t.Errorf("Peek shows %d items, want all 40 as delivered and in order", len(got))
+	}
+}
+
+func BenchmarkPeekAtLocked(b *testing.B) {
+	for _, n := range []int{1000, 100_000} {
+		b.Run(strconv.Itoa(n), func(b *testing.B) {
+			q := New(Options{})
+			q.Sources = &Sources{Now: func() int64 { return 1 }, Secret: rand.Uint64}
+			q.AddConsumer(ConsumerOptions{Locks: true})
+			for range n {
+				q.Enqueue(1, &Item{Durable: true, Message: &message.Message{Owned: true}})
+				q.Effects.Take(func(*Consumer, []Delivery) {})
+			}
+			for b.Loop() {
+				q.Peek(1, View{Count: 1})
+			}
+		})
 	}
 }

@@ -101,8 +101,8 @@ func (f form) appendHead(dst []byte, d *queue.Delivery) []byte {
 	s := storedOf(d)
 	enqueued, p := s.enqueued(), &s.properties
 	ttl, sent := fields(s.annotations).number(annotationTTL)
-	if ttl = shorter(ttl, f.ttl); !sent && d.Expiry != 0 && !d.Has(queue.Scheduled) {
-		ttl = shorter(ttl, max(d.Expiry-enqueued, 1))
+	if ttl = queue.Earlier(ttl, f.ttl); !sent && d.Expiry != 0 && !d.Has(queue.Scheduled) {
+		ttl = queue.Earlier(ttl, max(d.Expiry-enqueued, 1))
 	}
 	if ttl > 0 {
 		p.CreationTime, p.AbsoluteExpiryTime = frame.Some(enqueued), frame.Some(enqueued+ttl)

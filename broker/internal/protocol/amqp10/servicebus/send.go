@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -160,7 +161,7 @@ func (t *Target) accept(to *accepted, encoded []byte, now int64, ticket uint64) 
 	}
 	annotations := frame.AppendTimestamp(symbol(clientAnnotations(sent), annotationEnqueued), enqueued)
 	p.AbsoluteExpiryTime = frame.Optional[int64]{}
-	if ttl := shorter(timeToLive(&in), t.entity.TTL()); ttl > 0 {
+	if ttl := queue.Earlier(timeToLive(&in), t.entity.TTL()); ttl > 0 {
 		annotations, to.Expiry = frame.AppendLong(symbol(annotations, annotationTTL), ttl), enqueued+ttl
 	}
 	if len(p.UserID) > 0 { // consumers of other protocols trust that property
@@ -189,14 +190,6 @@ func timeToLive(m *frame.Message) int64 {
 		return max(ttl, long)
 	}
 	return 0
-}
-
-// shorter returns the shorter of two durations, of which zero is for ever.
-func shorter(a, b int64) int64 {
-	if a == 0 || b != 0 && b < a {
-		return b
-	}
-	return a
 }
 
 func newID() frame.Value {
