@@ -125,9 +125,9 @@ func (v *transcript) enqueue(r *Enqueue) {
 	for i := range r.Items {
 		it := &r.Items[i].Item
 		fmt.Fprintf(&v.text, "enqueue %d %d qos %d", r.Items[i].Queue, it.ID, it.QoS)
-		for text, is := range []bool{it.Has(queue.Retained), it.Has(queue.Shared), it.Has(queue.Closes), r.Undecided} {
+		for text, is := range []bool{it.Has(queue.Retained), it.Has(queue.Shared), it.Has(queue.Closes), it.Has(queue.Scheduled), r.Undecided} {
 			if is {
-				fmt.Fprint(&v.text, " ", []string{"retained", "shared", "closes", "undecided"}[text])
+				fmt.Fprint(&v.text, " ", []string{"retained", "shared", "closes", "scheduled", "undecided"}[text])
 			}
 		}
 		if it.Expiry != 0 {
@@ -175,6 +175,17 @@ func exampleEnqueue1(dst []byte, m *message.Message) []byte {
 	return m.Append(dst)
 }
 
+// exampleWork appends the records of work queues.
+func exampleWork(dst []byte, m *message.Message) []byte {
+	at := len(dst)
+	dst = m.Append(AppendItem(BeginEnqueue(dst, 1), 7, &queue.Item{ID: 12, QoS: 1, Expiry: 1_700_000_009_000, Flags: queue.Scheduled}, m))
+	MarkScheduled(dst[at:])
+	dst = Append(dst, &SetAside{7, []queue.Aside{{ID: 3, Due: 300}}})
+	dst = AppendBury(dst, 7, queue.Expired, []queue.Item{{ID: 13}, {ID: 14}})
+	dst = Append(dst, &GroupState{7, queue.GroupState{Name: "a", Data: []byte{1}, At: 9}})
+	return Append(Append(dst, &Seen{7, 3, IDHash{1}, 300}), &ForgetSeen{7, 301})
+}
+
 func exampleEntry() []byte {
 	m := &message.Message{Encoding: message.MQTT, Key: "a/b", QoS: 1, Durable: true, Payload: []byte("hello")}
 	e := Begin(nil, 1_700_000_000_000)
@@ -214,7 +225,7 @@ func exampleEntry() []byte {
 	e = Append(e, &Fence{sequence.Fence{Member: 2, Lease: 300}})
 	e = Append(Append(e, &InUse{Queue: 7, Used: true}), &InUse{Queue: 8})
 	e = Append(Append(e, &Claim{ClaimName{"/", "c"}, Holder{2, 300, 5, 9, true}}), &Release{Claim{ClaimName{"/", "d"}, Holder{2, 300, 6, 0, false}}, 7})
-	e = Append(e, &MaybeDelivered{})
+	e = exampleWork(Append(e, &MaybeDelivered{}), m)
 	back := []queue.Return{{ID: 3, Count: 2}, {ID: 5, Count: 1, Annotations: []byte("a")}, {ID: 6, Annotations: []byte("a")}, {ID: 7, Annotations: []byte("b\x00")}}
 	return AppendAnnotations(AppendReturn(e, 7, back), 7, back)
 }
@@ -269,6 +280,12 @@ owner 5 user/17/ann
 *record.Claim &{{/ c} {2 300 5 9 true}}
 *record.Release &{{{/ d} {2 300 6 0 false}} 7}
 *record.MaybeDelivered &{}
+enqueue 7 12 qos 1 scheduled until 1700000009000 "hello"
+*record.SetAside &{7 [{3 300}]}
+bury 7 expired [{13 14}]
+*record.GroupState &{7 {a [1] 9}}
+*record.Seen &{7 3 [1 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0] 300}
+*record.ForgetSeen &{7 301}
 return 7 [{3 2 []} {5 1 []} {6 0 []} {7 0 []}]
 annotate 7 [5 6] "a"
 annotate 7 [7] "b\x00"
@@ -284,6 +301,7 @@ func TestKindsKeepTheirNumbers(t *testing.T) {
 		kindEnqueue1: 1, kindSettle: 2, kindPrepare: 6, kindReturn: 10, kindDedupPacket: 12, kindDelay: 14, kindWill: 16, kindChangeSession: 18, kindProducer: 19,
 		kindDedupTag: 21, kindDropVirtualHost: 23, kindAnnotate: 24, kindDeleteQueue: 26, kindEnqueue: 27, kindRetain: 33, kindOwner: 34, kindDead: 37,
 		kindDedupShare: 38, kindReject: 39, kindWatermark: 25, kindFence: 29, kindInUse: 30, kindMaybeDelivered: 31, kindClaim: 35, kindRelease: 36,
+		kindSchedule: 40,
 	} {
 		if kind != number {
 			t.Errorf("a record that data directories have as %d is %d", number, kind)

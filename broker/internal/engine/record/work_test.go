@@ -30,3 +30,12 @@ func TestRecordsOfWorkQueuesKeepTheirBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestBuryKeepsItsBytes(t *testing.T) {
+	written := AppendBury(nil, 7, queue.Forwarded, []queue.Item{{ID: 10}, {ID: 11}})
+	want := &Bury{Reason: queue.Forwarded}
+	want.Queue, want.Runs = 7, []Run{{First: 10, Last: 11}}
+	if got, err := ReadAt(0, written); hex.EncodeToString(written) != "2a0407010a01" || err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v is written as %x, and read as %+v, %v", want, written, got, err)
+	}
+}
