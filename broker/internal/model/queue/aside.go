@@ -248,20 +248,6 @@ func (q *Queue) RestoreRetries(all []Aside) {
 	}
 }
 
-// Retries returns the durable items that retry, in the order of their IDs.
-func (q *Queue) Retries() (all []Aside) {
-	if q.Aside().Retrying == 0 {
-		return nil
-	}
-	q.work.aside.items.Scan(func(id uint64, e asideItem) bool {
-		if e.due != 0 && e.Durable {
-			all = append(all, Aside{id, e.due})
-		}
-		return true
-	})
-	return all
-}
-
 // NextScheduled returns the time of the next scheduled item; zero if there is none.
 func (q *Queue) NextScheduled() int64 {
 	if q.work == nil || q.OnHold {

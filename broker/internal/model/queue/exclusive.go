@@ -347,20 +347,6 @@ func (q *Queue) SetGroupState(s GroupState) {
 	t.set(key, g)
 }
 
-// GroupStates returns the states of all groups.
-func (q *Queue) GroupStates() (all []*GroupState) {
-	if q.work == nil || q.work.groups.states.len() == 0 {
-		return nil
-	}
-	q.work.groups.byKey.Scan(func(_ uint64, g groupEntry) bool {
-		if g.state != nil {
-			all = append(all, g.state)
-		}
-		return true
-	})
-	return all
-}
-
 // A Group has the two sources of a group's name. Each may be missing.
 type Group struct {
 	State *GroupState

@@ -171,3 +171,48 @@ func (l *level) takes(first uint64) bool {
 
 // SkipIDs prevents IDs before next from being given again.
 func (q *Queue) SkipIDs(next uint64) { q.next = max(q.next, next) }
+
+// A WorkSnapshot has what a work queue stores beside its items. Like a Snapshot it shares the queue's trees, and another goroutine may read it.
+type WorkSnapshot struct {
+	aside  *btree.Map[uint64, asideItem]  // nil without retries
+	groups *btree.Map[uint64, groupEntry] // nil without states
+}
+
+// WorkSnapshot returns the present retries and states of groups.
+func (q *Queue) WorkSnapshot() (s WorkSnapshot) {
+	if q.Aside().Retrying > 0 {
+		s.aside = q.work.aside.items.Copy()
+	}
+	if q.work != nil && q.work.groups.states.len() > 0 {
+		s.groups = q.work.groups.byKey.Copy()
+	}
+	return s
+}
+
+// Retries returns the durable items that retry, in the order of their IDs.
+func (s WorkSnapshot) Retries() (all []Aside) {
+	if s.aside == nil {
+		return nil
+	}
+	s.aside.Scan(func(id uint64, e asideItem) bool {
+		if e.due != 0 && e.Durable {
+			all = append(all, Aside{id, e.due})
+		}
+		return true
+	})
+	return all
+}
+
+// GroupStates returns the states of all groups.
+func (s WorkSnapshot) GroupStates() (all []*GroupState) {
+	if s.groups == nil {
+		return nil
+	}
+	s.groups.Scan(func(_ uint64, g groupEntry) bool {
+		if g.state != nil {
+			all = append(all, g.state)
+		}
+		return true
+	})
+	return all
+}

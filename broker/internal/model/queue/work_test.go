@@ -437,3 +437,17 @@ func BenchmarkPeekAtLocked(b *testing.B) {
 		})
 	}
 }
+
+func TestWorkSnapshotOutlastsChanges(t *testing.T) {
+	w := newWorkshop(t, rand.New(rand.NewPCG(1, 1)), true)
+	q, retry := w.queue, Aside{ID: 1, Due: 50}
+	w.publish()
+	q.RestoreAside(retry)
+	q.SetGroupState(GroupState{Name: "a", Data: []byte("old"), At: 1})
+	s := q.WorkSnapshot()
+	q.Pump(retry.Due)
+	q.SetGroupState(GroupState{Name: "a", Data: []byte("new"), At: 2})
+	if states := s.GroupStates(); len(states) != 1 || string(states[0].Data) != "old" || !slices.Equal(s.Retries(), []Aside{retry}) {
+		t.Errorf("the snapshot has the states %v and the retries %v", states, s.Retries())
+	}
+}

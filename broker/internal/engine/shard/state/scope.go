@@ -21,6 +21,7 @@ func (r *Replica) CaptureScope(scope *divergence.Scope) *checkpoint.State {
 		if q := r.Queues.Get(id); q != nil {
 			var all checkpoint.State
 			q.capture(&all)
+			q.snapshotWork().capture(&all)
 			c.AddItems(&all, runs.Overlap)
 		}
 	}

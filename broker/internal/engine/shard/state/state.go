@@ -159,10 +159,14 @@ func (r *Replica) Snapshot() (finish func() *checkpoint.State) {
 	for _, k := range r.kinds {
 		k.capture(c)
 	}
-	delayed := r.Delays.entries()
+	delayed, work := r.Delays.entries(), r.Queues.snapshotWork()
 	return func() *checkpoint.State {
 		schedule.Sort(delayed)
 		c.Delayed = captureDelayed(delayed)
+		for _, s := range work {
+			s.capture(c)
+		}
+		work = nil // the queues need not keep old nodes while the state is written
 		return c
 	}
 }

@@ -93,13 +93,3 @@ func (q *Queue) forgetSeen(before int64) {
 		q.unsee(e.item)
 	}
 }
-
-func (q *Queue) appendSeen(all []record.Seen) []record.Seen {
-	if q.Seen != nil {
-		q.Seen.byItem.Scan(func(item uint64, s seen) bool {
-			all = append(all, record.Seen{Queue: q.ID, Item: item, Hash: s.hash, Until: s.until})
-			return true
-		})
-	}
-	return all
-}

@@ -1,6 +1,10 @@
 package state
 
 import (
+	"slices"
+
+	"github.com/tidwall/btree"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -88,15 +92,47 @@ func (q *Queue) Bury(sub *Queue, d *queue.Dead) {
 	sub.Items.Bury(d)
 }
 
-func (q *Queue) captureWork(c *checkpoint.State) {
-	if retries := q.Items.Retries(); len(retries) > 0 {
-		c.Retries = append(c.Retries, record.SetAside{Queue: q.ID, Items: retries})
+// A workSnapshot has the state of a work queue beside its items. It takes constant time to make, and any goroutine may capture it.
+type workSnapshot struct {
+	queue.WorkSnapshot
+	id   uint64
+	seen *btree.Map[uint64, seen] // nil for none
+}
+
+func (q *Queue) snapshotWork() workSnapshot {
+	s := workSnapshot{WorkSnapshot: q.Items.WorkSnapshot(), id: q.ID}
+	if q.Seen != nil {
+		s.seen = q.Seen.byItem.Copy()
 	}
-	for _, s := range q.Items.GroupStates() {
-		c.GroupStates = append(c.GroupStates, record.GroupState{Queue: q.ID, GroupState: *s})
+	return s
+}
+
+func (qs *Queues) snapshotWork() (all []workSnapshot) {
+	for _, q := range qs.byID {
+		if q.Items.HasWork() || q.Seen != nil {
+			all = append(all, q.snapshotWork())
+		}
 	}
-	c.Seen = q.appendSeen(c.Seen)
-	c.HasWork = c.HasWork || q.Items.HasWork() || record.IsSubQueueID(q.ID)
+	return all
+}
+
+func (s workSnapshot) capture(c *checkpoint.State) {
+	if retries := s.Retries(); len(retries) > 0 {
+		c.Retries = append(c.Retries, record.SetAside{Queue: s.id, Items: retries})
+	}
+	states := s.GroupStates()
+	c.GroupStates = slices.Grow(c.GroupStates, len(states))
+	for _, state := range states {
+		c.GroupStates = append(c.GroupStates, record.GroupState{Queue: s.id, GroupState: *state})
+	}
+	if s.seen == nil {
+		return
+	}
+	c.Seen = slices.Grow(c.Seen, s.seen.Len())
+	s.seen.Scan(func(item uint64, id seen) bool {
+		c.Seen = append(c.Seen, record.Seen{Queue: s.id, Item: item, Hash: id.hash, Until: id.until})
+		return true
+	})
 }
 
 func (qs *Queues) restoreWork(c *checkpoint.State) {
@@ -120,8 +156,9 @@ func (qs *Queues) restoreWork(c *checkpoint.State) {
 
 // inheritWork is the part of inherit for a work queue.
 func (q *Queue) inheritWork(orphan *Queue) {
-	q.Items.RestoreRetries(orphan.Items.Retries())
-	for _, s := range orphan.Items.GroupStates() {
+	work := orphan.Items.WorkSnapshot()
+	q.Items.RestoreRetries(work.Retries())
+	for _, s := range work.GroupStates() {
 		q.Items.SetGroupState(*s)
 	}
 	q.Seen, q.Stateful = orphan.Seen, orphan.Stateful
