@@ -161,6 +161,10 @@ func (q *Queue) answerWork(now int64, op shardrpc.Operation, w *shardrpc.Work, r
 		for _, l := range w.Locks {
 			r.Until = append(r.Until, items.Renew(now, l.Token))
 		}
+	case shardrpc.CheckLocks:
+		for _, l := range w.Locks {
+			r.Until = append(r.Until, items.LockedUntil(now, l.Token))
+		}
 	case shardrpc.CancelScheduled, shardrpc.DiscardItems:
 		for _, id := range w.IDs {
 			if op == shardrpc.CancelScheduled && items.Cancel(id) || op == shardrpc.DiscardItems && items.Discard(id) {

@@ -181,6 +181,14 @@ func (l *lock) deadline() int64 {
 // IsLocked reports whether a token is valid.
 func (q *Queue) IsLocked(now int64, t Token) bool { return q.lockOf(now, t) != nil }
 
+// LockedUntil returns the deadline of a lock; zero if it is lost.
+func (q *Queue) LockedUntil(now int64, t Token) int64 {
+	if l := q.lockOf(now, t); l != nil {
+		return l.deadline()
+	}
+	return 0
+}
+
 // Renew extends a lock, and returns its deadline; zero if it is lost. The item of a locked group has the deadline of the group.
 func (q *Queue) Renew(now int64, t Token) (until int64) {
 	l := q.lockOf(now, t)

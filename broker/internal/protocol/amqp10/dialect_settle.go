@@ -1,40 +1,17 @@
 package amqp10
 
 import (
-	"math"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// In the dialect a delivery is settled by its token, and the broker confirms the outcome when the queue has made it durable. A session
-// only remembers the token of each delivery-id. The peer may also settle by a request, or let the lock expire, and tells the session
-// neither. So the oldest tokens are forgotten when there are too many.
-
-// lockedDeliveries holds the tokens of a session's deliveries.
-type lockedDeliveries struct {
-	// Guarded by session.mu.
-	byID   map[uint32]lockedDelivery
-	oldest uint32                      // no delivery has an earlier id
-	unsent map[*outgoing][]queue.Token // of deliveries that came too late for their link
-
-	// Owned by the reader.
-	batches map[*servicebus.Source]*lockBatch // since the last flush
-}
-
-type lockedDelivery struct {
-	source *servicebus.Source
-	token  queue.Token
-}
-
-// lockedBytes estimates the memory of a lockedDelivery.
-const lockedBytes = 64
+// In the dialect a delivery is settled by its token, and the broker confirms the outcome when the queue has made it durable.
 
 // A lockBatch has changes for one queue, each with its delivery.
 type lockBatch struct {
@@ -46,99 +23,6 @@ type lockAnswer struct {
 	id      uint32
 	awaited bool
 	state   frame.State // that confirms the change
-}
-
-// lockedLocked returns the session's locked deliveries, which it makes at the first call; mu is held.
-func (s *session) lockedLocked() *lockedDeliveries {
-	if s.locked == nil {
-		s.locked = &lockedDeliveries{byID: make(map[uint32]lockedDelivery), oldest: uint32(s.unsettled.Next())}
-	}
-	return s.locked
-}
-
-// assignEntityID is assignID for a link of the dialect; the lock is held.
-func (l *outgoing) assignEntityID(d *queue.Delivery) uint64 {
-	s := l.session
-	if l.settled || d.Lock == nil {
-		return s.unsettled.Skip()
-	}
-	ds := s.lockedLocked()
-	id := s.unsettled.Skip()
-	if len(ds.byID) == 0 {
-		ds.oldest = uint32(id)
-	}
-	ds.byID[uint32(id)] = lockedDelivery{l.entity.source, queue.Token{ID: d.ID, Secret: d.Lock.Secret}}
-	s.conn.Account().Add(lockedBytes)
-	for ; len(ds.byID) > s.conn.Config.Limits.UnackedPerChannel; ds.oldest++ {
-		s.takeLocked(ds.oldest)
-	}
-	return id
-}
-
-// takeLocked removes and returns a delivery; mu is held.
-func (s *session) takeLocked(id uint32) (d lockedDelivery, ok bool) {
-	if s.locked == nil {
-		return d, false
-	}
-	if d, ok = s.locked.byID[id]; ok {
-		delete(s.locked.byID, id)
-		s.conn.Account().Add(-lockedBytes)
-	}
-	return d, ok
-}
-
-func (s *session) forgetSettled(id uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.takeLocked(id)
-}
-
-// forgetLocked follows the end of the session; mu is held.
-func (s *session) forgetLocked() {
-	if s.locked != nil {
-		s.conn.Account().Add(-lockedBytes * int64(len(s.locked.byID)))
-		clear(s.locked.byID)
-	}
-}
-
-// noteUnsent records deliveries that the peer will never get, so that they do not wait for their locks to expire; session.mu is held.
-func (l *outgoing) noteUnsent(ds ...queue.Delivery) {
-	if l.entity == nil || l.settled {
-		return
-	}
-	all := l.session.lockedLocked()
-	for i := range ds {
-		if ds[i].Lock == nil {
-			continue
-		}
-		if all.unsent == nil {
-			all.unsent = make(map[*outgoing][]queue.Token)
-		}
-		all.unsent[l] = append(all.unsent[l], queue.Token{ID: ds[i].ID, Secret: ds[i].Lock.Secret})
-	}
-}
-
-// releaseUnsent returns the deliveries of a link that has ended, as far as the peer has not got them.
-func (l *outgoing) releaseUnsent() {
-	s := l.session
-	s.mu.Lock()
-	for i := range s.waiting {
-		if s.waiting[i].link == l {
-			l.noteUnsent(s.waiting[i].delivery)
-			s.waiting[i].delivery.Lock = nil
-		}
-	}
-	var changes []hub.LockChange
-	if s.locked != nil {
-		for _, t := range s.locked.unsent[l] {
-			changes = append(changes, hub.LockChange{Token: t, Outcome: queue.Release})
-		}
-		delete(s.locked.unsent, l)
-	}
-	s.mu.Unlock()
-	if len(changes) > 0 {
-		l.entity.source.Queue.Work().StartSettle(changes, func(func(int) bool, error) {})
-	}
 }
 
 // settleLocked handles the disposition of a receiver that speaks the dialect.
@@ -178,35 +62,11 @@ func (s *session) settleLocked(p *frame.Disposition, last uint32) error {
 	return nil
 }
 
-// lockedBetween returns the ids of the locked deliveries in a range, in order. It reads the range or the map, whichever is shorter.
-func (s *session) lockedBetween(first, last uint32) (ids []uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.locked == nil {
-		return nil
-	}
-	if width := last - first; width < uint32(min(len(s.locked.byID), math.MaxInt32)) {
-		for i := range width + 1 {
-			if _, ok := s.locked.byID[first+i]; ok {
-				ids = append(ids, first+i)
-			}
-		}
-		return ids
-	}
-	for id := range s.locked.byID {
-		if id-first <= last-first {
-			ids = append(ids, id)
-		}
-	}
-	slices.SortFunc(ids, func(a, b uint32) int { return int(int32(a - b)) })
-	return ids
-}
-
 // settleOne adds the change of a delivery to the next flush, or to a transaction unless that is nil. After an error it is still locked.
 func (s *session) settleOne(id uint32, state frame.State, transaction []byte, awaited bool) error {
 	s.mu.Lock()
 	ds := s.locked
-	d, ok := ds.byID[id]
+	d, ok := ds.byID.Get(id)
 	s.mu.Unlock()
 	if !ok {
 		return servicebus.ErrMessageLockLost
@@ -219,7 +79,7 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 		err := s.conn.inTransaction(transaction, func(t *servicebus.Transaction) error {
 			t.Settle(d.source, change)
 			t.AfterCommit(0, func() error {
-				s.forgetSettled(id)
+				s.forgetToken(id)
 				return nil
 			})
 			return nil
@@ -229,7 +89,7 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 		}
 		return err
 	}
-	if s.forgetSettled(id); ds.batches == nil {
+	if s.forgetToken(id); ds.batches == nil {
 		ds.batches = make(map[*servicebus.Source]*lockBatch)
 	}
 	b := ds.batches[d.source]

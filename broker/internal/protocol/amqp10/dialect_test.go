@@ -17,6 +17,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -283,6 +284,35 @@ func TestRequestHasTheSessionOfItsLink(t *testing.T) {
 		if messages, _ := body.Lookup("messages"); messages.Len() != want {
 			t.Errorf("a peek for the link %q shows %d messages, want %d", link, messages.Len(), want)
 		}
+	}
+}
+
+// TestSessionForgetsEndedLocks settles many deliveries by request, of which their session learns nothing.
+func TestSessionForgetsEndedLocks(t *testing.T) {
+	const deliveries, maxKeptBytes = 3000, 1024 * 64
+	b := startBus(t, defaults())
+	c, held := b.lockedMessage()
+	b.apply(object.KindQueue, "/", "many", object.QueueSpec{})
+	c.attachNode(30, "many/$management")
+	c.sender(32, "many")
+	c.receiver(33, "many")
+	c.credit(31, 0, deliveries, false)
+	c.credit(33, 0, deliveries, false)
+	c.send(0, &frame.Flow{NextIncomingID: frame.Some[uint32](0), IncomingWindow: math.MaxInt32})
+	before := b.held(budget.Connections)
+	for i := range deliveries {
+		c.send(0, c.requestTo(32, frame.AppendString(nil, "job")))
+		request := c.completion(await[*frame.Transfer](c))
+		if request.Handle = 30; c.status(request) != http.StatusOK {
+			t.Fatalf("delivery %d cannot be completed", i)
+		}
+	}
+	if kept := b.held(budget.Connections) - before; kept > maxKeptBytes {
+		t.Errorf("the connection keeps %d bytes for deliveries that have ended", kept)
+	}
+	c.send(0, &frame.Disposition{Role: frame.Receiver, First: held.DeliveryID.Value, State: frame.Accepted})
+	if d := await[*frame.Disposition](c); d.State.Code != frame.CodeAccepted {
+		t.Error("the session has forgotten a lock that has not ended")
 	}
 }
 

@@ -91,16 +91,27 @@ func (w Work) TakeDeferred(ids []uint64, locked bool, secret uint64) ([]queue.Pe
 // StartSettle settles locked messages, and keeps the changes. When that is durable, it calls done with a function that reports whether the
 // lock of a change was lost. The rules of a Sink apply to done.
 func (w Work) StartSettle(changes []LockChange, done func(lost func(i int) bool, err error)) {
-	w.start(shardrpc.SettleLocks, &shardrpc.Work{Locks: changes}, func(r *shardrpc.WorkResult, err error) {
-		done(func(i int) bool { return i >= len(r.Until) || r.Until[i] == 0 }, err)
-	})
+	w.start(shardrpc.SettleLocks, &shardrpc.Work{Locks: changes}, func(r *shardrpc.WorkResult, err error) { done(r.IsLost, err) })
+}
+
+// StartCheck calls done with a function that reports whether the lock of a token has ended. The rules of a Sink apply to done.
+func (w Work) StartCheck(tokens []queue.Token, done func(lost func(i int) bool, err error)) {
+	w.start(shardrpc.CheckLocks, withTokens(tokens), func(r *shardrpc.WorkResult, err error) { done(r.IsLost, err) })
+}
+
+func withTokens(tokens []queue.Token) *shardrpc.Work {
+	locks := make([]LockChange, len(tokens))
+	for i, t := range tokens {
+		locks[i].Token = t
+	}
+	return &shardrpc.Work{Locks: locks}
 }
 
 // Settle is StartSettle that waits. It returns the tokens whose locks were lost.
 func (w Work) Settle(changes []LockChange) (lost []queue.Token, err error) {
 	r, err := w.call(shardrpc.SettleLocks, &shardrpc.Work{Locks: changes})
 	for i := 0; i < len(changes) && err == nil; i++ {
-		if i >= len(r.Until) || r.Until[i] == 0 {
+		if r.IsLost(i) {
 			lost = append(lost, changes[i].Token)
 		}
 	}
@@ -109,11 +120,7 @@ func (w Work) Settle(changes []LockChange) (lost []queue.Token, err error) {
 
 // Renew extends locks, and returns their deadlines; zero for a lock that is lost.
 func (w Work) Renew(tokens []queue.Token) (until []int64, err error) {
-	args := &shardrpc.Work{Locks: make([]LockChange, len(tokens))}
-	for i, t := range tokens {
-		args.Locks[i].Token = t
-	}
-	r, err := w.call(shardrpc.RenewLocks, args)
+	r, err := w.call(shardrpc.RenewLocks, withTokens(tokens))
 	until = make([]int64, len(tokens))
 	copy(until, r.Until)
 	return until, err

@@ -266,6 +266,7 @@ const (
 	GetGroupState // Group, Secret
 	SetGroupState // Group, Secret, State
 	ListGroups    // From and Count of View
+	CheckLocks    // Locks
 
 	operations
 )

@@ -41,6 +41,9 @@ type WorkResult struct {
 	Removed int
 }
 
+// IsLost reports whether a lock of the call had ended.
+func (r *WorkResult) IsLost(i int) bool { return i >= len(r.Until) || r.Until[i] == 0 }
+
 // A Tally has the exact counts of a queue.
 type Tally struct {
 	queue.AsideCounts
