@@ -139,15 +139,24 @@ func delayOverRestart(t *trial) error {
 	if err := t.apply(declaration{object.KindExchange, t.vhost, exchange, spec}, newBinding(exchange, theQueue, "", nil)); err != nil {
 		return err
 	}
+	return t.dueAfterRestart(exchange, func(due time.Time) amqp091.Table {
+		return amqp091.Table{object.DelayHeader: time.Until(due).Milliseconds()}
+	})
+}
+
+// scheduleOverRestart is delayOverRestart for messages that wait in their queue.
+func scheduleOverRestart(t *trial) error {
+	return t.dueAfterRestart("", func(due time.Time) amqp091.Table { return amqp091.Table{"x-due": due.UnixMilli()} })
+}
+
+func (t *trial) dueAfterRestart(exchange string, headers func(due time.Time) amqp091.Table) error {
 	// The lead is more than publishing and restarting take. The rate at which messages are due is the same at all sizes.
 	lead := 3*time.Second + time.Duration(t.n)*60*time.Microsecond
 	if len(t.cluster.Nodes) > 1 {
 		lead = 2*lead + 30*time.Second // a cluster also balances its leaderships
 	}
 	first, period := time.Now().Add(lead), time.Duration(t.n)*20*time.Microsecond
-	err := t.publishWithHeaders(exchange, func(int) amqp091.Table {
-		return amqp091.Table{object.DelayHeader: (time.Until(first) + rand.N(period)).Milliseconds()}
-	})
+	err := t.publishWithHeaders(exchange, func(int) amqp091.Table { return headers(first.Add(rand.N(period))) })
 	if err == nil {
 		err = restart(t)
 	}
@@ -162,6 +171,13 @@ func delayOverRestart(t *trial) error {
 func drainDelayed(t *trial) error {
 	t.payload = int64(t.n) * payloadBytes
 	return drainQueue(t)
+}
+
+// fillDistinct returns a step that publishes messages which all differ in a header.
+func fillDistinct(header string) step {
+	return func(t *trial) error {
+		return t.publishWithHeaders("", func(i int) amqp091.Table { return amqp091.Table{header: fmt.Sprint(i)} })
+	}
 }
 
 // fillForSelector returns a step that publishes messages with a property of some length. Only the last matches selectLast.

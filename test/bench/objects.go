@@ -153,6 +153,13 @@ func addQueue(t *trial) error {
 	return t.apply(declaration{object.KindQueue, "/", theQueue, object.QueueSpec{Durable: true}})
 }
 
+// addWorkQueue returns addQueue for a queue with an argument.
+func addWorkQueue(argument string, value any) step {
+	return func(t *trial) error {
+		return t.apply(declaration{object.KindQueue, "/", theQueue, object.QueueSpec{Durable: true, Arguments: object.Arguments{argument: value}}})
+	}
+}
+
 // overflow makes dead letters of all messages in theQueue, by a policy that limits its length.
 func overflow(t *trial) error {
 	limit := object.Arguments{"max-length": 0, "dead-letter-exchange": "amq.fanout"}

@@ -95,6 +95,13 @@ func growthRows() []row {
 		{"transactions", 500, "transactions over two queues", applyEach(newQueue), onChannels(commitPair)},
 		{"transaction-large", 3000, "messages in one transaction", addQueue, commitAll},
 
+		{"work-groups", 100_000, "exclusive groups with one message, stored and drained",
+			addWorkQueue(object.ExclusiveGroups, true), inOrder(fillDistinct("JMSXGroupID"), drainQueue)},
+		{"work-scheduled", 100_000, "scheduled messages, due in random order after a restart",
+			inOrder(addWorkQueue(object.Scheduling, true), scheduleOverRestart), drainDelayed},
+		{"work-duplicates", 100_000, "IDs in a duplicate window, sent twice and drained",
+			addWorkQueue(object.DuplicateWindow, 3_600_000), inOrder(fillDistinct("_AMQ_DUPL_ID"), fillDistinct("_AMQ_DUPL_ID"), drainQueue)},
+
 		{"export", 30_000, "queues and bindings, exported", applyTopology, exportDefinitions},
 		{"import", 10_000, "queues and bindings, imported", writeDefinitions, importDefinitions},
 		{"lists", 10_000, "queues and bindings, listed", applyTopology, listTopology},
