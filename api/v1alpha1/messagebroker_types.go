@@ -72,8 +72,8 @@ type MessageBrokerSpec struct {
 	// WebSocket serves MQTT over WebSocket, on ports 8083 and, with TLS, 8084. Setting and removing it restarts the pod.
 	// +optional
 	WebSocket *WebSocket `json:"webSocket,omitempty"`
-	// ServiceBus lets amqp and amqps serve Azure Service Bus too, each with and without TLS, and adds
-	// port 443. Setting and removing it restarts the pods.
+	// ServiceBus lets amqp and amqps serve Azure Service Bus too, and adds port 443. Setting and removing it
+	// restarts the pods.
 	// +optional
 	ServiceBus *ServiceBus `json:"serviceBus,omitempty"`
 	// TLS configures the server certificate and client certificates. Unset, a generated certificate authority issues

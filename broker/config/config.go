@@ -31,7 +31,7 @@ type Config struct {
 	DataDir string `json:"dataDir,omitempty"`
 	// Listeners are URLs such as mqtt://HOST:PORT. The schemes are mqtt, mqtts, ws, wss, amqp and amqps, http and https for the
 	// admin API and metrics, metrics for metrics and health checks alone, without a login, and tcp, tls and unix:///PATH, which
-	// serve MQTT and AMQP by a client's first bytes. sb adds the HTTP of Service Bus to that, with and without TLS.
+	// serve MQTT and AMQP by a client's first bytes. sb adds the HTTP of Service Bus to that, with and without TLS, and sbs only with TLS.
 	// peer is for the other members of a cluster. Port 0 picks a free one.
 	Listeners []string `json:"listeners,omitempty"`
 	// Dialect is the broker that this one stands in for: servicebus, for the emulator of Azure Service Bus. It turns the amqp listeners
@@ -58,7 +58,7 @@ type Config struct {
 	DrainSeconds int `json:"drainSeconds,omitempty" live:"true"`
 }
 
-// TLS names the files that serve every mqtts, wss, amqps, https and sb listener. They are read again when they change.
+// TLS names the files that serve every mqtts, wss, amqps, https, sb and sbs listener. They are read again when they change.
 type TLS struct {
 	// CertFile is the certificate of the broker, in PEM form, with its intermediate authorities.
 	CertFile string `json:"certFile,omitempty"`

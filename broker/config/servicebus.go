@@ -12,8 +12,11 @@ import (
 // DialectServiceBus is the value of Config.Dialect with which the broker stands in for the emulator of Azure Service Bus.
 const DialectServiceBus = "servicebus"
 
-// ServiceBusScheme is the scheme of the listeners that serve AMQP and HTTP on one port, with and without TLS.
-const ServiceBusScheme = "sb"
+// The schemes of the listeners that serve AMQP and HTTP on one port.
+const (
+	ServiceBusScheme       = "sb"  // with and without TLS
+	SecureServiceBusScheme = "sbs" // only with TLS
+)
 
 // The ports of the emulator.
 const (
@@ -54,11 +57,13 @@ func (c *Config) EmulatorKey() string {
 	return cmp.Or(c.ServiceBus.EmulatorKey, EmulatorKeyNever)
 }
 
-// IsServiceBus reports whether an entry of Config.Listeners has the scheme sb.
-func IsServiceBus(listener string) bool { return strings.HasPrefix(listener, ServiceBusScheme+"://") }
+// IsServiceBus reports whether an entry of Config.Listeners has the scheme sb or sbs.
+func IsServiceBus(listener string) bool {
+	return strings.HasPrefix(listener, ServiceBusScheme+"://") || strings.HasPrefix(listener, SecureServiceBusScheme+"://")
+}
 
-// WithDialect returns the configuration with the listeners of its dialect. For servicebus, unless there is an sb listener, the amqp
-// listeners become sb listeners, and those on port 5672 get a second one on port 5300.
+// WithDialect returns the configuration with the listeners of its dialect. For servicebus, unless there is an sb or sbs listener, the
+// amqp listeners become sb listeners, and those on port 5672 get a second one on port 5300.
 func (c Config) WithDialect() Config {
 	if c.Dialect != DialectServiceBus || slices.ContainsFunc(c.Listeners, IsServiceBus) {
 		return c

@@ -18,11 +18,13 @@ import (
 )
 
 // Schemes are the listeners that exist.
-var Schemes = []string{"mqtt", "mqtts", "ws", "wss", "amqp", "amqps", "http", "https", "metrics", "tcp", "tls", "unix", ServiceBusScheme, PeerScheme}
+var Schemes = []string{
+	"mqtt", "mqtts", "ws", "wss", "amqp", "amqps", "http", "https", "metrics", "tcp", "tls", "unix", ServiceBusScheme, SecureServiceBusScheme, PeerScheme,
+}
 
 // Secure reports whether a scheme needs the TLS files.
 func Secure(scheme string) bool {
-	return scheme == "mqtts" || scheme == "wss" || scheme == "amqps" || scheme == "https" || scheme == "tls"
+	return scheme == "mqtts" || scheme == "wss" || scheme == "amqps" || scheme == "https" || scheme == "tls" || scheme == SecureServiceBusScheme
 }
 
 // Validate returns all errors in the configuration, each with its key and the values that are right.

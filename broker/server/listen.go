@@ -36,12 +36,12 @@ func answersHealth(scheme string) bool {
 // listenAdmin opens the listeners of the admin API and of metrics, so that health is answered while the broker recovers.
 func (s *Server) listenAdmin(ctx context.Context) error { return s.listen(ctx, answersHealth) }
 
-// listenClients opens the other listeners. listenServiceBus opens the sb listeners.
+// listenClients opens the other listeners. listenServiceBus opens the sb and sbs listeners.
 func (s *Server) listenClients(ctx context.Context) error {
 	s.sockets.Attach(s.hub, s.frontEnds)
 	s.onStop(s.sockets.CloseSilent)
 	return s.listen(ctx, func(scheme string) bool {
-		return !answersHealth(scheme) && scheme != config.PeerScheme && scheme != config.ServiceBusScheme
+		return !answersHealth(scheme) && scheme != config.PeerScheme && scheme != config.ServiceBusScheme && scheme != config.SecureServiceBusScheme
 	})
 }
 

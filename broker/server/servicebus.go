@@ -64,7 +64,7 @@ func (p *provisioner) loadEmulatorConfig(ctx context.Context) error {
 	})
 }
 
-// listenServiceBus opens the sb listeners. They serve when all ports are known, since a generated certificate names them.
+// listenServiceBus opens the sb and sbs listeners. They serve when all ports are known, since a generated certificate names them.
 func (s *Server) listenServiceBus(ctx context.Context) error {
 	s.hub.SharedAccess().SetAudit(s.audit.Load())
 	names := slices.DeleteFunc(slices.Clone(s.options.Config.Listeners), func(l string) bool { return !config.IsServiceBus(l) })
@@ -88,7 +88,7 @@ func (s *Server) listenServiceBus(ctx context.Context) error {
 	}
 	certificates, generated, err := s.serviceBusCertificates(addresses)
 	if err == nil && s.options.Config.Dialect == config.DialectServiceBus {
-		err = s.tellClients(addresses, generated)
+		err = s.tellClients(connectionString(names, addresses), generated)
 	}
 	if err != nil {
 		return abandon(err)
@@ -126,14 +126,13 @@ func (s *Server) serviceBusCertificates(addresses []netip.AddrPort) (_ *listener
 }
 
 // tellClients prints the variables with which clients connect, and writes them into the data directory.
-func (s *Server) tellClients(addresses []netip.AddrPort, certificate string) error {
+func (s *Server) tellClients(connection, certificate string) error {
 	var lines strings.Builder
 	set := func(name, value string) {
 		lines.WriteString(name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'\n")
 	}
 	if s.hub.Configuration().EmulatorKey() != config.EmulatorKeyNever {
-		const plain = true
-		set("SERVICEBUS_CONNECTION_STRING", object.ConnectionString(endpointOf(addresses), auth.EmulatorKeyName, sas.EmulatorKey, plain))
+		set("SERVICEBUS_CONNECTION_STRING", connection)
 	}
 	if certificate != "" {
 		set("SERVICEBUS_CA_FILE", certificate)
@@ -148,16 +147,35 @@ func (s *Server) tellClients(addresses []netip.AddrPort, certificate string) err
 	return err
 }
 
+// connectionString returns the emulator's connection string for one of some listeners. It prefers those that need no TLS.
+func connectionString(names []string, addresses []netip.AddrPort) string {
+	var plain []netip.AddrPort
+	for i, name := range names {
+		if strings.HasPrefix(name, config.ServiceBusScheme+"://") {
+			plain = append(plain, addresses[i])
+		}
+	}
+	if len(plain) == 0 {
+		return object.ConnectionString(net.JoinHostPort(hostOf(addresses[0]), portOf(addresses[0])), auth.EmulatorKeyName, sas.EmulatorKey, false)
+	}
+	return object.ConnectionString(endpointOf(plain), auth.EmulatorKeyName, sas.EmulatorKey, true)
+}
+
 // endpointOf returns the host and port by which a client on this machine reaches one of some listeners. It leaves the default port out.
 func endpointOf(addresses []netip.AddrPort) string {
-	portOf := func(a netip.AddrPort) string { return strconv.Itoa(int(a.Port())) }
 	a := addresses[max(0, slices.IndexFunc(addresses, func(a netip.AddrPort) bool { return portOf(a) == config.ServiceBusPort }))]
+	return strings.TrimSuffix(net.JoinHostPort(hostOf(a), portOf(a)), ":"+config.ServiceBusPort)
+}
+
+func hostOf(a netip.AddrPort) string {
 	host := a.Addr().Unmap().String()
 	if a.Addr().Unmap().IsUnspecified() || host == "127.0.0.1" || host == "::1" {
-		host = "localhost"
+		return "localhost"
 	}
-	return strings.TrimSuffix(net.JoinHostPort(host, portOf(a)), ":"+config.ServiceBusPort)
+	return host
 }
+
+func portOf(a netip.AddrPort) string { return strconv.Itoa(int(a.Port())) }
 
 func (s *Server) warnOfEmulatorKey() {
 	if c := s.hub.Configuration(); c.EmulatorKey() == config.EmulatorKeyAlways {

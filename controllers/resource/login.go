@@ -47,11 +47,9 @@ func loginSource(b *v1alpha1.MessageBroker, given v1alpha1.LoginSource, issuer I
 	if err := files.checkNames(); err != nil {
 		return nil, err
 	}
-	for _, name := range s.Listeners {
-		if scheme := schemeOf(b, name); scheme != name {
-			return nil, fmt.Errorf("listeners: spec.serviceBus joins amqp and amqps: name %s in place of %s", scheme, name)
-		}
-		if !slices.ContainsFunc(portsOf(b), func(p port) bool { return schemeOf(b, p.name) == name }) {
+	for i, name := range s.Listeners {
+		s.Listeners[i] = schemeOf(b, name)
+		if !slices.ContainsFunc(portsOf(b), func(p port) bool { return schemeOf(b, p.name) == s.Listeners[i] }) {
 			return nil, fmt.Errorf("listeners: the broker has no listener %q: name https, or one of spec.listeners such as mqtts", name)
 		}
 	}

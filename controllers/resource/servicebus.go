@@ -13,8 +13,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// The SDKs of Azure Service Bus expect AMQP's own ports. So spec.serviceBus gives the listeners amqp and amqps the scheme sb, which serves
-// their former clients too, and their ports keep their names. The SDKs' port for administration and WebSocket exists only in the
+// The SDKs of Azure Service Bus expect AMQP's own ports. So spec.serviceBus gives the listeners amqp and amqps the schemes sb and sbs, which
+// serve their former clients too, and their ports keep their names. The SDKs' port for administration and WebSocket exists only in the
 // Services, and leads to amqps.
 
 // PortServiceBus is the port of HTTPS in the Services of a broker with spec.serviceBus.
@@ -48,21 +48,24 @@ func Encryption(b *v1alpha1.MessageBroker, key []byte) *corev1.Secret {
 
 // schemeOf returns the scheme that a listener of the spec has in the broker's configuration.
 func schemeOf(b *v1alpha1.MessageBroker, listener string) string {
-	if b.Spec.ServiceBus != nil && (listener == "amqp" || listener == "amqps") {
-		return config.ServiceBusScheme
+	if b.Spec.ServiceBus != nil {
+		switch listener {
+		case "amqp":
+			return config.ServiceBusScheme
+		case "amqps":
+			return config.SecureServiceBusScheme
+		}
 	}
 	return listener
 }
 
-// configureServiceBus applies spec.serviceBus to a configuration. It fails if the rest of the spec asks for what an sb listener cannot do.
+// configureServiceBus applies spec.serviceBus to a configuration.
 func configureServiceBus(c *config.Config, b *v1alpha1.MessageBroker) error {
 	switch {
 	case b.Spec.ServiceBus == nil:
 		return nil
 	case !hasPort(b, PortAMQP) && !hasPort(b, PortAMQPS):
 		return errors.New("serviceBus: needs amqp or amqps among spec.listeners")
-	case c.TLS.RequireClientCert:
-		return errors.New("serviceBus: its ports cannot insist on client certificates: set tls.clientAuthentication.mode to Optional")
 	}
 	c.Auth.EncryptionKeyFile = encryptionDir + "/" + KeyEncryption
 	c.ServiceBus.VirtualHost = b.Spec.ServiceBus.VHost

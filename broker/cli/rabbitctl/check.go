@@ -96,6 +96,7 @@ func (l listener) String() string {
 var protocols = map[string]listener{
 	"amqp": {Protocol: "amqp", Purpose: "AMQP 0-9-1 and AMQP 1.0"}, "amqps": {Protocol: "amqp/ssl", Purpose: "AMQP 0-9-1 and AMQP 1.0 over TLS"},
 	"sb":   {Protocol: "amqp", Purpose: "AMQP 0-9-1, AMQP 1.0 and Service Bus"},
+	"sbs":  {Protocol: "amqp/ssl", Purpose: "AMQP 0-9-1, AMQP 1.0 and Service Bus over TLS"},
 	"mqtt": {Protocol: "mqtt", Purpose: "MQTT"}, "mqtts": {Protocol: "mqtt/ssl", Purpose: "MQTT over TLS"},
 	"ws": {Protocol: "http/web-mqtt", Purpose: "MQTT over WebSockets"}, "wss": {Protocol: "https/web-mqtt", Purpose: "MQTT over WebSockets and TLS"},
 	"http": {Protocol: "http", Purpose: "HTTP API"}, "https": {Protocol: "https", Purpose: "HTTP API over TLS"},

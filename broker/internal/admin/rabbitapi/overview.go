@@ -115,7 +115,7 @@ type listener struct {
 var protocols = map[string][]string{
 	"amqp": {"amqp"}, "amqps": {"amqp/ssl"}, "mqtt": {"mqtt"}, "mqtts": {"mqtt/ssl"}, "http": {"http"}, "https": {"https"},
 	"ws": {"http/web-mqtt", "http/web-amqp"}, "wss": {"https/web-mqtt", "https/web-amqp"}, "tcp": {"amqp", "mqtt"}, "tls": {"amqp/ssl", "mqtt/ssl"},
-	"sb": {"amqp", "mqtt"},
+	"sb": {"amqp", "mqtt"}, "sbs": {"amqp/ssl", "mqtt/ssl"},
 }
 
 // listenersOf returns the listeners, if the caller sees them; never nil.

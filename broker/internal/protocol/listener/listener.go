@@ -149,9 +149,9 @@ type port struct {
 	*Set
 	name   string // in the configuration
 	scheme string
-	own    []Route     // of the protocols that have the scheme; none for tcp, tls, unix and sb, which serve all
+	own    []Route     // of the protocols that have the scheme; none for tcp, tls, unix, sb and sbs, which serve all
 	secure *tls.Config // nil without TLS
-	// requests takes the connections of HTTP. It is nil except for sb, where each client chooses whether it has TLS.
+	// requests takes the connections of HTTP. It is nil except for sb and sbs.
 	requests *handover
 }
 
@@ -241,7 +241,7 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to recei
 	timeout := p.hub.Limits().ConnectTimeout()
 	conn = p.trusted.unwrap(conn, timeout)
 	secure := p.secure != nil
-	if p.requests != nil {
+	if p.scheme == config.ServiceBusScheme {
 		sniffed, isTLS, err := p.sniffTLS(conn, timeout)
 		if err != nil {
 			p.logUndetected(conn, err)

@@ -15,14 +15,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/crowd"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // A connection string of Service Bus has one port for AMQP and HTTP, and the clients differ in which of the two they encrypt. So an sb
-// listener looks at the first bytes twice: for a TLS handshake, and then for the protocol.
+// listener looks at the first bytes twice: for a TLS handshake, and then for the protocol. An sbs listener insists on the handshake.
 
 const (
 	serviceBusWebSocketPath = "/$servicebus/websocket"
@@ -43,9 +42,10 @@ type ServiceBus struct {
 	API http.Handler
 }
 
-// ServeServiceBus is ServeClients for an sb listener.
+// ServeServiceBus is ServeClients for an sb or sbs listener.
 func (s *Set) ServeServiceBus(ctx context.Context, name string, l net.Listener, o ServiceBus) (stop func() error) {
-	p := s.newPort(config.ServiceBusScheme)
+	scheme, _, _ := strings.Cut(name, "://")
+	p := s.newPort(scheme)
 	p.name = name
 	p.requests = &handover{counted: countedListener{l, s, p.scheme}, conns: make(chan net.Conn), closed: make(chan struct{})}
 	if o.Certificates != nil {

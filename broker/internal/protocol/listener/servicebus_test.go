@@ -12,15 +12,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
-// serveServiceBus starts an sb listener whose API describes its requests, and returns its address.
-func (s *site) serveServiceBus(t *testing.T, o ServiceBus) string {
+// serveServiceBus starts a listener whose API describes its requests, and returns its address.
+func (s *site) serveServiceBus(t *testing.T, scheme string, o ServiceBus) string {
 	leaf, key := newAuthority(t).issue(&x509.Certificate{SerialNumber: big.NewInt(2)})
 	s.Certificates.current.Store(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw}, PrivateKey: key}}})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -31,15 +30,13 @@ func (s *site) serveServiceBus(t *testing.T, o ServiceBus) string {
 		c := Credentials(r)
 		fmt.Fprintf(w, "api %s peer=%v tls=%v", c.Listener, c.Peer, r.TLS != nil)
 	})
-	s.stops = append(s.stops, s.ServeServiceBus(t.Context(), "sb://test", l, o))
+	s.stops = append(s.stops, s.ServeServiceBus(t.Context(), scheme+"://test", l, o))
 	t.Cleanup(func() {
 		if err := s.stop(); err != nil {
 			t.Error(err)
 		}
-		for end := time.Now().Add(testTimeout); s.open.Load() != 0; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%d connections are counted after the end", s.open.Load())
-			}
+		if s.open.Load() != 0 {
+			t.Errorf("%d connections are counted after the end", s.open.Load())
 		}
 	})
 	return l.Addr().String()
@@ -66,7 +63,7 @@ func answerTo(conn net.Conn, line string, headers ...string) string {
 
 func TestServiceBusPortServesEverything(t *testing.T) {
 	s, e := withHub(t, 100)
-	address := s.serveServiceBus(t, ServiceBus{Certificates: s.Certificates})
+	address := s.serveServiceBus(t, "sb", ServiceBus{Certificates: s.Certificates})
 	for _, first := range []string{"AMQP\x03\x01\x00\x00", "AMQP\x00\x00\x09\x01", "\x10\x00"} {
 		for i, conn := range []net.Conn{dial(t, address), secured(dial(t, address)), secured(dial(t, address), "amqp")} {
 			fmt.Fprint(conn, first)
@@ -99,10 +96,21 @@ func TestServiceBusPortServesEverything(t *testing.T) {
 	}
 }
 
+func TestSecureServiceBusPortInsistsOnTLS(t *testing.T) {
+	s, _ := withHub(t, 100)
+	address := s.serveServiceBus(t, "sbs", ServiceBus{Certificates: s.Certificates})
+	if got := answerTo(secured(dial(t, address)), "GET /a"); got != "200 api sbs://test peer=127.0.0.1 tls=true" {
+		t.Errorf("with TLS: got %s", got)
+	}
+	if got := answerTo(dial(t, address), "GET /a"); strings.HasPrefix(got, "200") || pings(dial(t, address)) == nil {
+		t.Errorf("a client without TLS is served: %s", got)
+	}
+}
+
 func TestServiceBusRequests(t *testing.T) {
 	s, _ := withHub(t, 100)
 	var down atomic.Bool
-	address := s.serveServiceBus(t, ServiceBus{Problems: func() []string { return map[bool][]string{true: {"broker is stopping"}}[down.Load()] }})
+	address := s.serveServiceBus(t, "sb", ServiceBus{Problems: func() []string { return map[bool][]string{true: {"broker is stopping"}}[down.Load()] }})
 	for _, c := range [][]string{
 		{`200 {"status":"healthy"`, "GET /health"},
 		{"200 api", "GET /health?api-version=2021-05"},
@@ -131,7 +139,7 @@ func TestServiceBusRequests(t *testing.T) {
 
 func TestServiceBusRequestsCountAsConnections(t *testing.T) {
 	s, _ := withHub(t, 1)
-	address := s.serveServiceBus(t, ServiceBus{})
+	address := s.serveServiceBus(t, "sb", ServiceBus{})
 	if got := answerTo(dial(t, address), "GET /a"); !strings.HasPrefix(got, "200") {
 		t.Fatal(got)
 	}
