@@ -315,6 +315,9 @@ func (c *connection) fail(e *fault.Error) {
 	}
 	reason := endpoint.CloseReason(e.OverRate, e.Condition == frame.ConnectionForced, c.End.Cause())
 	c.presence.Closed = events.Disconnected{Reason: reason, Text: e.Error()}
+	if c.dialect != nil && e.Condition == frame.ConnectionForced {
+		c.detachReceivers(e)
+	}
 	c.endSessions()
 	c.tasks.Run(c, false) // a connection that takes over its links does not wait until the peer has answered
 	if !c.opened {

@@ -189,6 +189,18 @@ func (l *outgoing) leaveEntity() {
 	}
 }
 
+// detachReceivers precedes the close of a connection that the broker ends. After a detach, the SDK for Go settles the messages that
+// it holds by requests on its next connection. After a close alone, it repeats each settlement on the dead link for 45 seconds.
+func (c *connection) detachReceivers(cause *fault.Error) {
+	for _, s := range c.sessions.All() {
+		for _, l := range s.outgoing.All() {
+			if l.entity != nil && l.entity.source != nil && !l.detached {
+				l.fail(fault.Link(frame.DetachForced, "%s", cause.Text))
+			}
+		}
+	}
+}
+
 // detachError returns why the hub has cancelled the link.
 func (e *entityLink) detachError() *fault.Error {
 	if e.session != nil && !e.source.Queue.Ended() {
