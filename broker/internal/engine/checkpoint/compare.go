@@ -49,13 +49,28 @@ func describe(part []byte) string {
 
 // Pack gives the queues of a captured state their Blocks, so that it can be restored like a state of Read.
 func (s *State) Pack() *State {
+	s.eachQueue(func(q *Queue) { q.Items.Blocks(func(block []byte) { q.Blocks = append(q.Blocks, block) }) })
+	return s
+}
+
+// PackInSteps is Pack that calls a function after each block. It drops the captured items, so the result serves only to restore.
+func (s *State) PackInSteps(step func()) *State {
+	s.eachQueue(func(q *Queue) {
+		q.Items.Blocks(func(block []byte) {
+			q.Blocks = append(q.Blocks, block)
+			step()
+		})
+		q.Items = nil
+	})
+	return s
+}
+
+func (s *State) eachQueue(fn func(*Queue)) {
 	for _, queues := range [...][]Queue{s.Queues, s.DeadLetters} {
 		for i := range queues {
-			q := &queues[i]
-			q.Items.Blocks(func(block []byte) { q.Blocks = append(q.Blocks, block) })
+			fn(&queues[i])
 		}
 	}
-	return s
 }
 
 // AddItems adds the items of another captured state, with their annotations, whose IDs are wanted: the function reports

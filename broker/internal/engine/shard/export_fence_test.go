@@ -46,3 +46,20 @@ func FirstUndelivered(q *Queue) (id uint64) {
 	q.shard.Ask(func(*Shard) { id = q.Items().MaybeDelivered })
 	return id
 }
+
+// WatchRebuild is Rebuild that calls a function whenever the shard serves its group.
+func WatchRebuild(s *Shard, watch func()) (err error) {
+	over := false
+	var again func(*raftgroup.Group)
+	again = func(*raftgroup.Group) {
+		if !over {
+			watch()
+			s.PostToGroup(again)
+		}
+	}
+	s.Ask(func(s *Shard) {
+		s.PostToGroup(again)
+		err, over = leadership{s}.rebuild(), true
+	})
+	return err
+}

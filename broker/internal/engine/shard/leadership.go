@@ -144,7 +144,12 @@ const (
 // rebuild builds the state anew from checkpoint and log. The layers above see only the result. The group goes on voting and storing
 // entries: a replica that is silent for a second has its node hand over all its leaderships, each of which needs a rebuild.
 func (s leadership) rebuild() error {
-	replica := s.Replica.Detached()
+	step := func() {
+		s.Group().CountStep()
+		s.ServeGroup()
+	}
+	s.Replica.Shelve(step)
+	replica := s.Replica.DetachedWithSteps(step)
 	restore := func(r *raftgroup.CheckpointReader) error {
 		c, err := checkpoint.Read(r)
 		if err != nil {
@@ -163,10 +168,11 @@ func (s leadership) rebuild() error {
 	if err := s.Group().Reread(restore, apply); err != nil {
 		return err
 	}
-	rebuilt := replica.Snapshot()().Pack()
+	rebuilt := replica.Snapshot()().PackInSteps(step)
 	s.ServeGroup()
 	s.Group().Entries.ResetLive()
 	must(s.replace(rebuilt))
+	must(s.Replica.Unshelve(rebuilt, step))
 	return nil
 }
 

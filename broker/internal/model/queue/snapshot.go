@@ -125,6 +125,15 @@ func writeItems(items []Item, write func([]byte)) {
 	}
 }
 
+// EachInBlock calls fn for the items of a block.
+func EachInBlock(block []byte, fn func(*Item)) error {
+	items, err := unpack(nil, block)
+	for i := range items {
+		fn(&items[i])
+	}
+	return err
+}
+
 // RestoreBlock adds the items of a block, which it keeps, to a queue that has no consumer yet, and calls fn for
 // each. The limits of the queue do not apply: the items have been accepted.
 func (q *Queue) RestoreBlock(block []byte, fn func(*Item)) error {

@@ -60,11 +60,21 @@ type QueueOwner interface {
 // Detached returns an empty replica of the same shard that belongs to no node: it has no catalogue, configuration, clock or log, and
 // follows from a checkpoint and entries alone. All its virtual hosts and queues are orphans, and it has the positions of retained
 // messages without their bodies.
-func (r *Replica) Detached() *Replica {
+func (r *Replica) Detached() *Replica { return r.DetachedWithSteps(func() {}) }
+
+// DetachedWithSteps is Detached for a replica that calls a function between the steps of a Restore.
+func (r *Replica) DetachedWithSteps(step func()) *Replica {
 	set := NewSet(false, func(name string) *Host { return NewHost(name, retain.New(), nil) })
 	set.slots, set.detached = r.set.slots, true
-	return newReplica(set, r.number, noOwner{})
+	return newReplica(set, r.number, steppingOwner{step: step})
 }
+
+type steppingOwner struct {
+	noOwner
+	step func()
+}
+
+func (o steppingOwner) CountStep() { o.step() }
 
 // noOwner is the Owner and the QueueOwner of a detached replica.
 type noOwner struct{}

@@ -18,6 +18,7 @@ type Queues struct {
 	replica *Replica
 	byID    map[uint64]*Queue
 	homes   map[*Queue]*Queue // of misplaced queues; see Misplaced
+	shelves map[*Queue]*shelf // nil except during a rebuild; see shelf.go
 }
 
 func newQueues(r *Replica) Queues {
@@ -301,17 +302,14 @@ func (qs *Queues) capture(c *checkpoint.State) {
 }
 
 func (qs *Queues) restore(c *checkpoint.State) error {
-	addLive := func(it *queue.Item) { qs.replica.addLive(it.Ref) }
 	for _, saved := range c.Queues {
 		qs.replica.owner.CountStep()
 		q := qs.getOrMake(saved.ID)
 		if q == nil {
 			continue // the session had ended
 		}
-		for _, block := range saved.Blocks {
-			if err := q.Items.RestoreBlock(block, addLive); err != nil {
-				return err
-			}
+		if err := qs.restoreItems(q, saved.Blocks); err != nil {
+			return err
 		}
 		q.Items.SkipIDs(saved.Next)
 		q.LastID = max(q.LastID, saved.Next-1)
@@ -327,11 +325,30 @@ func (qs *Queues) restore(c *checkpoint.State) error {
 		}
 	}
 	for _, saved := range c.DeadLetters {
-		if err := qs.getOrMake(saved.ID).Dead.RestoreBlocks(saved.Blocks, addLive); err != nil {
+		q := qs.getOrMake(saved.ID)
+		if err := q.Dead.RestoreBlocks(saved.Blocks, qs.addLive); err != nil {
 			return err
 		}
+		if s := qs.shelves[q]; s != nil {
+			q.eachRef(0, math.MaxUint64, s.add)
+		}
 	}
-	qs.restoreWork(c)
+	qs.restoreWork(c, func(q *Queue) bool { return !qs.isShelved(q) }, qs.replica.owner.CountStep)
+	return nil
+}
+
+func (qs *Queues) addLive(it *queue.Item) { qs.replica.addLive(it.Ref) }
+
+func (qs *Queues) restoreItems(q *Queue, blocks [][]byte) error {
+	if s := qs.shelves[q]; s != nil {
+		return s.stock(qs.replica, blocks)
+	}
+	for _, block := range blocks {
+		if err := q.Items.RestoreBlock(block, qs.addLive); err != nil {
+			return err
+		}
+		qs.replica.owner.CountStep()
+	}
 	return nil
 }
 
@@ -339,14 +356,24 @@ func (qs *Queues) restore(c *checkpoint.State) error {
 func (qs *Queues) clear(next *checkpoint.State) {
 	present := queuesIn(next)
 	for id, q := range qs.byID {
-		q.Owner.Clearing()
-		q.Items, q.Settling, q.Unreadable, q.Used, q.Ending = q.Items.Emptied(), queue.Settling{}, nil, false, false
-		q.Seen = nil
-		q.Dead.Clear()
+		if s := qs.shelves[q]; s != nil {
+			s.refs = s.refs[:0]
+		} else {
+			q.empty()
+		}
 		if q.Session == nil && !present[id] && (q.IsOrphan() || q.Deleted) {
 			qs.Drop(q)
+			delete(qs.shelves, q)
 		}
 	}
+}
+
+// empty drops the contents of a follower's queue.
+func (q *Queue) empty() {
+	q.Owner.Clearing()
+	q.Items, q.Settling, q.Unreadable, q.Used, q.Ending = q.Items.Emptied(), queue.Settling{}, nil, false, false
+	q.Seen = nil
+	q.Dead.Clear()
 }
 
 // queuesIn returns the ids of the queues in a checkpoint.
@@ -360,7 +387,13 @@ func queuesIn(c *checkpoint.State) map[uint64]bool {
 
 func (qs *Queues) eachRef(first, last uint64, fn func(queue.Ref)) {
 	for _, q := range qs.byID {
-		q.eachRef(first, last, fn)
+		if s := qs.shelves[q]; s == nil {
+			q.eachRef(first, last, fn)
+		} else {
+			for _, ref := range s.refs {
+				fn(ref)
+			}
+		}
 	}
 }
 

@@ -201,8 +201,9 @@ func (r *Replica) Replace(c *checkpoint.State) error {
 	}
 	r.Retained.ReadUnread(func(queue.Ref) bool { return true })
 	for id, q := range r.Queues.byID {
-		q.Items.MaybeDelivered = delivered[id]
-		q.Owner.Replaced()
+		if q.Items.MaybeDelivered = delivered[id]; !r.Queues.isShelved(q) {
+			q.Owner.Replaced()
+		}
 	}
 	return nil
 }

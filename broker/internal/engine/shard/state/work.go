@@ -135,22 +135,29 @@ func (s workSnapshot) capture(c *checkpoint.State) {
 	})
 }
 
-func (qs *Queues) restoreWork(c *checkpoint.State) {
-	for _, r := range c.Retries {
-		if q := qs.byID[r.Queue]; q != nil {
-			q.Items.RestoreRetries(r.Items)
+// stepItems is how many states or IDs a restore adds in one step.
+const stepItems = 512
+
+// restoreWork restores what some work queues keep beside their items.
+func (qs *Queues) restoreWork(c *checkpoint.State, wanted func(*Queue) bool, step func()) {
+	with := func(i int, id uint64, restore func(*Queue)) {
+		if q := qs.byID[id]; q != nil && wanted(q) {
+			if restore(q); i%stepItems == 0 {
+				step()
+			}
 		}
 	}
-	for _, s := range c.GroupStates {
-		if q := qs.byID[s.Queue]; q != nil {
+	for _, r := range c.Retries {
+		with(0, r.Queue, func(q *Queue) { q.Items.RestoreRetries(r.Items) })
+	}
+	for i, s := range c.GroupStates {
+		with(i, s.Queue, func(q *Queue) {
 			q.Items.SetGroupState(s.GroupState)
 			q.Stateful = true
-		}
+		})
 	}
 	for i := range c.Seen {
-		if q := qs.byID[c.Seen[i].Queue]; q != nil {
-			q.see(&c.Seen[i])
-		}
+		with(i, c.Seen[i].Queue, func(q *Queue) { q.see(&c.Seen[i]) })
 	}
 }
 
