@@ -222,7 +222,7 @@ func TestExcessOfAStockIsNotCharged(t *testing.T) {
 	s := b.NewStock(Transient, "/")
 	s.Add(10 * mebibyte)
 	s.Add(1000 * mebibyte)
-	if s.Excess() != 1000*mebibyte || b.Used() != 10*mebibyte {
+	if share := b.Limit() / 5 * 4; s.Excess() != s.Used()-b.Used() || b.Used() > share || b.Used() < share-4*slack {
 		t.Errorf("the excess is %d, and %d bytes are charged", s.Excess(), b.Used())
 	}
 	s.Add(-990 * mebibyte)

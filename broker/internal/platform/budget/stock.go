@@ -56,7 +56,13 @@ func (s *Stock) charge() {
 		a = s.budget.Open(s.kind, s.owner)
 		s.account.Store(a)
 	}
-	a.TryTake(used - a.Used())
+	gap := used - a.Used()
+	if a.TryTake(gap) || !a.Fits(slack) {
+		return
+	}
+	for part := gap / 2; part >= slack; part /= 2 { // a start loads a whole queue at once
+		a.TryTake(part)
+	}
 }
 
 // Used returns how many bytes the stock counts.
