@@ -42,6 +42,9 @@ func (p *Publisher) Close() {
 // TakeLoad is batch.Batch.TakeLoad. A reader submits its publishers when their loads add up to a limit.
 func (p *Publisher) TakeLoad() int { return p.batch.TakeLoad() }
 
+// Load is batch.Batch.Load.
+func (p *Publisher) Load() int { return p.batch.Load() }
+
 // MustWait reports whether the next Publish waits for memory. A reader first submits the settlements that it has collected, which may
 // be what frees that memory. It is also true if the next route may wait for a login source while new subscribers wait for the batch.
 func (p *Publisher) MustWait() bool {

@@ -238,6 +238,13 @@ func (p *Publisher) Flush() {
 	p.Wait()
 }
 
+// FlushPart is Flush with batch.Batch.SubmitPart, for a token with more messages than one batch should have.
+func (p *Publisher) FlushPart() {
+	p.picker.Done()
+	p.batch.SubmitPart()
+	p.Wait()
+}
+
 // Wait blocks while the disk is full, while the messages of the virtual host fill their share of memory, or while the publisher is
 // over its rate: a reader that waits here does not read its socket. It returns at once if the last Submit or Hold
 // had no messages: consumers make room.

@@ -447,7 +447,8 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 		s.conn.Publishers.Add(1)
 	}
 	if l.entity != nil {
-		if err := l.entity.target.Publish(with, &s.conn.scan, payload, s.conn.batch, token); err != nil {
+		outlet := servicebus.Outlet{Publisher: with, Transactional: s.conn.transactions.posting}
+		if err := l.entity.target.Publish(outlet, &s.conn.scan, payload, s.conn.batch, token); err != nil {
 			return 0, servicebus.Fault(err)
 		}
 		return 1, nil // a topic accepts a message that no subscription wants

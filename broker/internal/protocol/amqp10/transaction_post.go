@@ -47,7 +47,7 @@ func (l *incoming) post(d *delivery, payload []byte, owned bool) error {
 	if err != nil {
 		l.session.conn.AuditRefusal(err)
 		e := fault.From(err)
-		if e.Scope == frame.ScopeLink && d.settled {
+		if e.Scope == frame.ScopeLink && (d.settled || d.batch) { // a part of the batch may be in the transaction
 			t.fail(rollbackError("a message of the transaction was refused: %s", e.Text))
 		}
 		return l.refusePost(d, e)

@@ -68,7 +68,8 @@ type Batch struct {
 	hadMessages bool // the last Submit or Hold had messages
 	hadDurable  bool // some of them went to a shard
 
-	tokens uint32 // how many tokens the batch has
+	tokens  uint32 // how many tokens the batch has
+	partial bool   // during SubmitPart
 }
 
 // New returns the batch of a publisher. It calls confirmed with the outcome of messages; nil if the publisher
@@ -290,7 +291,7 @@ func (b *Batch) Submit() {
 	b.submitLocal(b.host.Store().Now())
 	b.submitShortcuts()
 	var f *submission
-	if b.upTo != 0 || len(b.shard) > 0 {
+	if b.upTo != 0 || len(b.shard) > 0 || b.partial {
 		f = b.order.begin(b.upTo, 1+len(b.shard)+len(b.retain), b.refused)
 		b.refused, f.tokens = nil, b.tokens
 		b.order.totals.ToConfirm.AddAny(uint64(b.tokens))
@@ -314,6 +315,14 @@ func (b *Batch) Submit() {
 	}
 	b.hadDurable = len(b.shard) > 0
 	b.reset()
+}
+
+// SubmitPart is Submit in the middle of the messages of one token. The next Submit confirms all tokens of both, and reports their refusals.
+func (b *Batch) SubmitPart() {
+	upTo, tokens := b.upTo, b.tokens
+	b.upTo, b.tokens, b.partial = 0, 0, true
+	b.Submit()
+	b.upTo, b.tokens, b.partial = upTo, tokens, false
 }
 
 // submitLocal delivers messages to transient queues and to the connections of sessions.
@@ -487,6 +496,7 @@ type confirmOrder struct {
 
 	mu      sync.Mutex
 	batches []*submission // guarded by mu, oldest first
+	carried []Refusal     // guarded by mu; of released batches that confirm nothing, for the next confirmation
 }
 
 // begin adds a batch with the given number of parts.
@@ -516,7 +526,12 @@ func (o *confirmOrder) release() {
 			break
 		}
 		n++
-		if f.upTo != 0 && o.confirmed != nil {
+		switch {
+		case o.confirmed == nil:
+		case f.upTo == 0:
+			o.carried = append(o.carried, f.refused...)
+		default:
+			f.refused, o.carried = append(f.refused, o.carried...), nil
 			slices.SortFunc(f.refused, func(a, b Refusal) int { return cmp.Compare(a.Token, b.Token) })
 			if !o.eachRefusal { // several queues may refuse one message
 				f.refused = slices.CompactFunc(f.refused, func(a, b Refusal) bool { return a.Token == b.Token })

@@ -103,6 +103,9 @@ func (b *Batch) TakeLoad() (pairs int) {
 	return pairs
 }
 
+// Load returns what TakeLoad would return.
+func (b *Batch) Load() int { return b.load / entryLoad }
+
 // KeptBytes estimates the memory that an empty batch keeps for the next one.
 func (b *Batch) KeptBytes() int {
 	shortcuts := 0

@@ -119,7 +119,7 @@ func (t *Target) publishAlone(all []accepted) <-chan error {
 	})
 	defer p.Close()
 	const token = 1
-	failure = t.publishAll(p, all, token)
+	failure = t.publishAll(Outlet{Publisher: p}, all, token)
 	p.Confirm(token)
 	p.Flush()
 	return outcome

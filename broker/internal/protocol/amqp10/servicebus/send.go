@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -81,8 +82,26 @@ type accepted struct {
 	due     int64 // zero for at once
 }
 
+// An Outlet is the publisher of a delivery.
+type Outlet struct {
+	*hub.Publisher
+	Transactional bool
+}
+
+// relieve passes on the messages that the publisher has collected, if they are many. A batch for a topic may have millions of copies.
+func (o Outlet) relieve() error {
+	if o.Load() < endpoint.MaxRouted {
+		return nil
+	}
+	if o.TakeLoad(); o.Transactional {
+		return o.Hold()
+	}
+	o.FlushPart()
+	return nil
+}
+
 // Publish publishes a scanned delivery, whose messages all have one token. It publishes none of them if one is invalid.
-func (t *Target) Publish(p *hub.Publisher, delivery *frame.Message, payload []byte, batch bool, token uint64) error {
+func (t *Target) Publish(p Outlet, delivery *frame.Message, payload []byte, batch bool, token uint64) error {
 	if err := checkSize(t.entity, len(payload)); err != nil {
 		return err
 	}
@@ -208,10 +227,13 @@ func clientAnnotations(all frame.Map) (kept frame.Map) {
 	return kept
 }
 
-func (t *Target) publishAll(p *hub.Publisher, all []accepted, token uint64) error {
+func (t *Target) publishAll(p Outlet, all []accepted, token uint64) error {
 	for i := range all {
+		if err := p.relieve(); err != nil {
+			return err
+		}
 		m := &all[i]
-		route, err := t.route(p, m)
+		route, err := t.route(p.Publisher, m)
 		if err != nil {
 			return err
 		}
