@@ -207,6 +207,7 @@ func (m *monitor) byQueue() metrics.Group {
 			{Name: "turnstone_queue_deferred", Help: "Messages of a work queue that wait until a consumer asks for them."},
 			{Name: "turnstone_queue_retrying", Help: "Messages of a work queue that have come back and wait for their next delivery."},
 			{Name: "turnstone_queue_sub_queue_messages", Help: "Dead letters in the sub-queue of a work queue."},
+			{Name: "turnstone_queue_state_bytes", Help: "Memory of the queue's annotations, states of groups and IDs in its duplicate window."},
 		},
 		Labels: []string{"vhost", "queue"},
 		Read: func(emit metrics.Emit) {
@@ -218,8 +219,8 @@ func (m *monitor) byQueue() metrics.Group {
 					float64(q.Ready), float64(q.Unacked), float64(q.Bytes), float64(q.Consumers),
 					float64(q.Published), float64(q.Delivered), float64(q.Settled), float64(q.DeadLetters),
 				}
-				if q.Scheduled+q.Deferred+q.Retrying+q.SubQueueMessages > 0 { // other queues have no such series
-					values = append(values, float64(q.Scheduled), float64(q.Deferred), float64(q.Retrying), float64(q.SubQueueMessages))
+				if q.Scheduled+q.Deferred+q.Retrying+q.SubQueueMessages > 0 || q.StateBytes > 0 { // other queues have no such series
+					values = append(values, float64(q.Scheduled), float64(q.Deferred), float64(q.Retrying), float64(q.SubQueueMessages), float64(q.StateBytes))
 				}
 				emit([]string{q.VirtualHost, q.Name}, values...)
 			}

@@ -52,12 +52,17 @@ func showQueue() verb {
 			if sub != "" {
 				sub += " with " + count(q.SubQueueMessages, "message")
 			}
+			var states any = ""
+			if q.StateBytes > 0 {
+				states = size(q.StateBytes)
+			}
 			if err := c.describe(d,
 				field{"Name", q.Name}, field{"Virtual host", q.VirtualHost}, field{"Type", q.Type}, field{"Features", queueFeatures(q)},
 				field{"Owner", q.Owner}, field{"Leader", q.Leader}, field{"Arguments", q.Spec.Arguments}, field{"Policy", q.Policy}, field{"Operator policy", q.OperatorPolicy},
 				field{"In force", q.Effective}, field{"Ready", q.Ready}, field{"Unacknowledged", q.Unacked}, field{"Dead letters", pending},
 				field{"Scheduled", unlessZero(q.Scheduled)}, field{"Deferred", unlessZero(q.Deferred)}, field{"Retrying", unlessZero(q.Retrying)}, field{"Sub-queue", sub},
-				field{"Bytes", size(q.Bytes)}, field{"Published", q.Published}, field{"Delivered", q.Delivered}, field{"Settled", q.Settled},
+				field{"Bytes", size(q.Bytes)}, field{"States in memory", states},
+				field{"Published", q.Published}, field{"Delivered", q.Delivered}, field{"Settled", q.Settled},
 			); err != nil {
 				return err
 			}

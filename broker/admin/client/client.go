@@ -95,6 +95,8 @@ type QueueState struct {
 	Retrying  int `json:"retrying,omitempty"`
 	// SubQueueMessages counts the dead letters in its sub-queue.
 	SubQueueMessages int `json:"subQueueMessages,omitempty"`
+	// StateBytes is the memory of its annotations, its states of groups and the IDs in its duplicate window.
+	StateBytes int64 `json:"stateBytes,omitempty"`
 }
 
 // ConnectionState is a live connection in GET /v1/connections.

@@ -20,7 +20,7 @@ type QueueInfo struct {
 	Scheduled, Deferred, Retrying int
 	SubQueueMessages              int
 	DeadLetters                   int // pending ones, since no queue takes them
-	Bytes                         int64
+	Bytes, StateBytes             int64
 	Published, Delivered, Settled uint64
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -331,7 +332,7 @@ func (m *model) checkAccounts(n *failoverNode) {
 		m.violate("node %d: %v", n.number, err)
 	}
 	h, totals := n.hub, n.hub.Totals()
-	if h.Storage().BodyBytes() != 0 || h.Storage().MemoryBytes() != 0 || h.DelayedCount() != 0 || h.OpenTransactions() != 0 || totals != (hub.QueueTotals{Queues: len(streams)}) {
+	if h.Storage().BodyBytes() != 0 || h.Storage().MemoryBytes() != 0 || h.Budget().Kinds()[budget.States].Bytes != 0 || h.DelayedCount() != 0 || h.OpenTransactions() != 0 || totals != (hub.QueueTotals{Queues: len(streams)}) {
 		m.violate("node %d has %d bytes of bodies, %d in memory, %d delayed messages, %d transactions, and %+v",
 			n.number, h.Storage().BodyBytes(), h.Storage().MemoryBytes(), h.DelayedCount(), h.OpenTransactions(), totals)
 		for _, q := range h.Inspect("") {

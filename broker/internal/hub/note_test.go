@@ -139,7 +139,7 @@ func TestAnnotationsOutliveCheckpoints(t *testing.T) {
 				}
 			}
 		}
-		if n := b.hub.Storage().MemoryBytes(); n == 0 {
+		if n := b.stateBytes(); n == 0 {
 			t.Error("the annotations take no memory")
 		}
 		c.Settle(queue.Accept, hub.Range{From: 1, To: count})
@@ -147,7 +147,7 @@ func TestAnnotationsOutliveCheckpoints(t *testing.T) {
 		p.settle()
 		s.wait(t, "the later messages", func() bool { return len(s.got) == count+1 })
 		b.queue("notes", notes).Count() // behind the step that delivered it
-		if n := b.hub.Storage().MemoryBytes(); n != 0 {
+		if n := b.stateBytes(); n != 0 {
 			t.Errorf("%d bytes are left", n)
 		}
 	})

@@ -31,6 +31,7 @@ type (
 	Range           = client.Range
 	Settlement      = client.Settlement
 	LockChange      = client.LockChange
+	Work            = client.Work
 	GroupLock       = client.GroupLock
 	Tally           = client.Tally
 	Confirmation    = batch.Confirmation

@@ -19,7 +19,7 @@ func (s *Server) queues(w http.ResponseWriter, r *http.Request) error {
 			Owner: s.Hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost, Name: q.Name}),
 			Ready: q.Ready, Unacked: q.Unacked, DeadLetters: q.DeadLetters, Bytes: q.Bytes, Consumers: q.Consumers,
 			Published: q.Published, Delivered: q.Delivered, Settled: q.Settled,
-			Scheduled: q.Scheduled, Deferred: q.Deferred, Retrying: q.Retrying, SubQueueMessages: q.SubQueueMessages,
+			Scheduled: q.Scheduled, Deferred: q.Deferred, Retrying: q.Retrying, SubQueueMessages: q.SubQueueMessages, StateBytes: q.StateBytes,
 		})
 	}
 	return answerSlice(w, r, out)

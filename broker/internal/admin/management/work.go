@@ -34,6 +34,11 @@ func (s *Service) readable(c *Caller, vhost, name string) (*hub.Queue, error) {
 	return v.Queues.Get(name, noConnection)
 }
 
+// reading returns the requests of a queue whose messages count as the caller's memory.
+func reading(c *Caller, q *hub.Queue) hub.Work {
+	return q.Work().Reserving(func(bytes int64) error { return c.Reserve(bytes, "messages") })
+}
+
 func checkNamed(field string, n int) error {
 	if n == 0 || n > maxNamed {
 		return errcode.Errorf(errcode.Invalid, "%s has %d elements: name 1 to %d", field, n, maxNamed)
@@ -67,7 +72,7 @@ func (s *Service) Peek(c *Caller, r client.PeekRequest) (out client.QueuedMessag
 	if r.Group != nil && !hasExclusiveGroups(q) {
 		return out, errcode.Errorf(errcode.Invalid, "queue '%s' has no exclusive groups to select from", q.Name())
 	}
-	found, next, err := q.Work().Peek(view, r.Group)
+	found, next, err := reading(c, q).Peek(view, r.Group)
 	if err != nil {
 		return out, err
 	}
@@ -137,7 +142,7 @@ func (s *Service) TakeDeferred(c *Caller, r client.DeferredRequest) (out client.
 		return out, err
 	}
 	const locked = true // so that an answer that is lost loses no message
-	found, err := q.Work().TakeDeferred(r.Sequences, locked, noGroupLock)
+	found, err := reading(c, q).TakeDeferred(r.Sequences, locked, noGroupLock)
 	if err != nil {
 		return out, err
 	}

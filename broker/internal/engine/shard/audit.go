@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 // Audit compares the store's counters with the contents of the store and its queues, of which it knows only durable
@@ -21,7 +22,7 @@ func (st *Store) Audit(queues []*Queue) error {
 			s.Replica.Delays.Each(func(d state.Delayed) { waiting[d.Host]++ })
 		})
 	}
-	memory, bodies := int64(0), int64(0)
+	var memory, bodies, states int64
 	st.transientDelays.Each(func(f delay.Message[*Host]) {
 		waiting[f.Host.Host]++
 		memory += f.Size()
@@ -37,11 +38,14 @@ func (st *Store) Audit(queues []*Queue) error {
 			if inMemory != q.held {
 				errs = append(errs, fmt.Errorf("queue %q counts %d bytes in memory and has %d", q.name, q.held, inMemory))
 			}
-			memory, bodies = memory+inMemory, bodies+inCache
+			memory, bodies, states = memory+inMemory, bodies+inCache, states+q.log.StateBytes()
 		}), wait)
 	}
 	if n := st.Pressure().Memory.Used(); n != memory {
 		errs = append(errs, fmt.Errorf("%d bytes are counted that only memory has, there are %d", n, memory))
+	}
+	if n := st.Budget().Kinds()[budget.States].Bytes; n != states {
+		errs = append(errs, fmt.Errorf("%d bytes of states are counted, there are %d", n, states))
 	}
 	if n := st.bodies.Load(); n != bodies {
 		errs = append(errs, fmt.Errorf("%d bytes of durable messages are counted in memory, there are %d", n, bodies))

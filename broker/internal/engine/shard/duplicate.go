@@ -61,8 +61,10 @@ func (q *Queue) isDuplicate(now int64, k seenKey) (bool, error) {
 	item, seen := q.log.Seen.Find(now, k.hash)
 	if seen && s.Replica.Transactions.IsPrepared(&q.log, item) {
 		return false, ErrUndecided
+	} else if !seen {
+		return false, q.host.memory.CheckStates(state.SeenBytes, "an ID in the duplicate window")
 	}
-	return seen, nil
+	return true, nil
 }
 
 // writeSeen writes the ID of a new item. It must not be called between the records of a part.

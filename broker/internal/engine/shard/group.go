@@ -98,17 +98,20 @@ func (q groups) nameOf(key uint64) (name string, read int, err error) {
 }
 
 func (q groups) setState(now int64, key uint64, w *shardrpc.Work) error {
-	before := 0
-	if s := q.Items().Group(key).State; s != nil {
-		before = len(s.Data) + 1
-	}
-	switch grows := w.State != nil && len(w.State) >= before; {
+	switch {
 	case len(w.State) > MaxGroupState:
 		return errcode.Errorf(errcode.Invalid, "the state of a group has %d bytes, the maximum is %d", len(w.State), MaxGroupState)
-	case grows && q.host.memory.Full():
-		return errcode.Errorf(errcode.Unavailable, "cannot store the state of a group: the messages and states of vhost '%s' fill their share of memory", q.host.Name())
 	case w.State != nil && q.shard != nil && q.host.store.Pressure().Disk.Blocked():
 		return errcode.Errorf(errcode.Unavailable, "cannot store the state of a group: the disk is full")
+	}
+	growth := len(w.Group) + len(w.State) + queue.StateOverhead
+	if before := q.Items().Group(key).State; before != nil {
+		growth = len(w.State) - len(before.Data)
+	}
+	if w.State != nil && growth > 0 {
+		if err := q.limits().checkStates(int64(growth), "the state of a group"); err != nil {
+			return err
+		}
 	}
 	rec := &record.GroupState{Queue: q.log.ID, GroupState: queue.GroupState{Name: w.Group, Data: w.State, At: now}}
 	q.Items().SetGroupState(rec.GroupState)

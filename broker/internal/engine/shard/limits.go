@@ -101,7 +101,7 @@ func (q limits) countMemory() {
 	if q.log.Closed { // Dropped has released its counts
 		return
 	}
-	transient, backlog := q.Items().MemoryBytes(), q.Items().IndexBytes()+q.log.Seen.Bytes()
+	transient, backlog := q.Items().MemoryBytes(), q.Items().IndexBytes()
 	if pending := q.log.Dead.Pending(); pending != nil {
 		transient += pending.MemoryBytes()
 		backlog += pending.IndexBytes()
@@ -109,13 +109,33 @@ func (q limits) countMemory() {
 	if q.shard == nil { // the size of a transient message includes its place
 		backlog = 0
 	}
-	q.setMemory(transient, uint32(backlog/backlogUnit))
+	q.setMemory(transient, q.log.StateBytes(), uint32(backlog/backlogUnit))
 }
 
-func (q limits) setMemory(transient int64, backlog uint32) {
+func (q limits) setMemory(transient, states int64, backlog uint32) {
+	q.host.memory.AddStates(states - q.swapStates(states))
 	q.host.memory.AddTransient(transient - q.held)
 	q.host.memory.AddBacklog((int64(backlog) - int64(q.backlog)) * backlogUnit)
 	q.held, q.backlog = transient, backlog
+}
+
+// checkStates returns an error if consumers may not store n more bytes in the queue.
+func (q limits) checkStates(n int64, what string) error {
+	q.countMemory() // a step may store many times
+	return q.host.memory.CheckStates(n, what)
+}
+
+// MayAnnotate reports whether there is memory for adding annotations to some items. Only the queue's owner calls it.
+func (q *Queue) MayAnnotate(annotations []byte, items uint64) bool {
+	return q.limits().checkStates(AnnotationBytes(annotations, int(min(items, uint64(q.Items().Unacked())))), "annotations") == nil
+}
+
+// AnnotationBytes estimates how much more memory some items take with annotations.
+func AnnotationBytes(annotations []byte, items int) int64 {
+	if len(annotations) == 0 {
+		return 0
+	}
+	return int64(items) * int64(len(annotations)+queue.AnnotationOverhead)
 }
 
 // manyUnsettled is how many deliveries the consumers of a queue may hold however short memory is. It is more than clients

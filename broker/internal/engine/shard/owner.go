@@ -94,13 +94,13 @@ func (q queueOwner) Clearing() {
 	}
 }
 
-func (q queueOwner) Inherited() { q.limits().setMemory(0, 0) }
+func (q queueOwner) Inherited() { q.limits().setMemory(0, 0, 0) }
 
 func (q queueOwner) Replaced() { q.publishState() }
 
 func (q queueOwner) Dropped() {
 	q.Removal().Unlock()
-	q.limits().setMemory(0, 0)
+	q.limits().setMemory(0, 0, 0)
 	if q.timer != nil {
 		q.timer.Stop()
 	}

@@ -32,6 +32,7 @@ type view struct {
 // A workView is the part of a view that only work queues have. The queue's owner replaces it to change it.
 type workView struct {
 	aside   queue.AsideCounts
+	states  int64  // bytes of the kind budget.States that are counted for the queue
 	related *Queue // its sub-queue, or the parent of a sub-queue; nil for none
 }
 
@@ -44,11 +45,23 @@ func (q *view) workView() (w workView) {
 
 func (q *view) setAside(counts queue.AsideCounts) {
 	if w := q.workView(); w.aside != counts {
-		q.rare.Store(&workView{counts, w.related})
+		q.rare.Store(&workView{counts, w.states, w.related})
 	}
 }
 
-func (q *view) setRelated(related *Queue) { q.rare.Store(&workView{q.workView().aside, related}) }
+// swapStates sets the bytes of states, and returns their former number.
+func (q *view) swapStates(bytes int64) int64 {
+	w := q.workView()
+	if w.states != bytes {
+		q.rare.Store(&workView{w.aside, bytes, w.related})
+	}
+	return w.states
+}
+
+func (q *view) setRelated(related *Queue) {
+	w := q.workView()
+	q.rare.Store(&workView{w.aside, w.states, related})
+}
 
 // liveState is the state of a queue that other goroutines may read at any time; its owner stores it after each step.
 type liveState struct {
@@ -65,7 +78,8 @@ func (q *view) Stats() tally.QueueStats { return q.live.Stats() }
 // Metrics is Stats with all counts.
 func (q *view) Metrics() tally.QueueMetrics {
 	m := q.live.Metrics()
-	m.AsideCounts = q.workView().aside
+	w := q.workView()
+	m.AsideCounts, m.StateBytes = w.aside, w.states
 	return m
 }
 

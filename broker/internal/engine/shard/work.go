@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
@@ -216,17 +217,33 @@ func (q *Queue) peek(now int64, w *shardrpc.Work, r *shardrpc.WorkResult) error 
 		v.Group = queue.GroupKey([]byte(w.Group))
 	}
 	found, next := q.Items().Peek(now, v)
-	bytes := 0
+	var bytes int64
 	for i := range found {
 		if bytes >= maxPeekedBytes {
 			found, next = found[:i], found[i].ID
 			break
 		}
-		bytes += int(found[i].Size)
-		q.ownMessage(&found[i].Delivery) //nolint:errcheck // it is logged, and the message is left out
+		size, _ := q.readWithin(w.Room-bytes, &found[i].Delivery) // an error is logged, and the message is left out
+		bytes += size
+	}
+	if bytes > w.Room {
+		r.Lacks = bytes
+		return nil
 	}
 	r.Items, r.Next = slices.DeleteFunc(found, func(p queue.Peeked) bool { return p.Message == nil }), next
 	return nil
+}
+
+// readWithin returns the memory of a delivery with its message. It reads the message unless the size of its body already exceeds the room.
+func (q *Queue) readWithin(room int64, d *queue.Delivery) (size int64, err error) {
+	rest := int64(len(d.Annotations) + message.Overhead)
+	if size = rest + int64(d.Size); size > room {
+		return size, nil
+	}
+	if err := q.ownMessage(d); d.Message == nil {
+		return size, err
+	}
+	return max(size, rest+int64(d.Message.Size())), nil
 }
 
 // ownMessage gives a delivery a message that outlasts the step. A consumer that cannot return a delivery holds no message.
@@ -253,7 +270,7 @@ func (q *Queue) takeDeferred(now int64, w *shardrpc.Work, r *shardrpc.WorkResult
 		return errcode.Errorf(errcode.Invalid, "%d messages are too many for one request: take at most %d", len(w.IDs), MaxPeeked)
 	}
 	var found []queue.Peeked
-	bytes := 0
+	var bytes int64
 	for i, id := range w.IDs {
 		d, ok := items.FindDeferred(id, w.Secret)
 		if slices.Contains(w.IDs[:i], id) {
@@ -261,13 +278,17 @@ func (q *Queue) takeDeferred(now int64, w *shardrpc.Work, r *shardrpc.WorkResult
 		} else if !ok {
 			return errcode.Errorf(errcode.NotFound, "queue '%s' has no deferred message %d that is not locked", q.name, id)
 		}
-		if bytes += int(d.Size); i > 0 && bytes > maxTakenBytes {
+		size, err := q.readWithin(w.Room-bytes, &d)
+		if bytes += size; err != nil {
+			return err
+		} else if i > 0 && bytes > maxTakenBytes {
 			return errcode.Errorf(errcode.Invalid, "the messages have more than %d bytes: take fewer at a time", maxTakenBytes)
 		}
-		if err := q.ownMessage(&d); err != nil {
-			return err
-		}
 		found = append(found, queue.Peeked{Delivery: d, State: queue.StateDeferred})
+	}
+	if bytes > w.Room {
+		r.Lacks = bytes
+		return nil
 	}
 	for _, p := range found {
 		var ok bool

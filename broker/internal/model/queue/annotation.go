@@ -7,6 +7,9 @@ package queue
 // MaxAnnotationBytes is how many bytes of annotations a message keeps; longer annotations are not accepted.
 const MaxAnnotationBytes = 16 << 10
 
+// AnnotationOverhead estimates the memory of an item's annotations without their text.
+const AnnotationOverhead = 64
+
 // An AnnotateFunc returns an item's new annotations from its old annotations; nil when it has none. It must change neither
 // its argument nor, later, its result.
 type AnnotateFunc func(old []byte) []byte

@@ -111,7 +111,6 @@ func TestNotes(t *testing.T) {
 	q := newCredited(ConsumerOptions{})
 	q.publish(2)
 	q.grant(10, false, false)
-	before := q.MemoryBytes()
 	leave := func(text string) AnnotateFunc {
 		return func(old []byte) []byte { return append(old[:len(old):len(old)], text...) }
 	}
@@ -125,8 +124,8 @@ func TestNotes(t *testing.T) {
 		return annotated
 	}
 	q.consumer.SettleAnnotated(1, 1, Release, leave("a"))
-	if got := take(); len(got) != 1 || got[0] != "a" || q.MemoryBytes() != before+1 {
-		t.Errorf("annotations %q, %d bytes", got, q.MemoryBytes()-before)
+	if got := take(); len(got) != 1 || got[0] != "a" || q.StateBytes() != AnnotationOverhead+1 {
+		t.Errorf("annotations %q, %d bytes", got, q.StateBytes())
 	}
 	q.consumer.SettleAnnotated(3, 3, Fail, leave("b"))
 	if got := take(); len(got) != 1 || got[0] != "ab" {
@@ -137,7 +136,7 @@ func TestNotes(t *testing.T) {
 		t.Errorf("annotations %q", got)
 	}
 	q.consumer.Settle(0, 9, Accept)
-	if q.MemoryBytes() != 0 || len(q.Annotations.byID) != 0 {
+	if q.MemoryBytes() != 0 || q.StateBytes() != 0 {
 		t.Errorf("%d bytes, %d annotations are left", q.MemoryBytes(), len(q.Annotations.byID))
 	}
 }
@@ -175,8 +174,8 @@ func TestAnnotationsOfDurableItems(t *testing.T) {
 	var annotation []byte
 	q.Pump(0)
 	q.Effects.Take(func(_ *Consumer, ds []Delivery) { annotation = ds[0].Annotations })
-	if string(annotation) != text || annotated() != 1 || q.MemoryBytes() != int64(len(text)) {
-		t.Errorf("annotations %q, %d annotated items, %d bytes", annotation, annotated(), q.MemoryBytes())
+	if string(annotation) != text || annotated() != 1 || q.StateBytes() != int64(AnnotationOverhead+len(text)) {
+		t.Errorf("annotations %q, %d annotated items, %d bytes", annotation, annotated(), q.StateBytes())
 	}
 }
 

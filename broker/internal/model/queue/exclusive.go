@@ -45,6 +45,9 @@ type GroupState struct {
 // groupBytes estimates the memory of a group, or of a tenure, without its items and its state.
 const groupBytes = 128
 
+// StateOverhead estimates the memory of a group with a state, without its name and its data.
+const StateOverhead = groupBytes + 64
+
 func (t *groupTable) set(key uint64, g groupEntry) {
 	if g == (groupEntry{}) {
 		t.byKey.Delete(key)

@@ -101,7 +101,16 @@ func (q *Queue) Bytes() int64 {
 }
 
 // MemoryBytes returns how much memory the items take that are in memory only, waiting or with consumers.
-func (q *Queue) MemoryBytes() int64 { return q.held + q.Annotations.bytes }
+func (q *Queue) MemoryBytes() int64 { return q.held }
+
+// StateBytes estimates the memory of what consumers have stored: annotations, and the states of groups.
+func (q *Queue) StateBytes() int64 {
+	n := q.Annotations.bytes + int64(len(q.Annotations.byID))*AnnotationOverhead
+	if w := q.work; w != nil {
+		n += w.groups.stateBytes + int64(w.groups.states.len())*StateOverhead
+	}
+	return n
+}
 
 // WouldDeliver reports whether an item that came now would go to a consumer at once.
 func (q *Queue) WouldDeliver() bool {
@@ -510,7 +519,7 @@ const (
 func (q *Queue) IndexBytes() int64 {
 	n := int64(q.unacked) * unsettledBytes
 	if w := q.work; w != nil {
-		n += int64(w.aside.items.Len()*asideBytes+w.locks.byID.Len()*lockBytes+w.groups.byKey.Len()*groupBytes) + w.groups.stateBytes
+		n += int64(w.aside.items.Len()*asideBytes + w.locks.byID.Len()*lockBytes + (w.groups.byKey.Len()-w.groups.states.len())*groupBytes)
 		if w.exclusive != nil {
 			n += int64(len(w.exclusive.tenures)) * groupBytes
 		}

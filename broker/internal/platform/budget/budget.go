@@ -34,6 +34,7 @@ const (
 	Sessions                // subscriptions and wills
 	Requests                // bodies and responses of the admin API
 	Writes                  // messages on their way to the log
+	States                  // what queues keep beside messages: annotations, the states of groups, and the IDs in duplicate windows
 	Transient               // messages that only memory holds
 	Backlog                 // the positions of stored messages, also of delayed ones
 	Retained                // retained messages
@@ -42,7 +43,7 @@ const (
 	kinds
 )
 
-var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "transient", "backlog", "retained", "objects"}
+var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "states", "transient", "backlog", "retained", "objects"}
 
 // String returns the kind's label in metrics.
 func (k Kind) String() string { return kindNames[k] }
@@ -51,6 +52,7 @@ func (k Kind) String() string { return kindNames[k] }
 func (k Kind) ofHost() bool { return k >= Writes }
 
 // stored reports whether the kind is all that a virtual host stores of something, so that only the owner's share applies.
+// States keep the smaller share of an account, so that they leave room for messages.
 func (k Kind) stored() bool { return k >= Transient }
 
 // Unauthenticated is the owner of connections before their login. Its share is an eighth of a user's. No user has this name.

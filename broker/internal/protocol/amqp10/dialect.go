@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -73,6 +74,7 @@ func (c *connection) enterNamespace(access *auth.Access) error {
 		return err
 	}
 	c.dialect.Namespace = namespace.Namespace{Hub: c.endpoint.Hub, Host: c.Host, Access: c.Access}
+	c.dialect.Account = c.Account()
 	return nil
 }
 
@@ -124,7 +126,7 @@ func (c *connection) putToken(r *servicebus.Request) (servicebus.Response, error
 	}
 	g, err := c.verify(token, audience)
 	if err != nil {
-		c.Log(slog.LevelWarn, "token refused", "error", auth.Reason(err))
+		c.Log(slog.LevelWarn, "token refused", "entity", fmt.Sprintf("%.300s", servicebus.ParseAddress(audience).Path), "error", auth.Reason(err))
 		return servicebus.Failure(servicebus.TokenFault(err)), nil
 	}
 	d := c.dialect

@@ -15,8 +15,9 @@ import (
 
 // A lockBatch has changes for one queue, each with its delivery.
 type lockBatch struct {
-	changes []hub.LockChange
-	answers []lockAnswer
+	changes   []hub.LockChange
+	answers   []lockAnswer
+	annotated int64 // see hub.Work.AdmitAnnotations
 }
 
 type lockAnswer struct {
@@ -89,6 +90,10 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 		}
 		return err
 	}
+	annotated, err := d.source.Queue.Work().AdmitAnnotations(change)
+	if err != nil {
+		return err
+	}
 	if s.forgetToken(id); ds.batches == nil {
 		ds.batches = make(map[*servicebus.Source]*lockBatch)
 	}
@@ -98,6 +103,7 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 		ds.batches[d.source] = b
 	}
 	b.changes, b.answers = append(b.changes, change), append(b.answers, lockAnswer{id, awaited, confirmation})
+	b.annotated += annotated
 	s.settlesLocks = true
 	s.touch()
 	return nil
@@ -119,6 +125,7 @@ func (s *session) flushLocked() {
 	for source, b := range s.locked.batches {
 		source.Queue.Work().StartSettle(b.changes, func(lost func(int) bool, err error) {
 			defer crash.ContainCallback(s.conn)
+			source.Queue.Work().ReleaseAnnotations(b.annotated)
 			s.answerSettlements(source, b.answers, lost, err)
 		})
 	}

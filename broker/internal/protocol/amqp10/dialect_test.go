@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -314,6 +315,77 @@ func TestSessionForgetsEndedLocks(t *testing.T) {
 	if d := await[*frame.Disposition](c); d.State.Code != frame.CodeAccepted {
 		t.Error("the session has forgotten a lock that has not ended")
 	}
+}
+
+func TestChangedPropertiesNeedMemory(t *testing.T) {
+	b := startBus(t, defaults())
+	c, d := b.lockedMessage()
+	abandon := func() frame.State {
+		changed := frame.AppendString(frame.AppendString(nil, "why"), "no stock")
+		c.send(0, &frame.Disposition{Role: frame.Receiver, First: d.DeliveryID.Value, State: (&frame.Modified{MessageAnnotations: changed}).State()})
+		return await[*frame.Disposition](c).State
+	}
+	ballast := b.hub.Budget().Open(budget.Objects, "/")
+	ballast.Add(b.hub.Budget().Limit() / 10 * 9)
+	c.rejectedIn(abandon(), frame.ResourceLimitExceeded)
+	ballast.Close()
+	if state := abandon(); state.Code != frame.CodeModified {
+		t.Errorf("with memory, the same settlement has the outcome %v", state.Code)
+	}
+}
+
+func TestReceiversAreDetachedBeforeTheBrokerStops(t *testing.T) {
+	b := startBus(t, defaults())
+	c, _ := b.lockedMessage()
+	b.endpoint.Pause()
+	if d := await[*frame.Detach](c); d.Handle != receivingLink || d.Error.Condition != frame.DetachForced {
+		t.Errorf("link %d ends with %v", d.Handle, d.Error)
+	}
+	await[*frame.Close](c)
+}
+
+// TestWideBatchIsPublishedInParts: the batch has one outcome, which follows all its copies and reports a refusal in its first part.
+func TestWideBatchIsPublishedInParts(t *testing.T) {
+	const subscriptions, messages = 100, 400
+	b := startBus(t, defaults())
+	c, _ := b.lockedMessage()
+	b.apply(object.KindExchange, "/", "wide", object.ExchangeSpec{Type: object.ExchangeDirect, Durable: true})
+	for i := range subscriptions {
+		b.queue(fmt.Sprint("s", i), nil, "wide", "all")
+	}
+	b.queue("full", object.Arguments{"x-max-length": 0, "x-overflow": "reject-publish"}, "wide", "full")
+	c.sender(30, "wide")
+	send := func(firstSubject string, state frame.State) {
+		var batch []byte
+		for _, subject := range append([]string{firstSubject}, slices.Repeat([]string{"all"}, messages)...) {
+			batch = frame.AppendData(batch, frame.AppendData((&frame.Properties{Subject: []byte(subject)}).Append(nil), nil))
+		}
+		c.send(0, &frame.Transfer{
+			Handle: 30, DeliveryID: frame.Some(c.next), DeliveryTag: []byte("b"), MessageFormat: frame.Some[uint32](servicebus.BatchFormat), State: state, Payload: batch,
+		})
+		c.next++
+	}
+	expectCopies := func(n int) {
+		t.Helper()
+		for i := range subscriptions {
+			if ready := b.counts(fmt.Sprint("s", i)).Ready; ready != n {
+				t.Fatalf("subscription %d has %d messages, want %d", i, ready, n)
+			}
+		}
+	}
+	send("nobody", frame.State{})
+	c.accepted()
+	expectCopies(messages)
+	if send("full", frame.State{}); c.outcome().Code != frame.CodeRejected {
+		t.Error("a batch is accepted although a queue has refused its first message")
+	}
+	txn := c.declare()
+	send("nobody", in(txn, frame.State{}))
+	c.outcome()
+	expectCopies(2 * messages)
+	c.discharge(txn, false)
+	c.accepted()
+	expectCopies(3 * messages)
 }
 
 // FuzzManagementNode sends any operation with any body. The broker must end the connection or go on, and serve the next one either way.

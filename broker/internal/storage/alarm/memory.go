@@ -49,8 +49,8 @@ type Host struct {
 	name               string
 	transient, backlog *budget.Stock
 
-	open   sync.Once
-	writes *budget.Account // opened by the first publisher
+	open           sync.Once
+	writes, states *budget.Account // opened at their first use
 }
 
 // NewHost returns the memory of a virtual host without messages.
@@ -73,16 +73,46 @@ func (h *Host) AddBacklog(n int64) {
 	}
 }
 
+// AddStates counts bytes of the kind budget.States.
+func (h *Host) AddStates(n int64) {
+	if n != 0 && h != nil {
+		h.opened().states.Add(n)
+	}
+}
+
+// CheckStates returns an error if there is no room for n more of them. What names them, as in "the state of a group".
+func (h *Host) CheckStates(n int64, what string) error {
+	if h == nil {
+		return nil
+	}
+	return h.opened().states.Check(n, what)
+}
+
+// TakeStates is CheckStates that also counts the bytes.
+func (h *Host) TakeStates(n int64, what string) error {
+	if h == nil {
+		return nil
+	}
+	return h.opened().states.Take(n, what)
+}
+
+func (h *Host) opened() *Host {
+	h.open.Do(func() {
+		h.writes, h.states = h.memory.budget.Open(budget.Writes, h.name), h.memory.budget.Open(budget.States, h.name)
+	})
+	return h
+}
+
 // Borrow waits for the memory of messages on their way to the log; see budget.Loan.
 func (h *Host) Borrow(n int64, stop, ended <-chan struct{}) budget.Loan {
-	h.open.Do(func() { h.writes = h.memory.budget.Open(budget.Writes, h.name) })
-	return h.writes.Borrow(n, stop, ended)
+	return h.opened().writes.Borrow(n, stop, ended)
 }
 
 // Close follows the deletion of the virtual host. Its queues may release their messages later.
 func (h *Host) Close() {
 	h.open.Do(func() {})
 	h.writes.Close()
+	h.states.Close()
 }
 
 // Excess returns by how many bytes the messages exceed the share of their virtual host.

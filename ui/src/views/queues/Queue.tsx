@@ -52,6 +52,7 @@ export function Queue() {
                 ...(queue.retrying ? { Retrying: count(queue.retrying) } : {}),
                 ...(queue.subQueue ? { "In sub-queue": count(queue.subQueueMessages ?? 0) } : {}),
                 Size: bytes(queue.bytes),
+                ...(queue.stateBytes ? { "States in memory": bytes(queue.stateBytes) } : {}),
                 Consumers: count(queue.consumers),
                 In: rate(queue.rates.publish),
                 Out: rate(queue.rates.deliver),

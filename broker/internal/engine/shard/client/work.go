@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
@@ -12,10 +13,16 @@ import (
 
 // Work has the requests about the messages of a queue that need no consumer. They work on any node. After a change of the queue's leader
 // all locks are lost, and a request that was under way may report a lost lock although it has taken effect.
-type Work struct{ queue *Queue }
+type Work struct {
+	queue   *Queue
+	reserve func(bytes int64) error // nil counts nothing
+}
 
 // Work returns the queue's requests by ID, token or group.
-func (q *Queue) Work() Work { return Work{q} }
+func (q *Queue) Work() Work { return Work{queue: q} }
+
+// Reserving returns a Work that reserves the memory of messages before it reads them. An error of the function ends the request.
+func (w Work) Reserving(reserve func(bytes int64) error) Work { return Work{w.queue, reserve} }
 
 // SubQueue is shard.Queue.SubQueue.
 func (q *Queue) SubQueue() *Queue { return QueueOf(q.Unwrap().SubQueue()) }
@@ -70,23 +77,67 @@ func (w Work) call(op shardrpc.Operation, args *shardrpc.Work) (r *shardrpc.Work
 	return r, err
 }
 
+// firstRoom is how many bytes a request for messages reserves before it knows their size.
+const firstRoom = 16 << 10
+
+// read is call for a result with messages. It repeats the call with more room until they fit.
+func (w Work) read(op shardrpc.Operation, args shardrpc.Work) (*shardrpc.WorkResult, error) {
+	if w.reserve == nil {
+		args.Room = math.MaxInt64
+		return w.call(op, &args)
+	}
+	for reserved, room := int64(0), int64(firstRoom); ; {
+		if err := w.reserve(room - reserved); err != nil {
+			return new(shardrpc.WorkResult), err
+		}
+		attempt := args
+		attempt.Room = room
+		r, err := w.call(op, &attempt)
+		if err != nil || r.Lacks == 0 {
+			return r, err
+		}
+		reserved, room = room, max(r.Lacks+firstRoom, room+room/2)
+	}
+}
+
 // Peek returns messages in the order of their IDs without changing them, and the ID from which another call may find more; zero for none.
 // A group, unless it is nil, selects among exclusive groups. There may be fewer messages than the view asks for, or none, though more follow.
 func (w Work) Peek(v queue.View, group *string) (found []queue.Peeked, next uint64, err error) {
-	args := &shardrpc.Work{View: v}
+	args := shardrpc.Work{View: v}
 	if group != nil {
 		args.Group, args.Named = *group, true
 	}
-	r, err := w.call(shardrpc.Peek, args)
+	r, err := w.read(shardrpc.Peek, args)
 	return r.Items, r.Next, err
 }
 
 // TakeDeferred takes deferred messages by their IDs: with locks, or else for good. It takes none if one is missing, and leaves out those that
 // have expired. Unless the secret is zero, they must belong to its locked group.
 func (w Work) TakeDeferred(ids []uint64, locked bool, secret uint64) ([]queue.Peeked, error) {
-	r, err := w.call(shardrpc.TakeDeferred, &shardrpc.Work{IDs: ids, Locked: locked, Secret: secret})
+	r, err := w.read(shardrpc.TakeDeferred, shardrpc.Work{IDs: ids, Locked: locked, Secret: secret})
 	return r.Items, err
 }
+
+// annotationCopies is how often annotations are in memory until they are durable: in the request, the queue and the log's entry.
+const annotationCopies = 3
+
+// AdmitAnnotations returns an error if this node has no room for the annotations of some changes. Otherwise it counts their memory, and
+// the caller must pass the result to ReleaseAnnotations when the changes are settled or dropped.
+func (w Work) AdmitAnnotations(changes ...LockChange) (held int64, err error) {
+	for i := range changes {
+		held += annotationCopies * shard.AnnotationBytes(changes[i].Annotations, 1)
+	}
+	if held == 0 {
+		return 0, nil
+	}
+	if err := w.queue.Unwrap().Host().Memory().TakeStates(held, "changed properties"); err != nil {
+		return 0, err
+	}
+	return held, nil
+}
+
+// ReleaseAnnotations follows AdmitAnnotations.
+func (w Work) ReleaseAnnotations(held int64) { w.queue.Unwrap().Host().Memory().AddStates(-held) }
 
 // StartSettle settles locked messages, and keeps the changes. When that is durable, it calls done with a function that reports whether the
 // lock of a change was lost. The rules of a Sink apply to done.

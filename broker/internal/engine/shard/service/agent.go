@@ -248,12 +248,12 @@ func (a *agent) receive(now int64, q *shard.Queue, u *shardrpc.Update) {
 // settle refuses an update that ends deliveries for good if one of them has gone to another consumer since, or is settled.
 // The others take effect.
 func (a *agent) settle(q *shard.Queue, u *shardrpc.Update) {
-	var annotate queue.AnnotateFunc
-	if u.Annotations != nil {
-		annotate = func(old []byte) []byte { return a.service.shard.Store().Options.Annotate(old, u.Annotations) }
-	}
 	holder, all := a.holder(q, u.Consumer), true
 	for _, run := range u.Runs {
+		var annotate queue.AnnotateFunc
+		if u.Annotations != nil && q.MayAnnotate(u.Annotations, uint64(run.Length)) {
+			annotate = func(old []byte) []byte { return a.service.shard.Store().Options.Annotate(old, u.Annotations) }
+		}
 		all = q.Items().SettleRun(holder, run, u.Outcome, annotate) && all
 	}
 	if !all && (u.Outcome == queue.Accept || u.Outcome == queue.Reject) {

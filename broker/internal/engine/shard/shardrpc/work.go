@@ -11,6 +11,7 @@ type Work struct {
 	Locks []LockChange
 	View  queue.View
 	IDs   []uint64
+	Room  int64 // how many bytes the messages of the result may take
 
 	Secret uint64 // of the lock of a group
 	Group  string
@@ -32,6 +33,7 @@ type LockChange struct {
 type WorkResult struct {
 	Items []queue.Peeked // they own their messages
 	Next  uint64         // see queue.Queue.Peek
+	Lacks int64          // if the messages do not fit into Work.Room, about how much room they need; the call has then done nothing
 
 	// Until has a deadline for each lock of the call, or for its group; zero if that is lost. A lock that was settled has the present time.
 	Until   []int64
@@ -101,7 +103,7 @@ func (w *Work) code(c *coder) {
 	numbers(c, &w.View.From, &w.Secret)
 	number(c, &w.View.Count)
 	number(c, &w.View.States)
-	number(c, &w.StoredAfter)
+	numbers(c, &w.StoredAfter, &w.Room)
 	list(c, &w.IDs, number[uint64])
 	c.Flags(&w.Named, &w.Locked)
 	c.Text(&w.Group)
@@ -129,5 +131,5 @@ func (r *WorkResult) code(c *coder) {
 	record.CodeState(&c.Codec, &r.State)
 	t := &r.Tally
 	numbers(c, &t.Ready, &t.Unacked, &t.Scheduled, &t.Deferred, &t.Retrying, &t.Pending, &t.Buried, &r.Removed)
-	number(c, &t.Bytes)
+	numbers(c, &t.Bytes, &r.Lacks)
 }

@@ -123,7 +123,6 @@ func (q *Queue) BodyBytes() (inMemory, inCache int64) {
 		}
 	}
 	q.Items.Each(add)
-	q.Items.Annotations.Each(func(_ uint64, text []byte) { inMemory += int64(len(text)) })
 	if q.Dead.Pending() != nil {
 		q.Dead.Pending().Each(add)
 	}

@@ -28,8 +28,8 @@ type seen struct {
 	until int64
 }
 
-// seenBytes estimates the memory of one ID.
-const seenBytes = 144
+// SeenBytes estimates the memory of one ID.
+const SeenBytes = 144
 
 // Find returns the item that had an ID, if its window has not ended.
 func (w *Window) Find(now int64, hash record.IDHash) (item uint64, ok bool) {
@@ -55,7 +55,7 @@ func (w *Window) Bytes() int64 {
 	if w == nil {
 		return 0
 	}
-	return int64(w.byItem.Len()) * seenBytes
+	return int64(w.byItem.Len()) * SeenBytes
 }
 
 // see adds an ID, in place of an earlier one with the same hash.
@@ -92,4 +92,13 @@ func (q *Queue) forgetSeen(before int64) {
 		e, _ := q.Seen.byEnd.Min()
 		q.unsee(e.item)
 	}
+}
+
+// StateBytes estimates the memory of the queue's annotations, its states of groups and its duplicate window.
+func (q *Queue) StateBytes() int64 {
+	n := q.Items.StateBytes() + q.Seen.Bytes()
+	if pending := q.Dead.Pending(); pending != nil {
+		n += pending.StateBytes()
+	}
+	return n
 }

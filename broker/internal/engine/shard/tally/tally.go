@@ -13,8 +13,9 @@ type QueueStats struct{ Ready, Unacked, Consumers int }
 // QueueMetrics are all counts of a queue.
 type QueueMetrics struct {
 	QueueStats
-	queue.AsideCounts                 // a Board does not have them
-	DeadLetters                   int // pending ones, since no queue takes them
+	queue.AsideCounts                   // a Board does not have them
+	StateBytes                    int64 // its memory of the kind budget.States; not in a Board
+	DeadLetters                   int   // pending ones, since no queue takes them
 	Bytes                         int64
 	Published, Delivered, Settled uint64
 }

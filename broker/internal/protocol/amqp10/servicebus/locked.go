@@ -76,13 +76,22 @@ func (c *call) settle() (Job, error) {
 		c.transaction.Settle(s, changes...)
 		return done, nil
 	}
-	return func() Response {
-		lost, err := s.Queue.Work().Settle(changes)
-		if len(lost) > 0 {
-			err = s.ErrLockLost()
-		}
-		return respond(nil, err)
-	}, nil
+	return func() Response { return respond(nil, s.settle(changes)) }, nil
+}
+
+// settle makes changes of locked messages, and waits until they are durable.
+func (s *Source) settle(changes []hub.LockChange) error {
+	w := s.Queue.Work()
+	held, err := w.AdmitAnnotations(changes...)
+	if err != nil {
+		return err
+	}
+	defer w.ReleaseAnnotations(held)
+	lost, err := w.Settle(changes)
+	if len(lost) > 0 {
+		return s.ErrLockLost()
+	}
+	return err
 }
 
 func (c *call) receiveDeferred() (Job, error) {
@@ -99,7 +108,7 @@ func (c *call) receiveDeferred() (Job, error) {
 	mode, _ := c.number("receiver-settle-mode")
 	ids, err := c.sequenceNumbers()
 	return func() Response {
-		found, err := s.Queue.Work().TakeDeferred(ids, mode == int64(frame.ReceiverSecond), secret)
+		found, err := c.room.reading(s.Queue).TakeDeferred(ids, mode == int64(frame.ReceiverSecond), secret)
 		switch {
 		case errcode.CodeOf(err) == errcode.NotFound && !errors.Is(err, hub.ErrQueueGone), err == nil && len(found) == 0 && len(ids) > 0:
 			return Failure(fault.Link(messageNotFound, "Failed to lock one or more specified messages. The message does not exist."))

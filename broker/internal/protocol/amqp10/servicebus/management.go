@@ -5,6 +5,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 )
@@ -37,7 +39,8 @@ type call struct {
 	fields
 	entity      *namespace.Entity
 	transaction *Transaction // nil outside one
-	link        string       // the name of the receiver or sender for which it is made; empty for none
+	room        *room
+	link        string // the name of the receiver or sender for which it is made; empty for none
 }
 
 // An operation checks a call on the reader, and returns its job.
@@ -80,8 +83,42 @@ func (n *Node) Begin(r *Request, t *Transaction) (Job, error) {
 	}
 	body, _ := r.body.Map()
 	link, _ := r.properties.text("associated-link-name")
-	return op.begin(&call{Node: n, fields: fields(body), entity: e, transaction: t, link: link})
+	c := &call{Node: n, fields: fields(body), entity: e, transaction: t, room: &room{account: n.client.Account}, link: link}
+	job, err := op.begin(c)
+	if err != nil {
+		return nil, err
+	}
+	return func() Response {
+		defer c.room.release()
+		return job()
+	}, nil
 }
+
+// A room is the memory that the job of a request holds until it ends.
+type room struct {
+	account *budget.Account
+	held    int64
+}
+
+// responseCopies is how often the content of a response is in memory while it is encoded.
+const responseCopies = 4
+
+// reserve counts the content of a response. The SDKs repeat a request that it refuses.
+func (r *room) reserve(bytes int64) error {
+	if err := r.account.TakeUrgent(responseCopies*bytes, "a response"); err != nil {
+		return fault.Link(serverBusy, "%v", err)
+	}
+	r.held += responseCopies * bytes
+	return nil
+}
+
+func (r *room) release() {
+	r.account.Add(-r.held)
+	r.held = 0
+}
+
+// reading returns the requests of a queue whose messages count in the room.
+func (r *room) reading(q *hub.Queue) hub.Work { return q.Work().Reserving(r.reserve) }
 
 func (c *call) source() (*Source, error) { return c.client.sourceOf(c.address, c.entity) }
 

@@ -22,7 +22,7 @@ const withBody = true
 // messages returns the body of a response with messages.
 func (f form) messages(all []queue.Peeked, whole bool) frame.Map {
 	var list frame.List
-	var encoded []byte
+	var encoded, entry []byte
 	for i := range all {
 		d := all[i].Delivery
 		if !whole {
@@ -30,7 +30,7 @@ func (f form) messages(all []queue.Peeked, whole bool) frame.Map {
 			d.Message.Payload = nil
 		}
 		encoded = append(f.appendHead(encoded[:0], &d), d.Message.Payload...)
-		entry := frame.AppendBinary(key(nil, "message"), encoded)
+		entry = frame.AppendBinary(key(entry[:0], "message"), encoded)
 		if d.Lock != nil {
 			entry = frame.AppendUUID(key(entry, "lock-token"), tokenOf(&d).UUID())
 		}
@@ -61,7 +61,7 @@ func (c *call) peek() (Job, error) {
 		if q == nil {
 			return noContent
 		}
-		found, err := peek(q, queue.View{From: uint64(max(from, 0)), Count: int(min(count, maxPeeked))}, session)
+		found, err := peek(c.room.reading(q), queue.View{From: uint64(max(from, 0)), Count: int(min(count, maxPeeked))}, session)
 		if err == nil && len(found) == 0 {
 			return noContent
 		}
@@ -70,14 +70,14 @@ func (c *call) peek() (Job, error) {
 }
 
 // peek returns as many messages as a view asks for, unless there are no more or they are large.
-func peek(q *hub.Queue, v queue.View, session *string) (all []queue.Peeked, err error) {
+func peek(w hub.Work, v queue.View, session *string) (all []queue.Peeked, err error) {
 	for bytes, wanted := 0, v.Count; len(all) < wanted && bytes < maxPeekedBytes; v.Count = wanted - len(all) {
 		var found []queue.Peeked
-		if found, v.From, err = q.Work().Peek(v, session); err != nil {
+		if found, v.From, err = w.Peek(v, session); err != nil {
 			return nil, err
 		}
 		for i := range found {
-			bytes += int(found[i].Size)
+			bytes += found[i].Message.Size() + len(found[i].Annotations)
 		}
 		if all = append(all, found...); v.From == 0 {
 			break
@@ -102,7 +102,7 @@ func (c *call) deleteMessages() (Job, error) {
 	}
 	session := c.sessionID(s.Queue)
 	return func() Response {
-		deleted, err := deleteOldest(s.Queue, int(min(count, maxDeleted)), before, session)
+		deleted, err := c.deleteOldest(s.Queue, int(min(count, maxDeleted)), before, session)
 		if err == nil && deleted == 0 {
 			return noContent
 		}
@@ -110,12 +110,13 @@ func (c *call) deleteMessages() (Job, error) {
 	}, nil
 }
 
-func deleteOldest(q *hub.Queue, count int, before int64, session *string) (deleted int, err error) {
+func (c *call) deleteOldest(q *hub.Queue, count int, before int64, session *string) (deleted int, err error) {
 	v := queue.View{States: queue.StatesOf(queue.StateReady, queue.StateRetrying)}
 	for more := true; more && deleted < count; {
 		var found []queue.Peeked
 		v.Count = count - deleted
-		if found, v.From, err = q.Work().Peek(v, session); err != nil {
+		c.room.release()
+		if found, v.From, err = c.room.reading(q).Peek(v, session); err != nil {
 			return deleted, err
 		}
 		isNewer := func(p queue.Peeked) bool { return new(storedOf(&p.Delivery)).enqueuedAfter(before) }

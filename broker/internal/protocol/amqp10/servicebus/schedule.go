@@ -86,7 +86,7 @@ func (c *call) scheduleMessages() (Job, error) {
 		if err := <-confirmed; err != nil {
 			return Failure(err)
 		}
-		numbers, err := findTickets(q, &id, ticket, count)
+		numbers, err := c.findTickets(q, &id, ticket, count)
 		return respond(appendArray(key(nil, "sequence-numbers"), constructorLong, numbers), err)
 	}, nil
 }
@@ -126,12 +126,13 @@ func (t *Target) publishAlone(all []accepted) <-chan error {
 }
 
 // findTickets returns the IDs of the scheduled messages with some consecutive tickets. It searches from an ID on, and moves that behind them.
-func findTickets(q *hub.Queue, from *uint64, first uint64, count int) (numbers []int64, err error) {
+func (c *call) findTickets(q *hub.Queue, from *uint64, first uint64, count int) (numbers []int64, err error) {
 	numbers = make([]int64, count)
 	v := queue.View{From: *from, Count: count, States: queue.StatesOf(queue.StateScheduled)}
 	for missing := count; missing > 0 && numbers[count-1] == notScheduled; v.Count = min(2*v.Count, maxPeeked) {
 		var found []queue.Peeked
-		if found, v.From, err = q.Work().Peek(v, nil); err != nil {
+		c.room.release()
+		if found, v.From, err = c.room.reading(q).Peek(v, nil); err != nil {
 			return nil, err
 		}
 		for i := range found {

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 )
@@ -19,6 +20,7 @@ import (
 // A Client is the dialect's state of one connection.
 type Client struct {
 	Namespace namespace.Namespace // zero until the first token
+	Account   *budget.Account     // the connection's, since the first token
 	Limits    frame.Limits
 	// NewPublisher returns a publisher with the connection's limits.
 	NewPublisher func(confirmed func(hub.Confirmation)) *hub.Publisher

@@ -68,6 +68,9 @@ func (c *call) sessionState() (Job, error) {
 			if state == nil {
 				return respond(frame.AppendNull(key(nil, "session-state")), sessionError(err))
 			}
+			if err := c.room.reserve(int64(len(state))); err != nil {
+				return Failure(err)
+			}
 			return respond(frame.AppendBinary(key(nil, "session-state"), state), nil)
 		}
 	})

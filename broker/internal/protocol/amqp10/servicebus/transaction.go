@@ -92,6 +92,10 @@ func (t *Transaction) Prepare() (settlements []hub.Settlement, err error) {
 		if len(others) == 0 {
 			continue
 		}
+		held, err := s.Queue.Work().AdmitAnnotations(changes...) // Finish cannot refuse the commit
+		if s.Queue.Work().ReleaseAnnotations(held); err != nil {
+			return nil, err
+		}
 		if until, err := s.Queue.Work().Renew(others); err != nil {
 			return nil, err
 		} else if slices.Contains(until, 0) {
@@ -116,10 +120,7 @@ func (t *Transaction) Finish() (err error) {
 	}
 	for s, changes := range t.changes {
 		if changes = slices.DeleteFunc(changes, isAccepted); len(changes) > 0 {
-			lost, failure := s.Queue.Work().Settle(changes)
-			if note(failure); len(lost) > 0 {
-				note(s.ErrLockLost())
-			}
+			note(s.settle(changes))
 		}
 	}
 	return err
