@@ -108,12 +108,13 @@ var amqp10Behaviours = []behaviour{
 	}},
 }
 
-// An amqp10Conn is a client that settles nothing. It uses its newest session, and sends on its newest link.
+// An amqp10Conn is a client that settles nothing. It uses its newest session, and sends on its newest sender.
 type amqp10Conn struct {
 	*conn
 	sessions   uint16
 	links      uint32 // of the session
-	deliveries uint32 // the same
+	target     uint32 // the handle of that sender
+	deliveries uint32 // of the session
 	transfers  uint32 // the same
 	window     uint32 // how many frames the broker may send in a new session
 	scratch    []byte
@@ -132,22 +133,27 @@ type link struct {
 // amqp10 starts n clients with a session.
 func (e *episode) amqp10(n int, act func(*amqp10Conn)) {
 	spawn(e, n, "amqp", func(c *conn) (*amqp10Conn, error) {
-		a := &amqp10Conn{conn: c, window: math.MaxInt32}
-		a.sending.Store(new(string))
-		a.write(frame.Version10(frame.ProtocolSASL).Append(nil))
-		a.send(&frame.SASLInit{Mechanism: "PLAIN", InitialResponse: plain(userName(e.user))})
-		if err := a.expect(frame.CodeSASLOutcome); err != nil {
-			return nil, err
-		}
-		a.write(frame.Version10(frame.ProtocolAMQP).Append(nil))
-		a.send(&frame.Open{ContainerID: e.unique(), Hostname: "vhost:" + hostName(e.host), MaxFrameSize: maxFrame, ChannelMax: maxChannels})
-		a.begin()
-		if err := a.expect(frame.CodeBegin); err != nil {
-			return nil, err
-		}
-		a.listen(func() error { _, err := a.read(); return err })
-		return a, nil
+		return openAMQP10(c, &frame.SASLInit{Mechanism: "PLAIN", InitialResponse: plain(userName(e.user))})
 	}, act)
+}
+
+// openAMQP10 logs in, and begins a session.
+func openAMQP10(c *conn, login *frame.SASLInit) (*amqp10Conn, error) {
+	a := &amqp10Conn{conn: c, window: math.MaxInt32}
+	a.sending.Store(new(string))
+	a.write(frame.Version10(frame.ProtocolSASL).Append(nil))
+	a.send(login)
+	if err := a.expect(frame.CodeSASLOutcome); err != nil {
+		return nil, err
+	}
+	a.write(frame.Version10(frame.ProtocolAMQP).Append(nil))
+	a.send(&frame.Open{ContainerID: c.unique(), Hostname: "vhost:" + hostName(c.host), MaxFrameSize: maxFrame, ChannelMax: maxChannels})
+	a.begin()
+	if err := a.expect(frame.CodeBegin); err != nil {
+		return nil, err
+	}
+	a.listen(func() error { _, err := a.read(); return err })
+	return a, nil
 }
 
 // expect reads a protocol header, and frames up to one of a kind.
@@ -213,7 +219,7 @@ func (a *amqp10Conn) attachSender(p *frame.Attach) {
 	name := a.unique()
 	a.sending.Store(&name)
 	a.credit.Store(0)
-	p.Name, p.Role, a.used = name, frame.Sender, 0
+	p.Name, p.Role, a.target, a.used = name, frame.Sender, a.links, 0
 	a.attach(p)
 }
 
@@ -230,11 +236,15 @@ func (a *amqp10Conn) declare() frame.State {
 
 // transfer sends the head of a message and size more bytes, when the link has credit.
 func (a *amqp10Conn) transfer(t frame.Transfer, head []byte, size int) {
+	a.transferBytes(t, head, filler[:size])
+}
+
+func (a *amqp10Conn) transferBytes(t frame.Transfer, head, rest []byte) {
 	if !a.spend() {
 		return
 	}
-	t.Handle, t.DeliveryID, t.MessageFormat = a.links-1, frame.Some(a.deliveries), frame.Some[uint32](0)
-	t.DeliveryTag, t.Payload = frame.AppendUint(nil, a.deliveries), filler[:size]
+	t.Handle, t.DeliveryID, t.MessageFormat = a.target, frame.Some(a.deliveries), frame.Some(t.MessageFormat.Value)
+	t.DeliveryTag, t.Payload = frame.AppendUint(nil, a.deliveries), rest
 	a.deliveries++
 	for len(head)+len(t.Payload) > 0 {
 		var n int
@@ -282,7 +292,9 @@ func (a *amqp10Conn) handle(channel uint16, p frame.Performative) error {
 			return a.note(other, "SASL outcome %d", p.Code)
 		}
 	case *frame.Attach:
-		a.attached = link{channel, p.Handle, p.Name == *a.sending.Load()}
+		if p.Role == frame.Receiver {
+			a.attached = link{channel, p.Handle, p.Name == *a.sending.Load()}
+		}
 	case *frame.Flow:
 		if a.attached == (link{channel, p.Handle.Value, true}) && p.Handle.Present {
 			a.credit.Store(int64(p.DeliveryCount.Value) + int64(p.LinkCredit.Value))

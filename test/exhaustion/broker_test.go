@@ -50,7 +50,7 @@ type broker struct {
 	failures atomic.Int32
 }
 
-// startBroker starts a broker with the default configuration, and creates the users and virtual hosts.
+// startBroker starts a broker with the default limits, and creates the users and virtual hosts.
 func startBroker(t *testing.T) *broker {
 	dir, err := os.MkdirTemp(*keep, "exhaustion-"+filepath.Base(t.Name())+"-")
 	if err != nil {
@@ -59,9 +59,13 @@ func startBroker(t *testing.T) *broker {
 	t.Setenv("GOMEMLIMIT", fmt.Sprint(*limitMiB*mib/100*runtimeShare))
 	t.Setenv("GOGC", "")
 	t.Setenv("GODEBUG", "")
+	configuration := filepath.Join(dir, "turnstone.yaml")
+	if err := os.WriteFile(configuration, serviceBusConfiguration(), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	single, err := loopback.Start(t.Context(), loopback.Options{
-		Program: *program, Dir: dir, Size: 1, Standalone: true, Schemes: []string{"mqtt", "amqp"},
-		User: administrator, Password: password, Args: []string{"--user", administrator + ":" + password},
+		Program: *program, Dir: dir, Size: 1, Standalone: true, Schemes: []string{"mqtt", "amqp", "sb"},
+		User: administrator, Password: password, Args: []string{"--config", configuration, "--user", administrator + ":" + password},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -122,7 +126,7 @@ func (b *broker) apply(kind object.Kind, host, name string, spec any) (err error
 }
 
 func (b *broker) addUser(name string) error {
-	return b.apply(object.KindUser, "", name, object.UserSpec{Password: password, Tags: []string{"policymaker"}})
+	return b.apply(object.KindUser, "", name, object.UserSpec{Password: password, PrimaryKey: accessKey, Tags: []string{"policymaker"}})
 }
 
 func (b *broker) addHost(name string, users ...string) error {
