@@ -274,11 +274,16 @@ func Unavailable(err error) error {
 // the queue's arguments do.
 func (q *Queue) initItem(it *queue.Item, now int64, m *message.Message, delivery uint8) {
 	record.InitItem(it, m, delivery)
-	it.Expiry = q.Items().Options().Expiry(now, m.Expiry)
-	if q.keySource() != nil {
-		q.host.store.setKey(it, *q.keySource(), m)
+	if it.Expiry = q.Items().Options().Expiry(now, m.Expiry); q.work != nil {
+		q.initWorkItem(it, now, m)
 	}
-	if q.work != nil && q.work.Schedules {
+}
+
+func (q *Queue) initWorkItem(it *queue.Item, now int64, m *message.Message) {
+	if source := q.keySource(); source != nil {
+		q.host.store.setKey(it, *source, m)
+	}
+	if q.work.Schedules {
 		q.schedule(it, now, m)
 	}
 }

@@ -31,7 +31,11 @@ func (q limits) overflows() bool {
 
 // full reports whether the queue refuses a message.
 func (q limits) full(m *message.Message) bool {
-	return q.sealed || q.overflows() && !q.Items().LastValues.Replaces(q.valueKey(m))
+	return q.sealed || q.Items().MayRefuse() && q.refuses(m)
+}
+
+func (q limits) refuses(m *message.Message) bool {
+	return q.overflows() && !q.Items().LastValues.Replaces(q.valueKey(m))
 }
 
 // valueKey returns the key of a message in a last-value queue; zero for none, and for other queues.

@@ -149,16 +149,8 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 		p.batch.Stage(i, token) // before the bindings are read: a new subscriber gets the message in either way
 	}
 	if r.perMessage || m.Retain && r.version.router != p.host.Router.Generation() {
-		var copies []*changedCopy
-		if err = p.awaitLease(); err == nil { // Admit or a rate may have made the publisher wait
-			copies, err = p.find(r, published, a)
-		}
-		if err != nil {
-			p.batch.RemoveLast()
+		if i, routed, err = p.routeMessage(r, i, a, token); err != nil {
 			return 0, err
-		}
-		if len(copies) > 0 {
-			i, routed = p.addCopies(i, copies, token)
 		}
 	}
 	p.batch.SetToken(token)
@@ -174,6 +166,21 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 		p.counts.add(routed)
 	}
 	return routed, nil
+}
+
+// routeMessage finds the destinations of the batch's last message, and adds its changed copies. It returns the message's new index and
+// how many queues the copies go to. After an error the batch no longer has the message.
+func (p *Publisher) routeMessage(r *Route, i int32, a router.Attributes, token uint64) (_ int32, routed int, err error) {
+	var copies []*changedCopy
+	if err = p.awaitLease(); err == nil { // Admit or a rate may have made the publisher wait
+		copies, err = p.find(r, p.batch.Message(i), a)
+	}
+	if err != nil {
+		p.batch.RemoveLast()
+	} else if len(copies) > 0 {
+		i, routed = p.addCopies(i, copies, token)
+	}
+	return i, routed, err
 }
 
 func (p *Publisher) limit(r *Route, m *message.Message) error {

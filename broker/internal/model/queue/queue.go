@@ -183,11 +183,15 @@ func (q *Queue) SoleTaker() *Consumer {
 // NextID returns the ID that the next item gets.
 func (q *Queue) NextID() uint64 { return q.next }
 
+// MayRefuse reports whether the queue's overflow rule refuses items.
+func (q *Queue) MayRefuse() bool { return q.options.Overflow != DropHead }
+
 // Full reports whether the overflow rule refuses more; pending items are those on their way, not enqueued yet.
 func (q *Queue) Full(pending int, pendingBytes int64) bool {
-	if q.options.Overflow == DropHead {
-		return false
-	}
+	return q.MayRefuse() && q.reachesLimit(pending, pendingBytes)
+}
+
+func (q *Queue) reachesLimit(pending int, pendingBytes int64) bool {
 	aside, asideBytes := q.asideSize()
 	pending, pendingBytes = pending+aside, pendingBytes+asideBytes
 	return q.options.HasMaxLength && int64(q.ready+pending-q.LastValues.spare) >= q.options.MaxLength ||

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -224,7 +225,10 @@ type lastDeliver struct {
 
 func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery, last *lastDeliver) []byte {
 	m, tag := d.Message, ch.nextTag(s, d)
-	key, p := ch.envelope(s, d)
+	key, p := m.Key, frame.Properties(m.Properties)
+	if m.Encoding != message.AMQP091 || d.Count > 0 || d.Lock != nil || s.buried { // the call would cost other deliveries 3 %
+		key, p = ch.envelope(s, d)
+	}
 	if last.to > 0 && last.Redelivered == d.Returned && last.RoutingKey == key && last.Exchange == m.Exchange {
 		dst = frame.RepeatDeliver(dst, dst[last.from:last.to], tag)
 	} else {
