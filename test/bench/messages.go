@@ -60,15 +60,18 @@ func (t *trial) publishWithHeaders(exchange string, headers func(i int) amqp091.
 	if err := ch.Confirm(false); err != nil {
 		return err
 	}
-	confirms := make([]*amqp091.DeferredConfirmation, t.n)
-	for i := range confirms {
-		if confirms[i], err = ch.PublishWithDeferredConfirm(exchange, theQueue, false, false, persistent(headers(i))); err != nil {
-			return err
+	const window = 4096 // for each acknowledgement, the library scans a map as large as the most messages that it has had unconfirmed
+	confirms := make([]*amqp091.DeferredConfirmation, window)
+	for i := range t.n + window {
+		c := &confirms[i%window]
+		if i >= window && !(*c).Wait() {
+			return fmt.Errorf("message %d of %d was not confirmed", i-window+1, t.n)
 		}
-	}
-	for i, c := range confirms {
-		if !c.Wait() {
-			return fmt.Errorf("message %d of %d was not confirmed", i+1, t.n)
+		if i >= t.n {
+			continue
+		}
+		if *c, err = ch.PublishWithDeferredConfirm(exchange, theQueue, false, false, persistent(headers(i))); err != nil {
+			return err
 		}
 	}
 	return nil
