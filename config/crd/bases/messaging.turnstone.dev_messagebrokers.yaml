@@ -2353,7 +2353,7 @@ spec:
                 - message: annotations are for the ServiceAccount that the operator makes, name is for another one
                   rule: '!(has(self.name) && has(self.annotations))'
               serviceBus:
-                description: ServiceBus lets amqp and amqps serve Azure Service Bus too, each with and without TLS, and adds port 443. Setting and removing it restarts the pods.
+                description: ServiceBus lets amqp and amqps serve Azure Service Bus too, and adds port 443. Setting and removing it restarts the pods.
                 properties:
                   vhost:
                     description: VHost is for users with permissions in several virtual hosts; unset, /.
