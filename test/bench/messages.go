@@ -60,7 +60,7 @@ func (t *trial) publishWithHeaders(exchange string, headers func(i int) amqp091.
 	if err := ch.Confirm(false); err != nil {
 		return err
 	}
-	const window = 4096 // for each acknowledgement, the library scans a map as large as the most messages that it has had unconfirmed
+	const window = 4096 // the library scans its map of unconfirmed messages for each acknowledgement, and that map never shrinks
 	confirms := make([]*amqp091.DeferredConfirmation, window)
 	for i := range t.n + window {
 		c := &confirms[i%window]
