@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,12 +31,15 @@ const testTimeout = 20 * time.Second
 // echo is a front end that writes its input back.
 type echo struct {
 	endpoint.FrontEnd
-	served chan net.Conn
+	served  chan net.Conn
+	serving sync.WaitGroup
 }
 
 func newEcho() *echo { return &echo{served: make(chan net.Conn, 10)} }
 
 func (e *echo) Serve(conn net.Conn, _ string, ended func()) {
+	e.serving.Add(1)
+	defer e.serving.Done()
 	defer ended()
 	e.served <- conn
 	io.Copy(conn, conn) //nolint:errcheck // until the peer is gone

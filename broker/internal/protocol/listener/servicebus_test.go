@@ -35,7 +35,7 @@ func (s *site) serveServiceBus(t *testing.T, scheme string, o ServiceBus) string
 		if err := s.stop(); err != nil {
 			t.Error(err)
 		}
-		if s.open.Load() != 0 {
+		if s.routes[0].FrontEnd.(*echo).serving.Wait(); s.open.Load() != 0 {
 			t.Errorf("%d connections are counted after the end", s.open.Load())
 		}
 	})
@@ -102,8 +102,12 @@ func TestSecureServiceBusPortInsistsOnTLS(t *testing.T) {
 	if got := answerTo(secured(dial(t, address)), "GET /a"); got != "200 api sbs://test peer=127.0.0.1 tls=true" {
 		t.Errorf("with TLS: got %s", got)
 	}
-	if got := answerTo(dial(t, address), "GET /a"); strings.HasPrefix(got, "200") || pings(dial(t, address)) == nil {
-		t.Errorf("a client without TLS is served: %s", got)
+	for _, first := range []string{"GET /a HTTP/1.0\r\n\r\n", "AMQP\x03\x01\x00\x00"} {
+		conn := dial(t, address)
+		fmt.Fprint(conn, first)
+		if n, _ := conn.Read(make([]byte, 1)); n > 0 {
+			t.Errorf("%q without TLS gets an answer", first)
+		}
 	}
 }
 
