@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/keyindex"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -44,6 +45,8 @@ type State struct {
 	Retained        []Retained
 	UnnamedRetained []Retained // of older checkpoints, without topics
 	Delayed         []Delayed  // in the order in which they are due
+
+	Documents []Documents
 
 	Parts          []Part
 	Decided        []record.TransactionID
@@ -93,6 +96,12 @@ type Retained struct {
 	Ref                queue.Ref
 }
 
+// Documents are the positions of a virtual host's documents.
+type Documents struct {
+	VirtualHost string
+	Index       *keyindex.Index
+}
+
 // Delayed is the position of a delayed message.
 type Delayed struct {
 	VirtualHost string
@@ -134,6 +143,9 @@ func (s *State) Write(w *raftgroup.CheckpointWriter) {
 	level := s.Level
 	if s.HasWork || len(s.Seen) > 0 {
 		level = max(level, feature.Locks)
+	}
+	if len(s.Documents) > 0 {
+		level = max(level, feature.Documents)
 	}
 	for _, code := range s.sections()[:sectionsAt[level]] {
 		code(c)

@@ -15,7 +15,7 @@ var partNames = map[byte]string{
 	digestDelayedInPart: "delayed in part", digestWill: "will", digestProducer: "producer", digestAnnotations: "annotations",
 	digestOwner: "owner", digestDead: "dead letter", digestLevel: "feature level", digestAborted: "aborted",
 	digestWatermarks: "watermarks", digestInUse: "in use", digestClaim: "claim", digestRejection: "rejected in part",
-	digestRetry: "retry", digestGroupState: "group state", digestSeen: "seen",
+	digestRetry: "retry", digestGroupState: "group state", digestSeen: "seen", digestDocument: "document",
 }
 
 // Len returns how many parts the digest of a captured state has, and how many queues.

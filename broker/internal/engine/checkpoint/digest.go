@@ -41,6 +41,7 @@ const (
 	digestRetry
 	digestGroupState
 	digestSeen
+	digestDocument
 )
 
 // A digester encodes parts. A part is a chain of calls from begin to end, item or delayed.
@@ -173,6 +174,11 @@ func (s *State) eachPart(fn func(part []byte)) {
 		d.record(digestClaim, &s.Claims[i])
 	}
 	d.work(s)
+	for _, v := range s.Documents {
+		for key, e := range v.Index.From("") {
+			d.begin(digestDocument, uint64(e.Expires)).text(v.VirtualHost).text(string(key)).ref(e.Ref).end()
+		}
+	}
 }
 
 func (d *digester) record(kind byte, rec record.Record) {

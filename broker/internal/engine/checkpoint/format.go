@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/keyindex"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
@@ -16,7 +17,9 @@ type section func(*coder)
 const requiredSections = 7
 
 // sectionsAt has the number of sections at each feature level. A version refuses a file with more than its own level has.
-var sectionsAt = [feature.Supported + 1]int{feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24, feature.Locks: 27}
+var sectionsAt = [feature.Supported + 1]int{
+	feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24, feature.Locks: 27, feature.Documents: 28,
+}
 
 // sections returns the sections in the order of the file, each with its elements, their fields and their order. A new
 // section goes to the end.
@@ -54,6 +57,8 @@ func (s *State) sections() []section {
 		sorted(&s.Retries, (*coder).retries, func(a, b record.SetAside) int { return cmp.Compare(a.Queue, b.Queue) }),
 		sorted(&s.GroupStates, (*coder).groupState, compareGroupStates),
 		sorted(&s.Seen, (*coder).seen, func(a, b record.Seen) int { return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Item, b.Item)) }),
+
+		sorted(&s.Documents, (*coder).documents, func(a, b Documents) int { return cmp.Compare(a.VirtualHost, b.VirtualHost) }),
 	}
 }
 
@@ -188,6 +193,20 @@ func (c *coder) seen(v *record.Seen) {
 	number(c, &v.Queue, &v.Item)
 	c.array(v.Hash[:])
 	number(c, &v.Until)
+}
+
+func (c *coder) documents(v *Documents) {
+	if text(c, &v.VirtualHost); c.w != nil {
+		for block := range v.Index.Blocks {
+			c.w.Text(block)
+		}
+		c.w.Uvarint(0) // an empty block ends them
+		return
+	}
+	v.Index = keyindex.New()
+	for block := c.r.Block(); len(block) > 0 && c.invalid == nil; block = c.r.Block() {
+		c.invalid = v.Index.AppendBlock(string(block))
+	}
 }
 
 func (c *coder) deadLetters(v *Queue) {

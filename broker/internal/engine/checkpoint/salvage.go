@@ -11,15 +11,16 @@ import (
 
 // Dropped counts the messages that were removed from a state.
 type Dropped struct {
-	Queued   map[uint64]int // by queue id, with pending dead letters and the messages of open transactions
-	Retained []Retained
-	Delayed  map[string]int // by virtual host
-	Wills    int
+	Queued    map[uint64]int // by queue id, with pending dead letters and the messages of open transactions
+	Retained  []Retained
+	Delayed   map[string]int // by virtual host
+	Wills     int
+	Documents map[string]int // by virtual host
 }
 
 // DropUnreadable removes the messages of a captured state whose bodies cannot be read.
 func (s *State) DropUnreadable(readable func(queue.Ref) bool) Dropped {
-	d := Dropped{Queued: make(map[uint64]int), Delayed: make(map[string]int)}
+	d := Dropped{Queued: make(map[uint64]int), Delayed: make(map[string]int), Documents: make(map[string]int)}
 	type itemKey struct{ queue, item uint64 }
 	lost := make(map[itemKey]bool)
 	isLost := func(id uint64, it *queue.Item) bool {
@@ -58,6 +59,14 @@ func (s *State) DropUnreadable(readable func(queue.Ref) bool) Dropped {
 		d.Retained = append(d.Retained, r)
 		return true
 	})
+	for _, v := range s.Documents {
+		for key, e := range v.Index.Clone().From("") {
+			if !readable(e.Ref) {
+				v.Index.Delete(string(key))
+				d.Documents[v.VirtualHost]++
+			}
+		}
+	}
 	d.Wills = len(s.Wills)
 	s.Wills = slices.DeleteFunc(s.Wills, func(w Will) bool { return !readable(w.Ref) })
 	d.Wills -= len(s.Wills)

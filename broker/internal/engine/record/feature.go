@@ -65,6 +65,8 @@ var kinds = [math.MaxUint8 + 1]*struct {
 	kindGroupState: {feature.Locks, empty[GroupState]},
 	kindSeen:       {feature.Locks, empty[Seen]},
 	kindForgetSeen: {feature.Locks, empty[ForgetSeen]},
+
+	kindDocument: {feature.Documents, func(at uint32) coded { return &Document{Offset: at} }},
 }
 
 func empty[T any, P interface {

@@ -52,6 +52,7 @@
 //	group state     43 | queue uvarint | when uvarint | name text | 1 and the state as text, or 0 for none
 //	seen            44 | queue uvarint | item uvarint | hash of the message's ID, 16 bytes | until when uvarint
 //	forget seen     45 | queue uvarint | before when uvarint
+//	document        46 | vhost text | key text | when it expires uvarint (s since 1970; 0 never) | value text (empty removes the key)
 package record
 
 import (
@@ -111,6 +112,7 @@ const (
 	kindGroupState
 	kindSeen
 	kindForgetSeen
+	kindDocument
 )
 
 // A Record is a pointer to one of the types of this package that a Reader returns.
@@ -172,6 +174,8 @@ func Append(dst []byte, rec Record) []byte {
 		r.code(begin(c, kindSeen))
 	case *ForgetSeen:
 		r.code(begin(c, kindForgetSeen))
+	case *Document:
+		r.code(begin(c, kindDocument))
 	case *Delay:
 		return AppendDelay(dst, r.VirtualHost, r.Due, r.ExtraKeys, r.Message)
 	case *Dedup:

@@ -38,7 +38,7 @@ func (s *Shard) checkLevel(rec record.Record, encoded []byte) {
 	if _, raises := rec.(*record.FeatureLevel); raises {
 		allowed = s.store.Options.FeatureLevel()
 	}
-	if needed := record.LevelOf(encoded); needed > allowed && needed != feature.Locks { // the hub decides about those; see record.kinds
+	if needed := record.LevelOf(encoded); needed > allowed && (needed < feature.Locks || needed > feature.Supported) { // the hub decides about those; see record.kinds
 		panic(fmt.Sprintf("shard %d: %T needs feature level %d, and the level is %d", s.Number(), rec, needed, allowed))
 	}
 }

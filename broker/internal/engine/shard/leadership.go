@@ -87,6 +87,7 @@ func (s leadership) takeOver(now int64) {
 		q.takeOver(now)
 	}
 	s.expireOverdue(now)
+	s.planSweep()
 	mover(s).announce()
 	s.Replica.Clients.ReportLeadership()
 }

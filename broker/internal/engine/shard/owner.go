@@ -28,6 +28,12 @@ func (s replicaOwner) DelaysChanged()                               { mover(s).a
 func (s replicaOwner) ClaimChanged(name string)                     { s.followDeletionClaim(name) }
 func (s replicaOwner) MaxRetained() int                             { return s.store.Limits().RetainedMessages }
 
+func (s replicaOwner) DocumentChanged(h *state.Host, key string) {
+	if notify := s.store.Options.DocumentChanged; notify != nil && !s.Replica.Recovering() {
+		notify(h.Name(), key)
+	}
+}
+
 func (s replicaOwner) Releasing(rec *record.Release) {
 	s.store.Options.Events.RaiseVersion(rec.EventVersion)
 }

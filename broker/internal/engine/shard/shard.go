@@ -63,11 +63,13 @@ type Shard struct {
 	reported   map[uint64]shardrpc.Counts // by the leader; see counts.go
 	bodies     *body.Reader
 	duplicates duplicates
+	documents  documents
 	check      selfCheck
 }
 
 func newShard(st *Store) *Shard {
 	s := &Shard{store: st, reported: make(map[uint64]shardrpc.Counts)}
+	s.documents = documents{pending: make(map[documentKey]struct{}), turns: make(map[documentKey]turn)}
 	s.Replica = st.replicas.AddReplica(replicaOwner{s})
 	s.Pipeline = commit.New(s, st.Now, func() int64 { return st.Limits().ShardInboxBytes })
 	s.bodies = body.NewReader(s.Group, &st.outlines)
@@ -124,6 +126,9 @@ func (s *Shard) HasEffects() bool { return len(s.touched) > 0 }
 func (s *Shard) Stopped() {
 	for _, o := range s.early {
 		o.Abandon()
+	}
+	if s.documents.sweep != nil {
+		s.documents.sweep.Stop()
 	}
 	s.logCurrentDigest("stopped")
 }

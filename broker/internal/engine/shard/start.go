@@ -121,6 +121,7 @@ func (o *serveOp) Run(s *Shard, now int64) {
 			(&RecordOp{Host: w.Host, Records: []record.Record{sess.Resolution(w.After(state.ConnectionLost, now))}}).Run(s, now)
 		}
 	}
+	s.planSweep()
 	s.beginService(now)
 	s.OnCommit(o)
 }

@@ -69,6 +69,8 @@ type Options struct {
 		Version() uint64
 		RaiseVersion(least uint64)
 	}
+	// DocumentChanged is state.Owner.DocumentChanged after recovery. It must not wait, and may be nil.
+	DocumentChanged func(vhost, key string)
 	// Settings returns the current settings of a queue. The queue's owner calls it.
 	Settings func(*Queue) Settings
 	// SettingsAt returns the settings that a queue had when an entry of a shard was written; see state/undecided.go.

@@ -195,6 +195,9 @@ func (x *examiner) report(s lifecycle.Examined) {
 	for _, vhost := range slices.Sorted(maps.Keys(s.Dropped.Delayed)) {
 		x.lose("%s in vhost %q", counted(s.Dropped.Delayed[vhost], "delayed message", "delayed messages"), vhost)
 	}
+	for _, vhost := range slices.Sorted(maps.Keys(s.Dropped.Documents)) {
+		x.lose("%s of devices, their credentials or their jobs in vhost %q", counted(s.Dropped.Documents[vhost], "document", "documents"), vhost)
+	}
 	if s.Dropped.Wills > 0 {
 		x.lose("%s", counted(s.Dropped.Wills, "will of a session", "wills of sessions"))
 	}

@@ -39,11 +39,12 @@ const (
 	Backlog                 // the positions of stored messages, also of delayed ones
 	Retained                // retained messages
 	Objects                 // declared objects
+	Documents               // the keys and positions of documents
 
 	kinds
 )
 
-var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "states", "transient", "backlog", "retained", "objects"}
+var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "states", "transient", "backlog", "retained", "objects", "documents"}
 
 // String returns the kind's label in metrics.
 func (k Kind) String() string { return kindNames[k] }

@@ -25,9 +25,11 @@ const (
 	// Locks adds the records and requests of work queues: locks, retries, deferral, schedules, the states of groups, duplicate detection
 	// and sub-queues. It also adds bindings with filters, and shared access keys.
 	Locks Level = 5
+	// Documents adds the record and the request for documents, in which devices and their jobs are kept too.
+	Documents Level = 6
 
 	// Supported is the highest level that this program reads.
-	Supported = Locks
+	Supported = Documents
 )
 
 // Readable is the highest level that this process opens and reports to its peers. Only a build with the tag faults lowers it,

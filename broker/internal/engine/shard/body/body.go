@@ -219,3 +219,23 @@ func (c *cache) add(e cachedEntry) (oldest cachedEntry) {
 	oldest, c.entries[c.newest] = c.entries[c.newest], e
 	return oldest
 }
+
+// ReadDocument returns a copy of the value in a record.Document.
+func (r *Reader) ReadDocument(ref queue.Ref) ([]byte, error) {
+	data, from, err := r.stored(ref)
+	if err != nil {
+		return nil, err
+	}
+	rec, err := record.ReadAt(ref.At, data)
+	if err != nil {
+		return nil, err
+	}
+	d, ok := rec.(*record.Document)
+	if !ok {
+		return nil, fmt.Errorf("entry %d has no document at offset %d", ref.Index, ref.At)
+	}
+	if from != nil {
+		from.wanted += d.Size() + recordOverhead
+	}
+	return d.Value, nil
+}

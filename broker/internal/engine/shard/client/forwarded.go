@@ -115,6 +115,8 @@ func (s *Shard) errorOf(q *shard.Queue, r shardrpc.Reason) error {
 		return shard.ErrRevoked
 	case r == shardrpc.ReasonLockLost:
 		return shardrpc.ErrLockLost
+	case r == shardrpc.ReasonConflict:
+		return shardrpc.ErrConflict
 	case r == shardrpc.ReasonMemberLeft:
 		return shard.ErrMemberLeft
 	case r == shardrpc.ReasonFenced:

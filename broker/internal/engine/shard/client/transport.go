@@ -22,6 +22,8 @@ type transport interface {
 	writePart(p *Part, prepare *state.Part, done chan<- error)
 	// write writes a record about a transaction or about deduplication. Done may be nil.
 	write(s *Shard, c *Claim, rec record.Record, done func(error))
+	// edit sends an edit of documents. Done must not block.
+	edit(d Documents, e *shardrpc.Edit, done func(error))
 
 	// call makes a call about a queue, and waits for its result. The error is also the result's.
 	call(q *Queue, c shardrpc.Call) (shard.Result, error)

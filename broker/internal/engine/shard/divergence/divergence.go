@@ -13,12 +13,13 @@ import (
 
 // A Scope lists the parts of a shard's state that an entry names. Transactions and watermarks are in every scope.
 type Scope struct {
-	Items   map[uint64]Runs // by queue
-	Clients map[uint64]bool // sessions with their wills, and producers
-	Dedup   map[record.DedupKey]bool
-	Topics  map[Topic]bool // of retained messages
-	Delayed map[checkpoint.Delayed]bool
-	Claims  map[record.ClaimName]bool
+	Items     map[uint64]Runs // by queue
+	Clients   map[uint64]bool // sessions with their wills, and producers
+	Dedup     map[record.DedupKey]bool
+	Topics    map[Topic]bool // of retained messages
+	Documents map[Topic]bool // with their keys as names
+	Delayed   map[checkpoint.Delayed]bool
+	Claims    map[record.ClaimName]bool
 
 	wills []record.ResolveWill
 }
@@ -52,7 +53,8 @@ func (r Runs) merged() (all Runs) {
 func ScopeOf(index uint64, entry []byte, before func(*Scope) *checkpoint.State) (*Scope, error) {
 	s := &Scope{
 		Items: make(map[uint64]Runs), Clients: make(map[uint64]bool), Dedup: make(map[record.DedupKey]bool),
-		Topics: make(map[Topic]bool), Delayed: make(map[checkpoint.Delayed]bool), Claims: make(map[record.ClaimName]bool),
+		Topics: make(map[Topic]bool), Documents: make(map[Topic]bool),
+		Delayed: make(map[checkpoint.Delayed]bool), Claims: make(map[record.ClaimName]bool),
 	}
 	whole := false
 	err := record.Each(entry, func(rec record.Record) { whole = !s.add(index, rec) || whole })
@@ -123,6 +125,8 @@ func (s *Scope) add(index uint64, rec record.Record) bool {
 		}
 	case *record.Retain:
 		s.Topics[Topic{rec.VirtualHost, rec.Message.Topic()}] = true
+	case *record.Document:
+		s.Documents[Topic{rec.VirtualHost, rec.Key}] = true
 	case *record.Delay:
 		s.Delayed[checkpoint.Delayed{VirtualHost: rec.VirtualHost, Due: rec.Due, Ref: rec.Ref(index)}] = true
 	case *record.Due:

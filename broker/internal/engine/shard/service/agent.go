@@ -32,6 +32,8 @@ func (a *agent) carryOut(now int64, e *shardrpc.Envelope) {
 		a.markAgain(now, r)
 	case *shardrpc.Retain:
 		a.retain(now, r)
+	case *shardrpc.Edit:
+		a.edit(now, r)
 	case *shardrpc.Part:
 		a.part(now, r)
 	case *shardrpc.Write:
@@ -100,6 +102,19 @@ func (a *agent) retain(now int64, r *shardrpc.Retain) {
 	o := &shard.RetainOp{Host: shard.HostOf(h), Message: m, Version: h.Retained().Stage(m.Topic(), m), Reply: shard.NoReply{}}
 	if o.Run(s, now); o.OverLimit && r.Reports {
 		a.refuse(shardrpc.WholeRequest, shardrpc.ReasonUnretained)
+	}
+}
+
+func (a *agent) edit(now int64, r *shardrpc.Edit) {
+	s := a.service.shard
+	h := s.Store().Host(r.Host.Name)
+	if h == nil || h.Deleted() {
+		a.refuse(shardrpc.WholeRequest, shardrpc.ReasonDeleted)
+		return
+	}
+	o := &shard.EditOp{Edit: r, In: h, Member: a.watermark.Member}
+	if o.Run(s, now); o.Conflicts {
+		a.refuse(shardrpc.WholeRequest, shardrpc.ReasonConflict)
 	}
 }
 

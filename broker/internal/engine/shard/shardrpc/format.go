@@ -25,6 +25,7 @@ const (
 	kindCall
 	kindChange
 	kindLeased
+	kindEdit
 )
 
 func (*Enqueue) kind() uint8  { return kindEnqueue }
@@ -36,6 +37,7 @@ func (*Register) kind() uint8 { return kindRegister }
 func (*Call) kind() uint8     { return kindCall }
 func (*Change) kind() uint8   { return kindChange }
 func (*Leased) kind() uint8   { return kindLeased }
+func (*Edit) kind() uint8     { return kindEdit }
 
 func newRequest(kind uint8) Request {
 	switch kind {
@@ -57,6 +59,8 @@ func newRequest(kind uint8) Request {
 		return new(Change)
 	case kindLeased:
 		return new(Leased)
+	case kindEdit:
+		return new(Edit)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ const (
 	ReasonUnforwarded
 	ReasonUnretained
 	ReasonLockLost
+	ReasonConflict
 )
 
 // WholeRequest is the token of a refusal that concerns all items. The token of an item is its index plus one.

@@ -36,7 +36,7 @@ type Envelope struct {
 	Request Request
 }
 
-// A Request is one of the types of this file. Neither side changes it after it was sent.
+// A Request is one of the types of this file, or an Edit. Neither side changes it after it was sent.
 type Request interface {
 	kind() uint8
 	code(*coder)
@@ -309,6 +309,8 @@ func Needs(r Request, fn func(queue uint64)) Host {
 		return r.Host
 	case *Retain:
 		return r.Host
+	case *Edit:
+		return r.Host
 	case *Part:
 		return Needs(&r.Enqueue, fn)
 	case *Register:
@@ -330,6 +332,8 @@ func Stores(r Request) bool {
 		return len(r.Entry) > maxEssential && !r.onlyEnds()
 	case *Retain:
 		return len(r.Message.Payload) > 0
+	case *Edit:
+		return !r.Essential
 	}
 	return false
 }

@@ -23,6 +23,8 @@ type Host struct {
 	announced atomic.Int64    // retained messages of the broker itself, which do not count against the limit
 	delayed   atomic.Int64    // messages that wait for their time
 	backlog   *budget.Account // counts their memory; may be nil
+	documents atomic.Int64
+	index     *budget.Account // counts their memory; may be nil
 }
 
 const (
@@ -37,7 +39,7 @@ func NewHost(name string, retained *retain.Store, b *budget.Budget) *Host {
 	h := &Host{name: name, retained: retained, Sessions: make(map[string]*Session), Producers: make(map[string]*Producer)}
 	if b != nil {
 		retained.CountIn(b.Open(budget.Retained, name), func() int64 { return b.Limit() / retainedShare })
-		h.backlog = b.Open(budget.Backlog, name)
+		h.backlog, h.index = b.Open(budget.Backlog, name), b.Open(budget.Documents, name)
 	}
 	return h
 }
@@ -45,6 +47,7 @@ func NewHost(name string, retained *retain.Store, b *budget.Budget) *Host {
 func (h *Host) closeAccounts() {
 	h.retained.Close()
 	h.backlog.Close()
+	h.index.Close()
 }
 
 // Name returns the virtual host's name.
@@ -68,6 +71,19 @@ func (h *Host) CountDelayed(n int64) int64 {
 // CheckDelayedMemory returns an error if the memory budget has no room for n more delayed messages.
 func (h *Host) CheckDelayedMemory(n int64) error {
 	return h.backlog.CheckStored(n*delayedBytes, "a delayed message")
+}
+
+// Documents returns how many documents there are.
+func (h *Host) Documents() int { return int(h.documents.Load()) }
+
+func (h *Host) countDocuments(n int, bytes int64) {
+	h.documents.Add(int64(n))
+	h.index.Add(bytes)
+}
+
+// CheckDocumentMemory returns an error if the memory budget has no room for new keys of so many bytes.
+func (h *Host) CheckDocumentMemory(bytes int64) error {
+	return h.index.CheckStored(bytes, "a document")
 }
 
 // Retained returns the retained messages.

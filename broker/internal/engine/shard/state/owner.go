@@ -24,6 +24,8 @@ type Owner interface {
 	Read(ref queue.Ref) (*message.Message, error)
 	// DelaysChanged reports that another delayed message may be due next.
 	DelaysChanged()
+	// DocumentChanged reports that a key has another value, or none. The key may be AllDocuments.
+	DocumentChanged(h *Host, key string)
 	// ClaimChanged reports that a claim was acquired or freed.
 	ClaimChanged(name string)
 	// Releasing reports the release of a claim before it takes effect.
@@ -91,6 +93,7 @@ func (noOwner) Read(queue.Ref) (*message.Message, error)                        
 func (noOwner) CountLive(uint64, int64)                                         {}
 func (noOwner) CountStep()                                                      {}
 func (noOwner) DelaysChanged()                                                  {}
+func (noOwner) DocumentChanged(*Host, string)                                   {}
 func (noOwner) ClaimChanged(string)                                             {}
 func (noOwner) Releasing(*record.Release)                                       {}
 func (noOwner) Fenced(sequence.Fence, []record.Claim)                           {}

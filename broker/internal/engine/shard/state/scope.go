@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/divergence"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/keyindex"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
@@ -36,6 +37,13 @@ func (r *Replica) CaptureScope(scope *divergence.Scope) *checkpoint.State {
 	for t := range scope.Topics {
 		if ref := r.Retained.position(Topic{r.knownHost(t.VirtualHost), t.Name}); ref.Index != 0 {
 			c.Retained = append(c.Retained, checkpoint.Retained{VirtualHost: t.VirtualHost, Topic: t.Name, Ref: ref})
+		}
+	}
+	for k := range scope.Documents {
+		if e := r.Documents.Get(r.knownHost(k.VirtualHost), k.Name); e.Ref.Index != 0 {
+			one := keyindex.New()
+			one.Set(k.Name, e)
+			c.Documents = append(c.Documents, checkpoint.Documents{VirtualHost: k.VirtualHost, Index: one})
 		}
 	}
 	r.Delays.captureScope(c, scope)

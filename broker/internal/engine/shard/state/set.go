@@ -156,5 +156,5 @@ func (r *Replica) AdoptHost(h *Host) {
 // messages of all shards, which are only counted together.
 func (r *Replica) HasDeletedData(vhost string) bool {
 	h := r.hosts[vhost]
-	return h != nil && r.set.Host(vhost) == nil && (len(r.Clients.idsIn(h)) > 0 || h.RetainedCount() > 0 || h.Delayed() > 0)
+	return h != nil && r.set.Host(vhost) == nil && (len(r.Clients.idsIn(h)) > 0 || h.RetainedCount() > 0 || h.Delayed() > 0 || r.Documents.Of(h) != nil)
 }

@@ -15,6 +15,7 @@
 //	transactions.go   prepared parts and decisions
 //	delays.go         delayed messages
 //	wills.go          wills
+//	documents.go      documents
 //
 // The records Settle, Receive, Return, Annotate, SetAside, Dead, Bury, GroupState, Due, InUse and DeleteQueue describe a change that the
 // leader makes in advance, so that consumers need not wait for the log. Only a replay makes these changes here. Digests check that both
@@ -59,6 +60,7 @@ type Replica struct {
 	Transactions Transactions
 	Delays       Delays
 	Wills        Wills
+	Documents    Documents
 
 	number     int
 	set        *Set
@@ -74,8 +76,8 @@ func newReplica(set *Set, number int, o Owner) *Replica {
 	r := &Replica{number: number, set: set, owner: o, hosts: make(map[string]*Host)}
 	r.Members.init(r)
 	r.Clients, r.Dedup, r.Queues, r.Retained = newClients(r), newDedup(), newQueues(r), newRetained(r)
-	r.Transactions, r.Delays, r.Wills = newTransactions(r), newDelays(r), newWills(r)
-	r.kinds = []kind{&r.Members, &r.Clients, &r.Dedup, &r.Queues, &r.Retained, &r.Transactions, &r.Delays, &r.Wills}
+	r.Transactions, r.Delays, r.Wills, r.Documents = newTransactions(r), newDelays(r), newWills(r), newDocuments(r)
+	r.kinds = []kind{&r.Members, &r.Clients, &r.Dedup, &r.Queues, &r.Retained, &r.Transactions, &r.Delays, &r.Wills, &r.Documents}
 	return r
 }
 
