@@ -32,10 +32,12 @@ type Config struct {
 	// Listeners are URLs such as mqtt://HOST:PORT. The schemes are mqtt, mqtts, ws, wss, amqp and amqps, http and https for the
 	// admin API and metrics, metrics for metrics and health checks alone, without a login, and tcp, tls and unix:///PATH, which
 	// serve MQTT and AMQP by a client's first bytes. sb adds the HTTP of Service Bus to that, with and without TLS, and sbs only with TLS.
+	// iot and iots serve the devices of fleets, with MQTT, WebSocket and HTTP on one port.
 	// peer is for the other members of a cluster. Port 0 picks a free one.
 	Listeners []string `json:"listeners,omitempty"`
 	// Dialect is the broker that this one stands in for: servicebus, for the emulator of Azure Service Bus. It turns the amqp listeners
-	// into sb listeners, adds port 5300, and accepts the emulator's key from this machine.
+	// into sb listeners, adds port 5300, and accepts the emulator's key from this machine. aws-iot, for AWS IoT Core, adds iots listeners
+	// on ports 8883 and 8443, and on a single node creates an authority, a server certificate, a first device and an access key.
 	Dialect string `json:"dialect,omitempty" hash:"set"`
 	TLS     TLS    `json:"tls,omitzero"`
 	// ProxyProtocol names the load balancers that are trusted to report the addresses of their clients.
@@ -47,18 +49,21 @@ type Config struct {
 	MQTT          MQTT          `json:"mqtt,omitzero"`
 	AMQP          AMQP          `json:"amqp,omitzero"`
 	ServiceBus    ServiceBus    `json:"serviceBus,omitzero"`
-	Links         Links         `json:"links,omitzero" live:"true"`
-	Limits        Limits        `json:"limits,omitzero" live:"true"`
-	Storage       Storage       `json:"storage,omitzero"`
-	Cluster       Cluster       `json:"cluster,omitzero"`
-	Health        Health        `json:"health,omitzero" live:"true"`
+	// Fleets are the virtual hosts of the iot and iots listeners: a list of virtualHost, dialect, hostNames, endpoint, region and account.
+	// Without any, those listeners serve "/".
+	Fleets  []Fleet `json:"fleets,omitempty" hash:"set"`
+	Links   Links   `json:"links,omitzero" live:"true"`
+	Limits  Limits  `json:"limits,omitzero" live:"true"`
+	Storage Storage `json:"storage,omitzero"`
+	Cluster Cluster `json:"cluster,omitzero"`
+	Health  Health  `json:"health,omitzero" live:"true"`
 	// Definitions is a file in the format of RabbitMQ's definitions.json, or a directory of such files, that is imported at every start.
 	Definitions string `json:"definitions,omitempty"`
 	// DrainSeconds is how long a stop waits for clients to disconnect.
 	DrainSeconds int `json:"drainSeconds,omitempty" live:"true"`
 }
 
-// TLS names the files that serve every mqtts, wss, amqps, https, sb and sbs listener. They are read again when they change.
+// TLS names the files that serve every mqtts, wss, amqps, https, sb, sbs, iot and iots listener. They are read again when they change.
 type TLS struct {
 	// CertFile is the certificate of the broker, in PEM form, with its intermediate authorities.
 	CertFile string `json:"certFile,omitempty"`

@@ -19,13 +19,17 @@ import (
 
 // Schemes are the listeners that exist.
 var Schemes = []string{
-	"mqtt", "mqtts", "ws", "wss", "amqp", "amqps", "http", "https", "metrics", "tcp", "tls", "unix", ServiceBusScheme, SecureServiceBusScheme, PeerScheme,
+	"mqtt", "mqtts", "ws", "wss", "amqp", "amqps", "http", "https", "metrics", "tcp", "tls", "unix", ServiceBusScheme, SecureServiceBusScheme,
+	FleetScheme, SecureFleetScheme, PeerScheme,
 }
 
 // Secure reports whether a scheme needs the TLS files.
 func Secure(scheme string) bool {
-	return scheme == "mqtts" || scheme == "wss" || scheme == "amqps" || scheme == "https" || scheme == "tls" || scheme == SecureServiceBusScheme
+	return scheme == "mqtts" || scheme == "wss" || scheme == "amqps" || scheme == "https" || scheme == "tls" || scheme == SecureServiceBusScheme || scheme == SecureFleetScheme
 }
+
+// MayBeSecure reports whether the clients of a scheme's listeners choose whether to use TLS.
+func MayBeSecure(scheme string) bool { return scheme == ServiceBusScheme || scheme == FleetScheme }
 
 // Validate returns all errors in the configuration, each with its key and the values that are right.
 func (c Config) Validate() error {
@@ -37,7 +41,7 @@ func (c Config) Validate() error {
 		u, err := ParseListener(l)
 		if err != nil {
 			wrong("listeners: %w", err)
-		} else if Secure(u.Scheme) && (c.TLS.CertFile == "" || c.TLS.KeyFile == "") {
+		} else if Secure(u.Scheme) && !c.generatesCertificateFor(u.Scheme) && (c.TLS.CertFile == "" || c.TLS.KeyFile == "") {
 			wrong("listeners: %s needs tls.certFile and tls.keyFile (--tls-cert and --tls-key)", l)
 		}
 	}
@@ -47,7 +51,7 @@ func (c Config) Validate() error {
 	errs.addIf(c.TLS.CRLFile != "" && c.TLS.ClientCAFile == "", "tls.crlFile: needs tls.clientCAFile")
 	for i, l := range c.TLS.Certificates {
 		switch {
-		case !slices.Contains(Schemes, l.Listener) || !Secure(l.Listener) && l.Listener != ServiceBusScheme:
+		case !slices.Contains(Schemes, l.Listener) || !Secure(l.Listener) && !MayBeSecure(l.Listener):
 			wrong("tls.certificates: %q is no listener with TLS, such as mqtts", l.Listener)
 		case slices.ContainsFunc(c.TLS.Certificates[:i], func(o ListenerCertificate) bool { return o.Listener == l.Listener }):
 			wrong("tls.certificates: %s is there twice", l.Listener)
@@ -75,10 +79,11 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.Dialect != "" {
-		oneOf("dialect", c.Dialect, DialectServiceBus)
+		oneOf("dialect", c.Dialect, DialectServiceBus, DialectAWSIoT)
 	}
 	oneOf("serviceBus.emulatorKey", c.EmulatorKey(), EmulatorKeyNever, EmulatorKeyLoopback, EmulatorKeyAlways)
 	c.ServiceBus.validate(&errs)
+	c.validateFleets(&errs)
 	oneOf("tls.minVersion", c.TLS.MinVersion, "1.2", "1.3")
 	oneOf("log.format", c.Log.Format, "text", "json")
 	oneOf("log.level", c.Log.Level, "debug", "info", "warn", "error")

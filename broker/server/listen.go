@@ -2,9 +2,12 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -36,12 +39,13 @@ func answersHealth(scheme string) bool {
 // listenAdmin opens the listeners of the admin API and of metrics, so that health is answered while the broker recovers.
 func (s *Server) listenAdmin(ctx context.Context) error { return s.listen(ctx, answersHealth) }
 
-// listenClients opens the other listeners. listenServiceBus opens the sb and sbs listeners.
+// listenClients opens the other listeners. listenServiceBus and listenFleets open those that serve HTTP too.
 func (s *Server) listenClients(ctx context.Context) error {
 	s.sockets.Attach(s.hub, s.frontEnds)
 	s.onStop(s.sockets.CloseSilent)
 	return s.listen(ctx, func(scheme string) bool {
-		return !answersHealth(scheme) && scheme != config.PeerScheme && scheme != config.ServiceBusScheme && scheme != config.SecureServiceBusScheme
+		entry := scheme + "://"
+		return !answersHealth(scheme) && scheme != config.PeerScheme && !config.IsServiceBus(entry) && !config.IsFleetListener(entry)
 	})
 }
 
@@ -67,6 +71,42 @@ func (s *Server) bind(ctx context.Context, raw string) (net.Listener, error) {
 	}
 	s.bound = append(s.bound, client.Listener{Scheme: u.Scheme, Address: l.Addr().String()})
 	return l, nil
+}
+
+// boundSockets are sockets that nothing serves yet, with their entries of config.Config.Listeners.
+type boundSockets struct {
+	names     []string
+	sockets   []net.Listener
+	addresses []netip.AddrPort
+}
+
+// bindAll opens the sockets of some entries of config.Config.Listeners, which are for TCP.
+func (s *Server) bindAll(ctx context.Context, which func(entry string) bool) (all boundSockets, _ error) {
+	for _, name := range s.options.Config.Listeners {
+		if !which(name) {
+			continue
+		}
+		l, err := s.bind(ctx, name)
+		if err != nil {
+			return all, all.abandon(err)
+		}
+		all.names, all.sockets, all.addresses = append(all.names, name), append(all.sockets, l), append(all.addresses, l.Addr().(*net.TCPAddr).AddrPort())
+	}
+	return all, nil
+}
+
+// abandon closes the sockets after an error, which it returns.
+func (b boundSockets) abandon(err error) error {
+	for _, l := range b.sockets {
+		err = errors.Join(err, l.Close())
+	}
+	return err
+}
+
+// hasCertificateFor reports whether the configuration has a certificate for the listeners of a scheme.
+func (s *Server) hasCertificateFor(scheme string) bool {
+	files := s.options.Config.TLS
+	return files.CertFile != "" || slices.ContainsFunc(files.Certificates, func(l config.ListenerCertificate) bool { return l.Listener == scheme })
 }
 
 func (s *Server) listen(ctx context.Context, which func(scheme string) bool) error {

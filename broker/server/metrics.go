@@ -73,6 +73,7 @@ func (m *monitor) expose() {
 	m.exposeJournal()
 	m.exposeScrubber()
 	m.exposeBans()
+	m.exposeFleets()
 	m.Counter("turnstone_dynamic_security_commands_total", "Commands of dynamic security that clients have sent.", m.server.security.Commands.Load)
 	m.Counter("turnstone_dynamic_security_failures_total", "Commands of dynamic security that ended with an error.", m.server.security.Failures.Load)
 	m.Group(m.overQueues())

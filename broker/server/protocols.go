@@ -38,7 +38,7 @@ func (s *Server) startFrontEnds(context.Context) error {
 	})
 	o := endpoint.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Audit: s.audit.Load(),
-		OnLeave: s.bans.CountDisconnect, OnSecurityRequest: s.security.Serve,
+		OnLeave: s.bans.CountDisconnect, OnSecurityRequest: s.security.Serve, LogInAtFleet: s.fleets.LogIn,
 	}
 	for _, p := range protocols {
 		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(o)})

@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/atom"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
@@ -30,6 +31,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/ban"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -91,6 +93,8 @@ type Server struct {
 	management  *management.Service
 	bans        *ban.Keeper
 	links       *link.Service
+	fleets      *fleet.Service
+	deviceAPI   *deviceapi.Handler
 	security    *dynsec.Service
 	admin       *httpapi.Server
 	api         switchHandler
@@ -249,12 +253,14 @@ func (s *Server) start(ctx context.Context) error {
 		s.provisioner.loadDynamicSecurity,
 		s.provisioner.loadEmulatorConfig,
 		s.provisioner.generateUser,
+		s.startFleets,
 		s.startFrontEnds,
 		s.watchOutages,
 		s.startManagement,
 		s.serveAdmin,
 		s.listenClients,
 		s.listenServiceBus,
+		s.listenFleets,
 		s.watchFiles,
 		s.startSys,
 		s.startBans,

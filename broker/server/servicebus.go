@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -67,36 +66,21 @@ func (p *provisioner) loadEmulatorConfig(ctx context.Context) error {
 // listenServiceBus opens the sb and sbs listeners. They serve when all ports are known, since a generated certificate names them.
 func (s *Server) listenServiceBus(ctx context.Context) error {
 	s.hub.SharedAccess().SetAudit(s.audit.Load())
-	names := slices.DeleteFunc(slices.Clone(s.options.Config.Listeners), func(l string) bool { return !config.IsServiceBus(l) })
-	if len(names) == 0 {
-		return nil
-	}
-	var sockets []net.Listener
-	var addresses []netip.AddrPort
-	abandon := func(err error) error {
-		for _, l := range sockets {
-			err = errors.Join(err, l.Close())
-		}
+	all, err := s.bindAll(ctx, config.IsServiceBus)
+	if err != nil || len(all.names) == 0 {
 		return err
 	}
-	for _, name := range names {
-		l, err := s.bind(ctx, name)
-		if err != nil {
-			return abandon(err)
-		}
-		sockets, addresses = append(sockets, l), append(addresses, l.Addr().(*net.TCPAddr).AddrPort())
-	}
-	certificates, generated, err := s.serviceBusCertificates(addresses)
+	certificates, generated, err := s.serviceBusCertificates(all.addresses)
 	if err == nil && s.options.Config.Dialect == config.DialectServiceBus {
-		err = s.tellClients(connectionString(names, addresses), generated)
+		err = s.tellClients(connectionString(all.names, all.addresses), generated)
 	}
 	if err != nil {
-		return abandon(err)
+		return all.abandon(err)
 	}
 	s.warnOfEmulatorKey()
 	o := listener.ServiceBus{Certificates: certificates, Problems: s.problems, API: s.serviceBusAPI()}
-	for i, l := range sockets {
-		s.onStop(s.sockets.ServeServiceBus(ctx, names[i], l, o))
+	for i, l := range all.sockets {
+		s.onStop(s.sockets.ServeServiceBus(ctx, all.names[i], l, o))
 	}
 	return nil
 }
@@ -104,9 +88,8 @@ func (s *Server) listenServiceBus(ctx context.Context) error {
 // serviceBusCertificates returns the certificates of the sb listeners, nil for none, and the file of a generated certificate.
 func (s *Server) serviceBusCertificates(addresses []netip.AddrPort) (_ *listener.Certificates, generated string, err error) {
 	c := s.options.Config
-	isOwn := func(l config.ListenerCertificate) bool { return l.Listener == config.ServiceBusScheme }
 	switch {
-	case c.TLS.CertFile != "" || slices.ContainsFunc(c.TLS.Certificates, isOwn):
+	case s.hasCertificateFor(config.ServiceBusScheme):
 		return s.sockets.Certificates, "", nil
 	case c.Dialect != config.DialectServiceBus:
 		return nil, "", nil

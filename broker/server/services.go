@@ -24,15 +24,20 @@ func (s *Server) startBans(ctx context.Context) error {
 
 // startLinks starts the links. They stop before the hub does, so that they settle what their targets have confirmed.
 func (s *Server) startLinks(ctx context.Context) error {
+	s.runBeforeHubStops(ctx, s.links.Run)
+	return nil
+}
+
+// runBeforeHubStops is runServices for a service whose end the stop waits for at its turn.
+func (s *Server) runBeforeHubStops(ctx context.Context, run func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running crash.Group
-	running.Go(func() { s.links.Run(ctx) }) // ends when ctx does
+	running.Go(func() { run(ctx) }) // ends when ctx does
 	s.onStop(func() error {
 		cancel()
 		running.Wait()
 		return nil
 	})
-	return nil
 }
 
 // byLink returns the metrics of the links that this node runs.

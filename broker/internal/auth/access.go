@@ -86,6 +86,8 @@ func (a *Access) enter() error {
 	switch s := a.authority.standingLocked(a.principal); {
 	case s.expired:
 		return a.denied(verbConnect, "", "the credential has expired")
+	case a.Withdrawn():
+		return a.denied(verbConnect, "", "its credential or its policies have changed")
 	case s.disabled:
 		return a.denied(verbConnect, "", "the user is disabled")
 	case !s.admitted:
@@ -250,7 +252,7 @@ func (a *Access) PublishesFreely() bool {
 
 // ignoresTopics reports whether a permission exists, and has no rules about topics.
 func (p *permission) ignoresTopics() bool {
-	return p != nil && len(p.roles) == 0 && len(p.topics) == 0 && len(p.keys) == 0 && p.scopes == nil && !p.rights.isDelegated()
+	return p != nil && len(p.roles) == 0 && len(p.topics) == 0 && len(p.keys) == 0 && p.scopes == nil && p.device == nil && !p.rights.isDelegated()
 }
 
 // SubscribesFreely reports whether neither a topic rule, a topic permission nor a topic policy restricts the peer's

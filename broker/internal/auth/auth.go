@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
@@ -223,8 +224,9 @@ type permission struct {
 	spec   object.PermissionSpec
 	topics []rule
 	keys   []keyRule
-	scopes *hostScopes // of a credential, if they restrict routing keys
-	rights *rights     // that it was compiled from, which it keeps in their table; nil for a user of the catalogue
+	scopes *hostScopes          // of a credential, if they restrict routing keys
+	rights *rights              // that it was compiled from, which it keeps in their table; nil for a user of the catalogue
+	device *devicepolicy.Rights // nil except for a device
 
 	roles     []*role     // that the user has, in the order in which they are evaluated
 	own       *permission // the user's alone, if there are roles; nil if it has none

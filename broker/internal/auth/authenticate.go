@@ -14,9 +14,13 @@ type Credentials struct {
 	// Certificate is the client's certificate, verified by the listener (see PeerCertificate). Without a password it determines the
 	// user, by auth.certificateName.
 	Certificate *x509.Certificate
-	Anonymous   bool // the peer gave no name
-	AdminAPI    bool // the peer calls an HTTP API
-	Connected   bool // the peer has an open connection, to which no automatic ban applies
+	// Unverified is a certificate of any authority whose key the peer has, and HostName the name by which the peer has reached the broker.
+	// Only listeners for devices set them.
+	Unverified *x509.Certificate
+	HostName   string
+	Anonymous  bool // the peer gave no name
+	AdminAPI   bool // the peer calls an HTTP API
+	Connected  bool // the peer has an open connection, to which no automatic ban applies
 	// passwordOnly is set by a mechanism in which the peer has chosen to prove a password, and may not come in otherwise.
 	passwordOnly bool
 	Peer         netip.Addr // for loopback rules and for counting failures

@@ -68,3 +68,11 @@ func PeerCertificate(s tls.ConnectionState) *x509.Certificate {
 	}
 	return s.PeerCertificates[0]
 }
+
+// ShownCertificate returns the client's certificate, whoever has signed it; nil for none.
+func ShownCertificate(s *tls.ConnectionState) *x509.Certificate {
+	if len(s.PeerCertificates) == 0 {
+		return nil
+	}
+	return s.PeerCertificates[0]
+}

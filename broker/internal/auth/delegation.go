@@ -102,6 +102,9 @@ func (a *Access) Tick(now time.Time) {
 			l.outdated.Store(0)
 			l.revision.Add(1)
 		}
+		if l.device != nil && l.device.review != nil {
+			l.device.review(l.device.withdraw)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 //	cert/NAME              the bearers of certificates with a name that is no user
 //	external/SOURCE/NAME   a user of a login source
 //	key/NAME               a shared access key of a queue or topic
+//	device/NAME            a device of a registry
 //	emulator               the well-known key of the emulator of Service Bus
 //	guest                  the guest of a broker without users
 //	anonymous              clients without a user name, all of them
@@ -27,6 +28,7 @@ const (
 	anonymousIdentity Identity = "anonymous"
 	emulatorIdentity  Identity = "emulator"
 	keyIdentity                = "key/"
+	deviceIdentity             = "device/"
 	userIdentity               = "user/"
 	bearerIdentity             = "cert/"
 	externalIdentity           = "external/"
@@ -49,6 +51,8 @@ func (a *Access) Identity() Identity {
 		return emulatorIdentity
 	case entityKey:
 		return Identity(keyIdentity + p.name)
+	case device:
+		return Identity(deviceIdentity + p.name[len(DevicePrefix):])
 	case bearer:
 		return Identity(bearerIdentity + p.name)
 	case external:
@@ -117,6 +121,9 @@ func (i Identity) principal() (_ Principal, source string) {
 	if name, ok := strings.CutPrefix(string(i), keyIdentity); ok {
 		return Principal{kind: entityKey, name: name}, ""
 	}
+	if name, ok := strings.CutPrefix(string(i), deviceIdentity); ok {
+		return Principal{kind: device, name: DevicePrefix + name}, ""
+	}
 	if name, ok := strings.CutPrefix(string(i), bearerIdentity); ok {
 		return Principal{kind: bearer, name: name}, ""
 	}
@@ -144,11 +151,11 @@ func (i Identity) User() string {
 func (a *Authority) AccessOf(i Identity, host, clientID string) *Access {
 	p, home := i.principal()
 	switch source, expires, text, ok := i.terms(); {
-	case ok && p.kind == external:
+	case ok && (p.kind == external || p.kind == device):
 		p.login = newLogin(source, terms{rights: a.rights.of(text), expires: expires})
 	case ok:
 		p.login = newLogin(source, terms{expires: expires})
-	case p.kind == external:
+	case p.kind == external || p.kind == device:
 		p.login = newLogin(home, terms{rights: noRights})
 	}
 	if s := a.standing(p); !s.admitted && !s.expired && !s.disabled {

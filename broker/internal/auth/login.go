@@ -17,6 +17,10 @@ type login struct {
 	terms    atomic.Pointer[terms]
 	revision atomic.Uint64 // see Access.Revision
 
+	// For devices.
+	device    *deviceLogin // nil while the peer is away
+	withdrawn atomic.Bool
+
 	// For delegated rights.
 	ended    <-chan struct{} // see Access.AskUntil; nil for none
 	outdated atomic.Int64    // milliseconds since 1970 at which the first answer in use is outdated; zero for none

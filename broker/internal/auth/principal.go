@@ -34,6 +34,7 @@ const (
 	external  // a user of a login source, with the rights of its login
 	emulator  // has the well-known key of the emulator of Service Bus
 	entityKey // has a key of a queue or topic
+	device    // of a registry, with the rights of its login
 )
 
 // is reports whether two principals are the same peer, from the same source.
@@ -98,7 +99,7 @@ func (a *Authority) standingLocked(p Principal) standing {
 	if s.admitted && s.user != nil && s.user.disabled {
 		s.admitted, s.disabled = false, true
 	}
-	if p.login == nil {
+	if p.login == nil || p.kind == device {
 		return s
 	}
 	if s.source = a.config().Auth.Source(p.login.source); s.source == nil {
@@ -115,6 +116,8 @@ func (a *Authority) standingByKindLocked(p Principal) standing {
 	case external:
 		r := p.login.terms.Load().rights
 		return standing{admitted: a.users[p.name] == nil, tags: r.Tags, rights: r}
+	case device:
+		return standing{admitted: a.users[p.name] == nil && !p.login.withdrawn.Load(), rights: p.login.terms.Load().rights}
 	case named:
 		if u := a.users[p.name]; u != nil && u.id == p.id {
 			return standing{admitted: true, user: u, tags: u.tags, grantee: p.name}
@@ -178,7 +181,7 @@ func (a *Authority) limiterOf(p Principal) (_ *rate.Limiter, hasName bool) {
 		return u.account, true
 	case p.kind == theGuest:
 		return a.guest, true
-	case p.kind == bearer || p.kind == external || p.kind == emulator || p.kind == entityKey:
+	case p.kind == bearer || p.kind == external || p.kind == emulator || p.kind == entityKey || p.kind == device:
 		return a.clients.account(clientKey{user: p.name}), true
 	}
 	return a.anonymousRate, false

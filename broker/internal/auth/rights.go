@@ -8,6 +8,7 @@ import (
 	"sync"
 	"weak"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
 
@@ -34,6 +35,10 @@ type storedRights struct {
 	Topics     []TopicRule `json:"t,omitempty"`
 	TopicHosts []string    `json:"h,omitempty"` // the virtual hosts in which Topics apply
 	Delegated  bool        `json:"d,omitempty"` // see delegation.go
+
+	// A device has only these, and TopicHosts; see device.go.
+	Device bool                 `json:"v,omitempty"`
+	Grants []devicepolicy.Grant `json:"p,omitempty"`
 }
 
 // compiledRights are rights in one virtual host, with the state of the host that they were compiled for.
@@ -96,7 +101,7 @@ func (t *rightsTable) of(text string) *rights {
 	if json.Unmarshal([]byte(text), &r.storedRights) != nil {
 		return noRights
 	}
-	r.byMode = slices.ContainsFunc(r.Topics, func(t TopicRule) bool { return t.Modes != 0 })
+	r.byMode = r.Device || slices.ContainsFunc(r.Topics, func(t TopicRule) bool { return t.Modes != 0 })
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -132,7 +137,9 @@ func (a *Authority) permissionOfLocked(r *rights, host string) *permission {
 	if c, ok := r.byHost[host]; ok && c.roles == now.roles && c.keepsDots == now.keepsDots {
 		return c.permission
 	}
-	now.permission = scopesIn(r.Scopes, host, now.keepsDots)
+	if now.permission = scopesIn(r.Scopes, host, now.keepsDots); r.Device {
+		now.permission = r.devicePermission(host, a.config().MQTT.Exchange)
+	}
 	if of := r.rolesIn(host, now.roles); len(of) > 0 {
 		now.permission = combine(a.config().MQTT.Exchange, now.permission, of)
 	}

@@ -12,9 +12,9 @@ import (
 // then filters the messages. The methods in this file take a valid subscription to topics, with its prefix if it has any.
 
 // Filters reports whether subscriptions deliver only the messages that the peer may read, instead of being refused. A server cannot be asked
-// about each message, so that is never so with delegated rights.
+// about each message, so that is never so with delegated rights. The policies of devices have their own rules for receiving.
 func (a *Access) Filters() bool {
-	return a.authority.config().MQTT.Subscribe == config.SubscribeFilter && !a.IsDelegated()
+	return a.authority.config().MQTT.Subscribe == config.SubscribeFilter && !a.IsDelegated() && !a.IsDevice()
 }
 
 // cutShare returns the filter of a subscription, and the beginning $share/GROUP/ if it is shared.
@@ -76,6 +76,8 @@ func (a *Access) receive(exchange, subject string) error {
 	switch {
 	case p == nil:
 		return a.denied(verbReceive, subject, "")
+	case p.device != nil:
+		return a.deviceReceives(p, subject)
 	case !p.withholds:
 		return nil
 	}

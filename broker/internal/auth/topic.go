@@ -58,6 +58,9 @@ func (a *Access) onTopic(q *question, exchange, share, subject string) error {
 	if p == nil {
 		return a.denied(q.verb, subject, "")
 	}
+	if p.device != nil {
+		return a.deviceOnTopic(q, share, subject)
+	}
 	if len(p.roles) > 0 || p.rights.isDelegated() {
 		switch v, by := a.byRoles(p, q, exchange, share, subject); {
 		case v == denies && by.name == credentialRole:

@@ -86,6 +86,11 @@ func (h inquiry) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name st
 	if err := publish.CheckReserved(h.Configuration(), h.mappingIn(q.VirtualHost), name); err != nil {
 		i.Refuse(err)
 	}
+	if v, err := h.VirtualHost(q.VirtualHost); err == nil && v.Dialect() != nil {
+		if _, err := v.Dialect().Resolve(name); err != nil {
+			i.Refuse(err)
+		}
+	}
 	if byTopic {
 		i.Publish(q.Exchange, name)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -22,6 +23,12 @@ type eventSource struct {
 
 // EventEnabled reports whether events of a kind are published in the virtual host.
 func (v *VirtualHost) EventEnabled(k object.EventKind) bool {
+	_, ofDialect := v.Dialect().(dialect.Presence)
+	return ofDialect || v.hasOwnEvent(k)
+}
+
+// hasOwnEvent is EventEnabled for the topics below $events.
+func (v *VirtualHost) hasOwnEvent(k object.EventKind) bool {
 	enabled := v.enabledEvents.Load()
 	return enabled != 0 && enabled&events.Mask(k) != 0
 }
@@ -30,9 +37,9 @@ func (v *VirtualHost) EventEnabled(k object.EventKind) bool {
 // The caller has checked EventEnabled.
 func (v *VirtualHost) PublishEvent(e events.Event) { v.hub.putEvent(eventSource{host: v}, e) }
 
-// PublishSessionEvent is PublishEvent for the connection that has a session, before Session.Release.
-func (v *VirtualHost) PublishSessionEvent(s *Session, e events.Event) {
-	v.hub.putEvent(eventSource{v, s.Claim()}, e)
+// PublishSessionEvent is PublishEvent for the connection that has a session, before Session.Release. It returns the event's version.
+func (v *VirtualHost) PublishSessionEvent(s *Session, e events.Event) (version int64) {
+	return v.hub.putEvent(eventSource{v, s.Claim()}, e)
 }
 
 // publishLost publishes the event of an MQTT client that was lost with its node. Only that node knew its connection.
@@ -44,12 +51,14 @@ func (v *VirtualHost) publishLost(clientID, user string) {
 	})
 }
 
-func (h *Hub) putEvent(from eventSource, e events.Event) {
+func (h *Hub) putEvent(from eventSource, e events.Event) (version int64) {
 	now := h.now()
 	e.VirtualHost, e.Time = from.host.Name(), time.UnixMilli(now).UTC()
-	if !h.events.Put(now+h.node.MaxClockAhead(), events.Queued[eventSource]{Host: from, Event: e}) {
+	version, ok := h.events.Put(now+h.node.MaxClockAhead(), events.Queued[eventSource]{Host: from, Event: e})
+	if !ok {
 		h.Stats().EventsDropped.Add(1)
 	}
+	return version
 }
 
 // publishEvents publishes events until their queue is closed. A member of a cluster drops those for which it gets no lease in time.
@@ -70,13 +79,21 @@ func (h *Hub) publishEvents() {
 
 // announce publishes an event now. Only the goroutine of publishEvents uses the announcers of virtual hosts.
 func (v *VirtualHost) announce(e *events.Event) {
+	if v.announcer == nil {
+		v.announcer = v.NewAnnouncer()
+	}
+	defer v.hub.Stats().EventsPublished.Add(1)
+	if d, ok := v.Dialect().(dialect.Presence); ok {
+		if topic, payload := d.Event(e); topic != "" {
+			v.announcer.PublishDurably(topic, payload)
+		}
+		if !v.hasOwnEvent(e.Kind) {
+			return
+		}
+	}
 	payload, err := json.Marshal(e)
 	if err != nil {
 		panic(fmt.Sprintf("event %+v is not plain data: %v", *e, err))
 	}
-	if v.announcer == nil {
-		v.announcer = v.NewAnnouncer()
-	}
 	v.announcer.Publish(e.Topic(), string(payload), v.hub.jsonProperties)
-	v.hub.Stats().EventsPublished.Add(1)
 }

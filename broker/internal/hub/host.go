@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session/producer"
@@ -28,6 +29,7 @@ type VirtualHost struct {
 	sessions   *session.Registry // MQTT
 	producers  *producer.Registry
 	publishers *publish.Host
+	documents  *document.Store
 	router     *routerTable
 	policies   policy.Set
 	objects    *budget.Account // see size.go
@@ -62,8 +64,9 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v.publishers = &publish.Host{
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
 		DeadLetter: h.formats.DeadLetter, Attributes: h.formats.Attributes, ReadFields: h.formats.ReadFields, Change: h.formats.Change,
-		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil,
+		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect,
 	}
+	v.documents = document.NewStore(v.publishers, &h.documentTotals)
 	v.producers = producer.NewRegistry(v.state, h.logger)
 	v.sessions = session.New(session.Options{
 		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger,

@@ -43,6 +43,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/member"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
@@ -109,6 +110,8 @@ type Hub struct {
 	closing        chan struct{}   // closed by Close
 	origins        atomic.Uint64
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
+	dialects       atomic.Pointer[Dialects] // nil until SetDialects
+	documentTotals document.Totals
 
 	node      *member.Node
 	transport transport
@@ -221,7 +224,7 @@ func newHub(o Options) (*Hub, error) {
 		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
 		CatchUp:       func() bool { return h.metadata.CatchUpUntil(nil) },
-		AwaitRevision: h.metadata.AwaitRevision,
+		AwaitRevision: h.metadata.AwaitRevision, DocumentChanged: h.documentChanged,
 		Settings: func(q *shard.Queue) shard.Settings {
 			return hostOf(client.QueueOf(q)).Queues.settings(client.QueueOf(q))
 		},

@@ -55,12 +55,27 @@ func (v *Verifier) findHolder(c auth.Credentials, path string, proves func(key s
 			return h, nil
 		}
 	}
+	return holder{}, s.refusal()
+}
+
+// UserOf returns the user of a name if one of its keys passes a test. It serves signatures of other kinds.
+func (v *Verifier) UserOf(name string, proves func(key string) bool) (auth.Principal, error) {
+	s := search{Verifier: v, name: name, proves: proves}
+	user, keys, _ := v.o.Authority.UserKeys(name)
+	if s.proven(userOwner(name), keys.Primary, keys.Secondary) == "" {
+		return auth.Principal{}, s.refusal()
+	}
+	return user, nil
+}
+
+// refusal returns the error of a search that has found no key.
+func (s *search) refusal() error {
 	why := "the key or its signature is wrong, or there is no such key"
 	refusal := &auth.Failure{Err: auth.OpenRefusal("%s", why), Why: why}
 	if s.damage != nil {
 		refusal.Why = s.damage.Error()
 	}
-	return holder{}, refusal
+	return refusal
 }
 
 // inEntity looks at the keys of the entity at a path.

@@ -28,24 +28,29 @@ func (a *Announcer) Retain(topic, payload string) {
 	m := &message.Message{Exchange: a.exchange, Key: topic, Encoding: message.MQTT, Retain: true, Owned: true, Payload: []byte(payload)}
 	a.publisher.host.State.Announce(topic, m)
 	a.own[topic] = true
-	a.send(topic, payload, nil, true)
+	a.send(message.Message{Key: topic, Payload: []byte(payload)}, true)
 }
 
 // Publish publishes an event to the current subscribers, on all nodes.
 func (a *Announcer) Publish(topic, payload string, properties []byte) {
-	a.send(topic, payload, properties, false)
+	a.send(message.Message{Key: topic, Properties: properties, Payload: []byte(payload)}, false)
 }
 
-func (a *Announcer) send(topic, payload string, properties []byte, ownShare bool) {
+// PublishDurably is Publish with QoS 1, so that sessions keep the event while their clients are away.
+func (a *Announcer) PublishDurably(topic string, payload []byte) {
+	a.send(message.Message{Key: topic, QoS: 1, Durable: true, Payload: payload}, false)
+}
+
+func (a *Announcer) send(m message.Message, ownShare bool) {
 	a.publisher.ownShare = ownShare
-	r, err := a.publisher.Route([]byte(a.exchange), []byte(topic))
+	r, err := a.publisher.Route([]byte(a.exchange), []byte(m.Key))
 	if ownShare {
 		defer r.invalidate() // the router does not notice when a client or a leader moves
 	}
 	if err != nil || len(r.to) == 0 && !r.perMessage {
 		return // the exchange does not exist, or has no subscribers
 	}
-	m := message.Message{Exchange: r.Exchange, Key: r.Key, Encoding: message.MQTT, Properties: properties, Payload: []byte(payload)}
+	m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, message.MQTT
 	if _, err := a.publisher.Publish(r, &m, nil, 0); err == nil {
 		a.publisher.Submit()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
@@ -27,6 +28,7 @@ type Host struct {
 	Attributes func(*message.Message) router.Attributes   // see hub.Options
 	ReadFields func(*message.Message, *rule.Fields)       // see hub.Formats
 	Change     func(*message.Message, []rule.Change) bool // see hub.Formats
+	Dialect    func() dialect.Dialect                     // returns nil for none; it may be nil itself
 	Closing    <-chan struct{}                            // closed when the hub begins to stop, before the node does
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
 	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable.

@@ -1,9 +1,11 @@
 package publish
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -28,6 +30,45 @@ func CheckReserved(c *config.Config, m topic.Mapping, name string) error {
 		return nil
 	}
 	return errcode.Errorf(errcode.Refused, "the broker alone publishes to '%s'", name)
+}
+
+func (h *Host) dialect() dialect.Dialect {
+	if h.Dialect == nil {
+		return nil
+	}
+	return h.Dialect()
+}
+
+// CheckDialect refuses a topic to which a dialect, which may be nil, gives a meaning, and others with the same routing key.
+func CheckDialect(d dialect.Dialect, m topic.Mapping, name string) error {
+	return (&Route{source: &source{dialect: d}}).consult(m, name)
+}
+
+// consult asks the dialect about the topic of a route. The route of a service has an error too, so only a caller that knows IsService can use it.
+func (r *Route) consult(m topic.Mapping, name string) (err error) {
+	d := r.source.dialect
+	if d == nil {
+		return nil
+	}
+	if r.Service, err = d.Resolve(name); r.Service != nil {
+		return &serviceError{errcode.Errorf(errcode.Refused, "'%s' takes requests, which must be plain publishes of MQTT", name)}
+	}
+	if same := m.Topic(m.Key(name)); err == nil && same != name {
+		if service, reserved := d.Resolve(same); service != nil || reserved != nil {
+			return errcode.Errorf(errcode.Refused, "'%s' has the routing key of the reserved topic '%s'", name, same)
+		}
+	}
+	return err
+}
+
+// A serviceError refuses an ordinary message to the topic of a service.
+type serviceError struct{ error }
+
+func (e *serviceError) Unwrap() error { return e.error }
+
+// IsService reports whether the error that came with a route means only that its messages are for Route.Service.
+func (r *Route) IsService(err error) bool {
+	return r.Service != nil && errors.As(err, new(*serviceError))
 }
 
 // A bridge of Mosquitto retains its state at $SYS/broker/connection/CLIENT/state: "1" when it connects, and "0" as its will.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
@@ -26,6 +27,8 @@ type Route struct {
 	Limits auth.PublishLimits
 	// Delays means that the exchange delays messages whose headers ask for it.
 	Delays bool
+	// Service takes the route's messages in the place of queues; see IsService.
+	Service dialect.Service
 
 	source     *source
 	asked      string // the requested key
@@ -57,10 +60,11 @@ type source struct {
 	version version
 	err     error // why the publisher may not use the exchange
 
-	delays, byTopic bool // the exchange's type
-	perMessage      bool // see Route
-	unrestricted    bool // no topic rule or policy applies to the publisher
-	byMode          bool // Permit checks the topics
+	delays, byTopic bool            // the exchange's type
+	perMessage      bool            // see Route
+	unrestricted    bool            // no topic rule or policy applies to the publisher
+	byMode          bool            // Permit checks the topics
+	dialect         dialect.Dialect // of the virtual host; nil for none
 }
 
 // invalidate has the next use of the route resolve it.
@@ -134,7 +138,7 @@ func (p *Publisher) resolve(r *Route, now version) {
 		p.examine(r.source, now)
 	}
 	r.version, r.to = now, r.to[:0]
-	r.unproven, r.refused, r.refusal = 0, 0, nil
+	r.unproven, r.refused, r.refusal, r.Service, r.perMessage = 0, 0, nil, nil, false
 	if r.Key, r.err = p.rename(r); r.err != nil {
 		return
 	}
@@ -155,6 +159,9 @@ func (p *Publisher) examine(s *source, now version) {
 	s.perMessage = !p.host.Router.Cacheable(s.name)
 	s.unrestricted = p.access == internal || p.access.PublishesFreely()
 	s.byMode = p.hasModes && p.access.DependsOnMode()
+	if p.access != internal {
+		s.dialect = p.host.dialect()
+	}
 }
 
 // rename returns the topic of a route as topic policies rename it. Keys of AMQP are not renamed.
@@ -206,7 +213,7 @@ func (p *Publisher) allowed(r *Route) error {
 		return r.source.err
 	}
 	r.Delays, r.Limits, r.meter = r.source.delays, auth.PublishLimits{}, nil
-	if p.access == internal || r.source.unrestricted && !mayBeReserved(r.Key) {
+	if p.access == internal || r.source.unrestricted && !mayBeReserved(r.Key) && r.source.dialect == nil {
 		return nil
 	}
 	name := p.topicOf(r)
@@ -220,9 +227,11 @@ func (p *Publisher) allowed(r *Route) error {
 	case r.source.byMode:
 		r.unproven = auth.AllModes
 	default:
-		return p.access.PublishTo(r.Exchange, name)
+		if err := p.access.PublishTo(r.Exchange, name); err != nil {
+			return err
+		}
 	}
-	return nil
+	return r.consult(p.host.Mapping(), name)
 }
 
 // Permit returns why the publisher may not use a route for a message with a QoS and a retain flag. The route keeps the answer.

@@ -9,7 +9,7 @@ import (
 // connect, as a user who may read all that the session subscribes to. A delegated user can continue only its own sessions.
 func (c *Client) continues(access *auth.Access) bool {
 	owner := c.Identity()
-	if owner.Peer() == access.Identity() {
+	if owner.Peer() == access.Identity() || owner.IsDevice() && access.IsDevice() { // policies decide who may have a client id
 		return true
 	}
 	return !access.IsDelegated() && c.host.o.Authority.AccessOf(owner, c.host.o.Host.Name(), c.ClientID()) == nil && c.readable(access, c.Filters())

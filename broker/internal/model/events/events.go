@@ -25,6 +25,10 @@ type Event struct {
 	// Version grows from event to event, also over a restart of the broker: of two events the later one has the higher
 	// version, in any order of arrival.
 	Version int64 `json:"version"`
+	// Began is the Version of the connection's first event; zero in that event, and if it is unknown. Credential is the ID of a device's
+	// credential. Only dialects publish them.
+	Began      int64  `json:"-"`
+	Credential string `json:"-"`
 	// One of these has details, or none.
 	*Connected
 	*Disconnected

@@ -39,17 +39,17 @@ func NewQueue[H any]() *Queue[H] {
 // Put gives an event its version, which is the time in microseconds, or one more than the last. So nothing has to be kept
 // for it, as long as the broker does not have more than a million events a second and its clock is not behind after a
 // restart.
-func (e *Queue[H]) Put(now int64, t Queued[H]) bool {
+func (e *Queue[H]) Put(now int64, t Queued[H]) (version int64, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed || len(e.list) >= MaxWaiting {
-		return false
+		return 0, false
 	}
 	e.version = max(e.version+1, now*1000)
 	t.Event.Version = e.version
 	e.list = append(e.list, t)
 	e.filled.Signal()
-	return true
+	return e.version, true
 }
 
 // Version returns the highest version that was given or raised to.

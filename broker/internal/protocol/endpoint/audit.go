@@ -3,6 +3,7 @@ package endpoint
 import (
 	"context"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -11,7 +12,11 @@ import (
 // Authenticate is auth.Authority.Authenticate with a record of a refusal in the audit log. Open records the login.
 func (c *Conn) Authenticate(ctx context.Context, sent auth.Credentials) (*auth.Access, error) {
 	c.GiveWay()
-	access, err := c.endpoint.Hub.Authority().Authenticate(ctx, sent)
+	logIn := c.endpoint.Hub.Authority().Authenticate
+	if config.IsFleetListener(sent.Listener) {
+		logIn = c.fleetLogIn(&sent)
+	}
+	access, err := logIn(ctx, sent)
 	c.AuditRefusedLogin(sent, err)
 	return access, err
 }

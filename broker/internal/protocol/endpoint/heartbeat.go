@@ -72,7 +72,7 @@ func (e *Endpoint) tick(generation uint64) {
 // tick ends the connection if its user's access has expired or is revoked, or its peer is silent, and sends a heartbeat if one is due.
 // Time in which the broker does not read is not the peer's silence.
 func (c *Conn) tick(revised bool, now time.Time) {
-	if !c.StopIfExpired(now) && revised && c.Access.Revoked() {
+	if !c.StopIfExpired(now) && (revised || c.Access.Withdrawn()) && c.Access.Revoked() {
 		c.dismiss(ErrRevoked, ErrRevoked)
 	}
 	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read

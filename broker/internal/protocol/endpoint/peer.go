@@ -2,10 +2,12 @@ package endpoint
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
 	"net/netip"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
@@ -91,3 +93,20 @@ func (c *Conn) Certificate() *x509.Certificate {
 
 // Peer returns the client's address as far as it gives the client rights; see the function Peer.
 func (c *Conn) Peer() netip.Addr { return Peer(c.In.conn) }
+
+// A LogIn has the meaning of auth.Authority.Authenticate.
+type LogIn func(context.Context, auth.Credentials) (*auth.Access, error)
+
+// fleetLogIn completes the credentials of a peer at an iot listener, and returns who judges them.
+func (c *Conn) fleetLogIn(sent *auth.Credentials) (logIn LogIn) {
+	if s := TLSState(c.In.conn); s != nil {
+		sent.Unverified, sent.HostName = auth.ShownCertificate(s), strings.ToLower(s.ServerName)
+	}
+	if webSocket, ok := c.In.conn.(interface{ Handshake() (string, LogIn) }); ok {
+		sent.HostName, logIn = webSocket.Handshake()
+	}
+	if logIn == nil {
+		return c.endpoint.LogInAtFleet
+	}
+	return logIn
+}

@@ -52,6 +52,8 @@ type Options struct {
 	OnLeave func(clientID, user string, peer netip.Addr)
 	// OnSecurityRequest runs the commands of dynamic security, and returns when they have ended. It is needed for mqtt.dynamicSecurity.
 	OnSecurityRequest func(Request)
+	// LogInAtFleet judges the peers of iot and iots listeners, and is needed for those.
+	LogInAtFleet LogIn
 }
 
 // A FrontEnd is a protocol while the broker runs. It implements Serve and Counters, and embeds an *Endpoint for the other methods.

@@ -151,7 +151,7 @@ type port struct {
 	scheme string
 	own    []Route     // of the protocols that have the scheme; none for tcp, tls, unix, sb and sbs, which serve all
 	secure *tls.Config // nil without TLS
-	// requests takes the connections of HTTP. It is nil except for sb and sbs.
+	// requests takes the connections of HTTP. It is nil except for sb, sbs, iot and iots.
 	requests *handover
 }
 
@@ -241,7 +241,7 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to recei
 	timeout := p.hub.Limits().ConnectTimeout()
 	conn = p.trusted.unwrap(conn, timeout)
 	secure := p.secure != nil
-	if p.scheme == config.ServiceBusScheme {
+	if config.MayBeSecure(p.scheme) {
 		sniffed, isTLS, err := p.sniffTLS(conn, timeout)
 		if err != nil {
 			p.logUndetected(conn, err)
@@ -265,7 +265,7 @@ func (p *port) prepare(ctx context.Context, conn net.Conn) (_ net.Conn, to recei
 		}
 		conn = secured
 	}
-	if len(p.own) == 1 {
+	if len(p.own) == 1 && p.requests == nil {
 		return conn, p.own[0].FrontEnd
 	}
 	sniffed, to, err := p.sniff(conn, timeout)

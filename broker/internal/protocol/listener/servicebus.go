@@ -2,9 +2,7 @@ package listener
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
-	"errors"
 	"net"
 	"net/http"
 	"net/netip"
@@ -12,11 +10,8 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/crowd"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
@@ -26,10 +21,6 @@ import (
 const (
 	serviceBusWebSocketPath = "/$servicebus/websocket"
 	serviceBusHealthPath    = "/health"
-
-	// How long a request to an sb listener may take to arrive, and until its response is written.
-	requestTimeout  = 30 * time.Second
-	responseTimeout = 2 * time.Minute
 )
 
 // ServiceBus is what an sb listener serves beside the front ends.
@@ -46,60 +37,14 @@ type ServiceBus struct {
 func (s *Set) ServeServiceBus(ctx context.Context, name string, l net.Listener, o ServiceBus) (stop func() error) {
 	scheme, _, _ := strings.Cut(name, "://")
 	p := s.newPort(scheme)
-	p.name = name
-	p.requests = &handover{counted: countedListener{l, s, p.scheme}, conns: make(chan net.Conn), closed: make(chan struct{})}
 	if o.Certificates != nil {
 		p.secure = s.paced(o.Certificates.server(p.scheme, append(p.protocolNames(), "http/1.1")...))
 	}
-	server := s.newRequestServer(p.scheme, s.serviceBusRequests(name, o))
-	server.ReadTimeout, server.WriteTimeout = requestTimeout, responseTimeout
-	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		return context.WithValue(ctx, tlsStateKey{}, endpoint.TLSState(conn.(*countedConn).Conn))
-	}
-	stopRequests := s.runServer(p.scheme, server, func() error { return server.Serve(p.requests) })
-	p.start(ctx, pausingListener{l, s.AcceptPause, crowd.NewLine()})
-	return func() error { return errors.Join(l.Close(), stopRequests()) }
+	return p.serveWithRequests(ctx, name, l, s.serviceBusRequests(name, o))
 }
 
-// A handover is the listener of an HTTP server whose connections a port has accepted, counted and decrypted.
-type handover struct {
-	counted countedListener
-	conns   chan net.Conn // without a buffer: a connection waits for the server, or for closed
-	closed  chan struct{}
-	once    sync.Once
-}
-
-// Serve passes a connection to the server. The connection returns its place when it is closed.
-func (h *handover) Serve(conn net.Conn, _ string, _ func()) {
-	counted := &countedConn{Conn: conn, listener: &h.counted}
-	select {
-	case h.conns <- counted:
-	case <-h.closed:
-		counted.Close() //nolint:errcheck // refused
-	}
-}
-
-func (h *handover) Accept() (net.Conn, error) {
-	select {
-	case conn := <-h.conns:
-		return conn, nil
-	case <-h.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (h *handover) Close() error {
-	h.once.Do(func() { close(h.closed) })
-	return nil
-}
-
-func (h *handover) Addr() net.Addr { return h.counted.Addr() }
-
-// The keys in the context of a request to an sb listener.
-type (
-	tlsStateKey    struct{} // of a *tls.ConnectionState, which is nil without TLS
-	credentialsKey struct{}
-)
+// credentialsKey is in the context of a request to an sb listener.
+type credentialsKey struct{}
 
 // Credentials returns the Peer, Listener and Certificate of a request to ServiceBus.API. The peer is zero if its loopback address does not count.
 func Credentials(r *http.Request) auth.Credentials {
@@ -116,18 +61,15 @@ func (s *Set) serviceBusRequests(listener string, o ServiceBus) http.Handler {
 		}
 	}
 	machine, _ := os.Hostname() // empty if it is unknown
-	isRelayed := func(r *http.Request) bool { return isRelayed(r, machine) }
-	webSocket := s.upgrade(listener, byName, "subprotocol must be AMQPWSB10 or amqp", isRelayed)
+	upgrade := s.upgrader(listener, byName, "subprotocol must be AMQPWSB10 or amqp")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r = r.WithContext(r.Context()) // a copy
-		r.TLS, _ = r.Context().Value(tlsStateKey{}).(*tls.ConnectionState)
 		switch {
 		case strings.TrimSuffix(r.URL.Path, "/") == serviceBusWebSocketPath:
-			webSocket.ServeHTTP(w, r)
+			upgrade(w, r, func(c *webSocketConn) { c.foreign = c.foreign || isRelayed(r, machine) })
 		case isHealthCheck(r):
 			answerHealth(w, o.Problems())
 		default:
-			c := credentialsOf(r, s.Config.WebSocket.Origins, isRelayed(r))
+			c := credentialsOf(r, s.Config.WebSocket.Origins, isRelayed(r, machine))
 			c.Listener = listener
 			o.API.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), credentialsKey{}, c)))
 		}

@@ -26,21 +26,23 @@ func (s *Set) webSocket(listener string) http.Handler {
 	}
 	last := len(names) - 1
 	refusal := "subprotocol must be " + strings.Join(names[:last], ", ") + " or " + names[last]
-	upgrade := s.upgrade(listener, byName, refusal, func(*http.Request) bool { return false })
+	upgrade := s.upgrader(listener, byName, refusal)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if path := s.Config.WebSocket.Path; path != "" && r.URL.Path != path {
 			http.NotFound(w, r)
 			return
 		}
-		upgrade.ServeHTTP(w, r)
+		upgrade(w, r, func(*webSocketConn) {})
 	})
 }
 
-// upgrade returns a handler that passes WebSockets to the front ends of their subprotocols, and closes others with a refusal. A loopback
-// address does not count for a request that isRelayed.
-func (s *Set) upgrade(listener string, byName map[string]endpoint.FrontEnd, refusal string, isRelayed func(*http.Request) bool) http.Handler {
+// An upgrader handles the handshake of a WebSocket. It calls complete before a front end gets the connection.
+type upgrader func(w http.ResponseWriter, r *http.Request, complete func(*webSocketConn))
+
+// upgrader passes WebSockets to the front ends of their subprotocols, and closes others with a refusal.
+func (s *Set) upgrader(listener string, byName map[string]endpoint.FrontEnd, refusal string) upgrader {
 	settings, names := s.Config.WebSocket, slices.Sorted(maps.Keys(byName))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request, complete func(*webSocketConn)) {
 		upgrade := &hijacker{ResponseWriter: w}
 		ws, err := websocket.Accept(upgrade, r, &websocket.AcceptOptions{
 			Subprotocols: names, // [MQTT-6.0.0-4]
@@ -61,9 +63,9 @@ func (s *Set) upgrade(listener string, byName map[string]endpoint.FrontEnd, refu
 			return
 		}
 		client := newWebSocketConn(conn, r, settings.Origins)
-		client.foreign = client.foreign || isRelayed(r)
+		complete(client)
 		to.Serve(client, listener, func() {}) // which cannot be parked: it returns with the end
-	})
+	}
 }
 
 // A hijacker remembers the socket that a handler takes over.
@@ -84,6 +86,10 @@ type webSocketConn struct {
 	peer   net.Addr
 	// foreign is set for a page from elsewhere in a browser: a loopback address gives it no rights.
 	foreign bool
+
+	// At an iot listener; see Handshake.
+	hostName string
+	logIn    endpoint.LogIn
 }
 
 // newWebSocketConn returns the connection of a handshake, without the credentials that a browser has added for a foreign page.
@@ -101,6 +107,9 @@ func newWebSocketConn(conn net.Conn, r *http.Request, origins []string) *webSock
 	}
 	return c
 }
+
+// Handshake is for endpoint.Conn.Authenticate.
+func (c *webSocketConn) Handshake() (hostName string, _ endpoint.LogIn) { return c.hostName, c.logIn }
 
 // Foreign is for endpoint.Peer.
 func (c *webSocketConn) Foreign() bool { return c.foreign }

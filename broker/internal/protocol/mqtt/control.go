@@ -6,7 +6,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
@@ -52,10 +51,7 @@ func (c *connection) sendSecurityResponse(payload []byte) {
 	delivers := func(s hub.Subscription) bool {
 		return topic.Match(s.Filter, topic.SecurityResponses) && c.Access.WithQoS(s.QoS).Delivers(s.Filter, topic.SecurityResponses)
 	}
-	if !slices.ContainsFunc(c.session.Subscriptions(), delivers) {
-		return
+	if slices.ContainsFunc(c.session.Subscriptions(), delivers) {
+		c.deliverOwn(topic.SecurityResponses, payload)
 	}
-	var d queue.Delivery
-	d.Message = &message.Message{Encoding: message.MQTT, Key: topic.SecurityResponses, Payload: payload}
-	c.Deliver(nil, []queue.Delivery{d})
 }

@@ -17,7 +17,8 @@ import (
 // last event of a connected client is never that it disconnected.
 type presence struct {
 	mu        sync.Mutex
-	connected bool // guarded by mu
+	connected bool  // guarded by mu
+	began     int64 // guarded by mu; see events.Event.Began
 }
 
 // emitConnected publishes the event that the client is connected.
@@ -28,7 +29,7 @@ func (c *connection) emitConnected(d events.Connected) {
 		return
 	}
 	c.presence.connected = true
-	c.emit(object.EventConnected, func(e *events.Event) { e.Connected = new(d) })
+	c.presence.began = c.emit(object.EventConnected, func(e *events.Event) { e.Connected = new(d) })
 }
 
 // emitDisconnected publishes the event that the client is disconnected, the first time it is called.
@@ -57,17 +58,17 @@ func (c *connection) emitSubscription(kind object.EventKind, filter string, qos 
 	})
 }
 
-// emit publishes an event if the virtual host has that kind enabled; presence is locked.
-func (c *connection) emit(kind object.EventKind, fill func(*events.Event)) {
+// emit publishes an event if the virtual host has that kind enabled, and returns its version; presence is locked.
+func (c *connection) emit(kind object.EventKind, fill func(*events.Event)) (version int64) {
 	if !c.Host.EventEnabled(kind) {
-		return
+		return 0
 	}
 	e := events.Event{
 		Kind: kind, ClientID: c.clientID, User: c.Access.User(), Protocol: protocolNames[c.version], Address: c.Address(),
-		Connection: c.Origin,
+		Connection: c.Origin, Began: c.presence.began, Credential: c.Access.Credential(),
 	}
 	fill(&e)
-	c.Host.PublishSessionEvent(c.session, e)
+	return c.Host.PublishSessionEvent(c.session, e)
 }
 
 // disconnected returns the event's details of how the connection ended.

@@ -33,7 +33,8 @@ import (
 // Protocol describes MQTT to the server. The longer name in ALPN is what AWS IoT wants on port 443. The subprotocols are for
 // versions 3.1.1 and 5, and for version 3.1.
 var Protocol = endpoint.Protocol{
-	Name: "mqtt", Schemes: []string{"mqtt", "mqtts"}, ALPN: []string{"mqtt", "x-amzn-mqtt-ca"}, Subprotocols: []string{"mqtt", "mqttv3.1"},
+	Name: "mqtt", Schemes: []string{"mqtt", "mqtts", "iot", "iots"},
+	ALPN: []string{"mqtt", "x-amzn-mqtt-ca"}, Subprotocols: []string{"mqtt", "mqttv3.1"},
 	Detect: endpoint.FirstByte(byte(packet.TypeConnect) << 4),
 	New:    func(o endpoint.Options) endpoint.FrontEnd { return New(o) },
 }

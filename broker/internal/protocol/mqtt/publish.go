@@ -191,6 +191,8 @@ func (in *incoming) route(p *packet.Publish, m *message.Message, wait time.Durat
 	route, err := in.find(p.Topic)
 	if err == nil {
 		err = in.publisher.Permit(route, p.QoS, p.Retain)
+	} else if route != nil && route.IsService(err) {
+		return in.request(route, p, m, wait)
 	}
 	if err != nil {
 		return 0, err

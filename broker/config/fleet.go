@@ -1,0 +1,122 @@
+package config
+
+import (
+	"cmp"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// DialectAWSIoT is the value of Config.Dialect and Fleet.Dialect for the topics and APIs of AWS IoT Core.
+const DialectAWSIoT = "aws-iot"
+
+// The schemes of the listeners for devices, which serve MQTT, WebSocket and HTTP on one port.
+const (
+	FleetScheme       = "iot"  // with and without TLS
+	SecureFleetScheme = "iots" // only with TLS
+)
+
+// The ports of the dialect aws-iot.
+const (
+	FleetMQTTPort  = "8883"
+	FleetHTTPSPort = "8443"
+)
+
+// A Fleet is a virtual host whose devices come in at the iot and iots listeners.
+type Fleet struct {
+	// VirtualHost has the fleet's devices, documents, jobs and topics. The default is "/".
+	VirtualHost string `json:"virtualHost,omitempty"`
+	// Dialect is "aws-iot", or empty for Turnstone's own topics and requests.
+	Dialect string `json:"dialect,omitempty"`
+	// HostNames are the names by which the fleet's clients reach the broker, in lower case and without a port. The one fleet without
+	// names gets all other clients.
+	HostNames []string `json:"hostNames,omitempty"`
+	// Endpoint is the address that the dialect tells clients who ask for it. The default is the address that they have used.
+	Endpoint string `json:"endpoint,omitempty"`
+	// Region and Account stand in the ARNs of the dialect aws-iot. The defaults are us-east-1 and 000000000000.
+	Region  string `json:"region,omitempty"`
+	Account string `json:"account,omitempty"`
+}
+
+// IsFleetListener reports whether an entry of Config.Listeners has the scheme iot or iots.
+func IsFleetListener(listener string) bool {
+	return strings.HasPrefix(listener, FleetScheme+"://") || strings.HasPrefix(listener, SecureFleetScheme+"://")
+}
+
+// AllFleets returns Fleets with their defaults. Without any, a broker with a listener for devices has one fleet, with Config.Dialect if
+// that is aws-iot.
+func (c *Config) AllFleets() []Fleet {
+	all := slices.Clone(c.Fleets)
+	if len(all) == 0 && c.Dialect == DialectAWSIoT {
+		all = []Fleet{{Dialect: DialectAWSIoT}}
+	} else if len(all) == 0 && slices.ContainsFunc(c.Listeners, IsFleetListener) {
+		all = []Fleet{{}}
+	}
+	for i := range all {
+		f := &all[i]
+		f.VirtualHost, f.Region, f.Account = cmp.Or(f.VirtualHost, object.DefaultVirtualHost), cmp.Or(f.Region, "us-east-1"), cmp.Or(f.Account, "000000000000")
+	}
+	return all
+}
+
+// withFleetListeners returns the configuration with iots listeners on the ports of the dialect, unless it has a listener for devices. They
+// have the host of the first mqtt or mqtts listener, and replace the listeners on their ports.
+func (c Config) withFleetListeners() Config {
+	if slices.ContainsFunc(c.Listeners, IsFleetListener) {
+		return c
+	}
+	host, before := "127.0.0.1", c.Listeners
+	c.Listeners = nil
+	for _, l := range slices.Backward(before) {
+		u, err := ParseListener(l)
+		if err == nil && (u.Scheme == "mqtt" || u.Scheme == "mqtts") {
+			host = u.Hostname()
+		}
+		if err != nil || u.Port() != FleetMQTTPort && u.Port() != FleetHTTPSPort {
+			c.Listeners = slices.Insert(c.Listeners, 0, l)
+		}
+	}
+	for _, port := range [...]string{FleetMQTTPort, FleetHTTPSPort} {
+		c.Listeners = append(c.Listeners, SecureFleetScheme+"://"+net.JoinHostPort(host, port))
+	}
+	return c
+}
+
+// IsFleetTrial reports whether the broker creates what a first device needs. The members of a cluster would each create their own.
+func (c *Config) IsFleetTrial() bool { return c.Dialect == DialectAWSIoT && c.PeerListener() == "" }
+
+func (c *Config) generatesCertificateFor(scheme string) bool {
+	return scheme == SecureFleetScheme && c.IsFleetTrial()
+}
+
+var (
+	regionName = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
+	accountID  = regexp.MustCompile(`^[0-9]{12}$`)
+)
+
+func (c *Config) validateFleets(errs *problems) {
+	hosts, names := make(map[string]bool), make(map[string]bool)
+	for _, f := range c.AllFleets() {
+		wrong := func(is bool, format string, args ...any) {
+			if is {
+				errs.add("fleets: vhost %q: "+format, append([]any{f.VirtualHost}, args...)...)
+			}
+		}
+		wrong(hosts[f.VirtualHost], "it is there twice")
+		wrong(f.Dialect != "" && f.Dialect != DialectAWSIoT, "dialect must be %s or empty", DialectAWSIoT)
+		wrong(!regionName.MatchString(f.Region), "%q is no region such as eu-west-1", f.Region)
+		wrong(!accountID.MatchString(f.Account), "account must be 12 digits, in quotes")
+		wrong(len(f.HostNames) == 0 && names[""], "it needs hostNames, since another fleet has none")
+		hosts[f.VirtualHost], names[""] = true, names[""] || len(f.HostNames) == 0
+		for _, name := range f.HostNames {
+			wrong(!hostName.MatchString(name) || name != strings.ToLower(name), "%q is no host name in lower case and without a port", name)
+			wrong(names[name], "host name %q is there twice", name)
+			names[name] = true
+		}
+	}
+	speaks := func(f Fleet) bool { return f.Dialect == DialectAWSIoT }
+	errs.addIf(c.Dialect == DialectAWSIoT && !slices.ContainsFunc(c.AllFleets(), speaks), "dialect: aws-iot needs a fleet with that dialect, or no fleets at all")
+}

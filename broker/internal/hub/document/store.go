@@ -1,0 +1,192 @@
+package document
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+)
+
+// A Store has the documents of one virtual host. It is safe for concurrent use, and works on any node.
+type Store struct {
+	host    *publish.Host
+	totals  *Totals
+	writers syncs.KeyLocks // by owner: the transactions of one node do not conflict with each other
+}
+
+// Totals count the transactions of a node since its start.
+type Totals struct {
+	Commits   atomic.Uint64
+	Conflicts atomic.Uint64 // attempts that were repeated
+}
+
+// NewStore returns the store of a virtual host.
+func NewStore(host *publish.Host, totals *Totals) *Store { return &Store{host: host, totals: totals} }
+
+// Len returns how many documents this node's replicas have, in all collections.
+func (s *Store) Len() int { return s.host.State.Documents() }
+
+// Leads reports whether this node leads the shard of an owner. A task for one node can follow it.
+func (s *Store) Leads(owner string) bool { return s.host.State.DocumentsOf(owner).Shard.IsLeader() }
+
+// View runs a function that reads the documents of an owner. It sees one state, which includes all that was committed before the call.
+// The function may run several times.
+func (s *Store) View(ctx context.Context, owner string, fn func(*Tx) error) error {
+	const current = true
+	return s.run(ctx, owner, current, fn)
+}
+
+// Update runs a function that reads and changes the documents of an owner, and commits the changes unless it fails. The function may run
+// several times, and must have no other effect. After an error with errcode.Unavailable the changes may still take effect.
+func (s *Store) Update(ctx context.Context, owner string, fn func(*Tx) error) error {
+	s.writers.Lock(owner)
+	defer s.writers.Unlock(owner)
+	const current = false // the leader checks what it has read
+	return s.run(ctx, owner, current, fn)
+}
+
+func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
+	defer cancel()
+	if err := s.host.AwaitLease(ctx.Done()); err != nil { // for the routes of notices
+		return err
+	}
+	for ; ctx.Err() == nil; current = true {
+		tx := &Tx{ctx: ctx, store: s, shard: s.host.State.DocumentsOf(owner), owner: owner, now: s.host.Node.Now()}
+		if current {
+			tx.catchUp()
+		}
+		err := tx.finish(fn(tx))
+		if !errors.Is(err, shardrpc.ErrConflict) {
+			return err
+		}
+		if len(tx.edit.Writes) > 0 {
+			s.totals.Conflicts.Add(1)
+		}
+	}
+	return errcode.Errorf(errcode.Unavailable, "the documents of %q did not stay unchanged for long enough: try again", owner)
+}
+
+// Publish publishes a message of the broker, as Tx.Notify does without a change.
+func (s *Store) Publish(ctx context.Context, topic string, payload []byte) error {
+	return s.host.PublishOwn(ctx.Done(), s.host.OwnMessage(topic, payload))
+}
+
+// CatchUp waits until Peek sees all that was committed before the call.
+func (s *Store) CatchUp(ctx context.Context) error { return s.host.State.Store().CatchUpAll(ctx) }
+
+// keysPerRead is how many keys a shard lists at a time.
+const keysPerRead = 1024
+
+// Keys yields the keys of a collection whose owners are above one, in their order. It sees all that was committed before the call, and
+// perhaps later changes. An error ends it.
+func (s *Store) Keys(ctx context.Context, collection, after string) iter.Seq2[Key, error] {
+	return func(yield func(Key, error) bool) {
+		if err := s.CatchUp(ctx); err != nil {
+			yield(Key{}, err)
+			return
+		}
+		prefix := collection + separator
+		from := prefix
+		if after != "" {
+			from += after + "\x01"
+		}
+		for limit := keysPerRead / 16; ; limit = keysPerRead { // most callers want few
+			keys, isLast, err := s.readKeys(prefix, from, limit)
+			if err = errors.Join(err, ctx.Err()); err != nil {
+				yield(Key{}, err)
+				return
+			}
+			for _, key := range keys {
+				if !yield(ParseKey(key), nil) {
+					return
+				}
+			}
+			if isLast {
+				return
+			}
+			from = keys[len(keys)-1] + separator
+		}
+	}
+}
+
+// readKeys returns the next keys of all shards, up to the first key behind which a shard may have more.
+func (s *Store) readKeys(prefix, from string, limit int) (all []string, isLast bool, err error) {
+	var end string
+	for _, shard := range s.host.State.Store().Shards() {
+		keys, err := s.host.State.DocumentsIn(shard).Keys(prefix, from, limit)
+		if err != nil {
+			return nil, false, err
+		}
+		if all = append(all, keys...); len(keys) == limit && (end == "" || keys[limit-1] < end) {
+			end = keys[limit-1]
+		}
+	}
+	if slices.Sort(all); end == "" {
+		return all, true, nil
+	}
+	i, _ := slices.BinarySearch(all, end)
+	return all[:i+1], false, nil
+}
+
+// Owners is Keys for a collection with one document for each owner.
+func (s *Store) Owners(ctx context.Context, collection, after string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for key, err := range s.Keys(ctx, collection, after) {
+			if !yield(key.Owner, err) {
+				return
+			}
+		}
+	}
+}
+
+// Count returns the number of documents in a collection. It reads all their keys.
+func (s *Store) Count(ctx context.Context, collection string) (n int, _ error) {
+	for _, err := range s.Keys(ctx, collection, "") {
+		if err != nil {
+			return 0, err
+		}
+		n++
+	}
+	return n, nil
+}
+
+// IsEmpty reports whether a collection has no document.
+func (s *Store) IsEmpty(ctx context.Context, collection string) (bool, error) {
+	for _, err := range s.Keys(ctx, collection, "") {
+		return false, err
+	}
+	return true, nil
+}
+
+// Peek returns a document as this node's replica has it, for a caller that has caught up, as Keys does.
+func (s *Store) Peek(k Key) (d Document, found bool, err error) {
+	d, _, found, err = read(s.host.State.DocumentsOf(k.Owner), k)
+	return d, found, err
+}
+
+// Has is Peek without reading the document.
+func (s *Store) Has(k Key) (bool, error) {
+	absent, err := s.host.State.DocumentsOf(k.Owner).Hold([]shardrpc.Condition{{Key: k.String()}})
+	return !absent, err
+}
+
+func read(from client.Documents, k Key) (d Document, c shardrpc.Condition, found bool, err error) {
+	d.Key, c.Key = k, k.String()
+	if err := checkKey(c.Key); err != nil {
+		return d, c, false, err
+	}
+	var value []byte
+	if value, c.Index, err = from.Read(c.Key); value == nil {
+		return d, c, false, err
+	}
+	err = d.setValue(value)
+	return d, c, err == nil, err
+}

@@ -1,0 +1,224 @@
+package document
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// A Tx is one attempt of a transaction on the documents of an owner. It sees its own changes, except in Names. It keeps its first
+// error, which then is the result of the transaction; until then, documents that cannot be read seem absent.
+type Tx struct {
+	ctx     context.Context
+	store   *Store
+	shard   client.Documents
+	owner   string
+	now     int64
+	current bool // the replica has caught up
+	err     error
+
+	seen  map[Key]*entry
+	edit  shardrpc.Edit
+	added int64 // bytes of new keys
+}
+
+// An entry is a document as the transaction has it.
+type entry struct {
+	Document
+	exists bool
+	write  int // its index in the edit's writes, plus one; zero for none
+}
+
+// Owner returns the owner of the transaction's documents.
+func (tx *Tx) Owner() string { return tx.owner }
+
+// Now returns the time of the attempt, which its changes get.
+func (tx *Tx) Now() time.Time { return time.UnixMilli(tx.now).UTC() }
+
+// Fail makes an error the result of the transaction, unless it has one.
+func (tx *Tx) Fail(err error) { tx.err = cmp.Or(tx.err, err) }
+
+func (tx *Tx) catchUp() {
+	if !tx.current {
+		tx.current = true
+		tx.Fail(tx.shard.Shard.Store().CatchUp(tx.ctx, tx.shard.Shard))
+	}
+}
+
+func (tx *Tx) entry(collection, name string) *entry {
+	key := Key{collection, tx.owner, name}
+	if e := tx.seen[key]; e != nil {
+		return e
+	}
+	e := &entry{Document: Document{Key: key}}
+	if tx.err == nil {
+		var condition shardrpc.Condition
+		e.Document, condition, e.exists, tx.err = read(tx.shard, key)
+		tx.edit.Conditions = append(tx.edit.Conditions, condition)
+	}
+	if tx.seen == nil {
+		tx.seen = make(map[Key]*entry)
+	}
+	tx.seen[key] = e
+	return e
+}
+
+// Get returns a document. If there is none, the result has only its key.
+func (tx *Tx) Get(collection, name string) (_ Document, found bool) {
+	e := tx.entry(collection, name)
+	return e.Document, e.exists
+}
+
+// Names returns up to limit names in a collection, from one on. A document that is added meanwhile causes no conflict.
+func (tx *Tx) Names(collection, from string, limit int) []string {
+	if tx.catchUp(); tx.err != nil {
+		return nil
+	}
+	prefix := Key{Collection: collection, Owner: tx.owner}.String()
+	names, err := tx.shard.Keys(prefix, prefix+from, limit)
+	for i := range names {
+		names[i] = names[i][len(prefix):]
+	}
+	tx.Fail(err)
+	return names
+}
+
+// Put stores a document of the owner with the transaction's time. The caller sets its version.
+func (tx *Tx) Put(d Document) { tx.PutUntil(d, time.Time{}) }
+
+// PutUntil is Put for a document that disappears at a time. The zero time is never.
+func (tx *Tx) PutUntil(d Document, expires time.Time) {
+	if size := len(d.Body) + len(d.Notes); size > MaxBytes {
+		tx.Fail(errcode.Errorf(errcode.Invalid, "a document of %d bytes is larger than the limit of %d", size, MaxBytes))
+		return
+	}
+	e := tx.entry(d.Collection, d.Name)
+	d.Key, d.Time = e.Key, tx.now
+	w := shardrpc.DocumentWrite{Key: d.String(), Value: d.value()}
+	if !expires.IsZero() {
+		w.Expires = max(1, expires.Unix())
+	}
+	if !e.exists {
+		tx.added += int64(len(w.Key))
+	}
+	e.Document, e.exists = d, true
+	tx.write(e, w)
+}
+
+// Remove removes a document, if there is one.
+func (tx *Tx) Remove(collection, name string) {
+	if e := tx.entry(collection, name); e.exists {
+		e.Document, e.exists = Document{Key: e.Key}, false
+		tx.write(e, shardrpc.DocumentWrite{Key: e.String()})
+	}
+}
+
+// Mark adds or removes an empty document, whose key is an entry of an index.
+func (tx *Tx) Mark(collection, name string, on bool) {
+	if d, found := tx.Get(collection, name); on && !found {
+		tx.Put(d)
+	} else if !on {
+		tx.Remove(collection, name)
+	}
+}
+
+func (tx *Tx) write(e *entry, w shardrpc.DocumentWrite) {
+	if e.write == 0 {
+		tx.edit.Writes = append(tx.edit.Writes, w)
+		e.write = len(tx.edit.Writes)
+	}
+	tx.edit.Writes[e.write-1] = w
+}
+
+// Load decodes the JSON of a document into a value, and reports whether there is such a document.
+func (tx *Tx) Load(collection, name string, into any) (found bool) {
+	d, found := tx.Get(collection, name)
+	if found {
+		tx.Fail(d.Decode(into))
+	}
+	return found
+}
+
+// Decode decodes the JSON of the body into a value.
+func (d *Document) Decode(into any) error {
+	if err := json.Unmarshal(d.Body, into); err != nil {
+		return fmt.Errorf("decode %s %q: %w", d.Collection, d.Owner, err)
+	}
+	return nil
+}
+
+// Save stores a value in JSON, as the next version of a document.
+func (tx *Tx) Save(collection, name string, value any) {
+	tx.SaveUntil(collection, name, value, time.Time{})
+}
+
+// SaveUntil is to Save what PutUntil is to Put.
+func (tx *Tx) SaveUntil(collection, name string, value any, expires time.Time) {
+	d, _ := tx.Get(collection, name)
+	body, err := json.Marshal(value)
+	d.Body, d.Version = body, d.Version+1
+	tx.Fail(err)
+	tx.PutUntil(d, expires)
+}
+
+// Notify publishes a message of the broker with QoS 1, if the transaction succeeds. The message is in the log with the changes, so that
+// no failover separates them. Payload is called only if the topic has subscribers.
+func (tx *Tx) Notify(topic string, payload func() []byte) {
+	if h := tx.store.host; tx.err == nil && h.HasSubscribers(topic) {
+		tx.edit.Notices = append(tx.edit.Notices, h.OwnMessage(topic, payload()))
+	}
+}
+
+// SetEssential has the changes stored also while the disk or the memory is short. It is for administrators who revoke or delete.
+func (tx *Tx) SetEssential() { tx.edit.Essential = true }
+
+// finish ends an attempt whose function has returned an outcome. The error is shardrpc.ErrConflict if another attempt is needed.
+func (tx *Tx) finish(outcome error) error {
+	switch {
+	case tx.err != nil:
+		return tx.err
+	case outcome == nil && len(tx.edit.Writes) > 0:
+		return tx.commit()
+	case !tx.current && tx.shard.Shard.Store().Forwards():
+		return shardrpc.ErrConflict // no leader has checked what it has read
+	}
+	if len(tx.edit.Conditions) > 1 {
+		if hold, err := tx.shard.Hold(tx.edit.Conditions); !hold {
+			return cmp.Or(err, error(shardrpc.ErrConflict))
+		}
+	}
+	if outcome != nil || len(tx.edit.Notices) == 0 {
+		return outcome
+	}
+	return tx.store.host.PublishOwn(tx.ctx.Done(), tx.edit.Notices...)
+}
+
+func (tx *Tx) commit() error {
+	h, notices := tx.store.host.State, int64(len(tx.edit.Notices))
+	if !tx.edit.Essential {
+		if tx.added > 0 {
+			tx.Fail(h.CheckDocumentMemory(tx.added))
+		}
+		if notices > 0 {
+			tx.Fail(tx.store.host.AdmitOwn(tx.ctx.Done()))
+		}
+		if tx.err != nil {
+			return tx.err
+		}
+		if err := h.AdmitDelayed(notices); err != nil {
+			return err
+		}
+		defer h.CancelDelayed(notices) // each replica counts those that it stores
+	}
+	err := tx.shard.Edit(tx.ctx, &tx.edit)
+	if err == nil {
+		tx.store.totals.Commits.Add(1)
+	}
+	return err
+}

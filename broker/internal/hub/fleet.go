@@ -1,0 +1,40 @@
+package hub
+
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+)
+
+// Dialects is what the layers above add to the virtual hosts for devices. Its methods must not wait.
+type Dialects interface {
+	// DialectOf returns the dialect of a virtual host, which never changes; nil for none.
+	DialectOf(vhost string) dialect.Dialect
+	// DocumentChanged reports a change of this node's replica. The zero key stands for any document of the virtual host.
+	DocumentChanged(vhost string, key document.Key)
+}
+
+// SetDialects is called once, before clients are admitted.
+func (h *Hub) SetDialects(d Dialects) {
+	h.dialects.Store(&d)
+	h.authority.Refresh() // for the routes of services
+}
+
+func (h *Hub) documentChanged(vhost, key string) {
+	if d := h.dialects.Load(); d != nil {
+		(*d).DocumentChanged(vhost, document.ParseKey(key))
+	}
+}
+
+// DocumentTotals returns the totals of the transactions on documents.
+func (h *Hub) DocumentTotals() *document.Totals { return &h.documentTotals }
+
+// Dialect returns the dialect of the virtual host; nil for none.
+func (v *VirtualHost) Dialect() dialect.Dialect {
+	if d := v.hub.dialects.Load(); d != nil {
+		return (*d).DialectOf(v.Name())
+	}
+	return nil
+}
+
+// Documents returns the documents of the virtual host.
+func (v *VirtualHost) Documents() *document.Store { return v.documents }

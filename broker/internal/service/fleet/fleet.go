@@ -1,0 +1,202 @@
+// Package fleet puts together what a virtual host has for devices: the registry, documents, jobs, and a dialect. It is the one entry for
+// the listeners of devices, for the dialects, and for management.
+//
+//	registry    devices, credentials, groups, types and policies, and the login of a device
+//	devicedoc   the documents of devices
+//	job         jobs and their executions
+//
+// All three keep their state in hub/document, and know no dialect: a dialect translates requests, and words their notifications.
+package fleet
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/devicedoc"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// A Fleet is the devices of one virtual host. It is safe for concurrent use.
+type Fleet struct {
+	Host      *hub.VirtualHost
+	Registry  *registry.Registry
+	Documents *devicedoc.Documents
+	Jobs      *job.Jobs
+}
+
+// A Dialect is the topics of a fleet.
+type Dialect interface {
+	dialect.Dialect
+	devicedoc.Notifier
+	job.Notifier
+}
+
+// A Service has the fleets of a node. It is safe for concurrent use, and implements hub.Dialects.
+type Service struct {
+	Reviews *registry.Reviews
+
+	hub        *hub.Hub
+	logger     *slog.Logger
+	settings   []config.Fleet
+	dialects   map[string]Dialect // by virtual host; immutable
+	changes    *document.Changes
+	jobChanged syncs.Signal
+
+	mu     sync.RWMutex
+	byHost map[*hub.VirtualHost]*Fleet // guarded by mu
+}
+
+// New returns the service for the configured fleets, and gives the hub their dialects. The caller must Run it.
+func New(h *hub.Hub, logger *slog.Logger, newDialect func(*Service, config.Fleet) Dialect) *Service {
+	s := &Service{
+		Reviews: registry.NewReviews(), hub: h, logger: logger, settings: h.Configuration().AllFleets(), changes: document.NewChanges(),
+		dialects: make(map[string]Dialect), byHost: make(map[*hub.VirtualHost]*Fleet),
+	}
+	for _, f := range s.settings {
+		s.dialects[f.VirtualHost] = newDialect(s, f)
+	}
+	h.SetDialects(s)
+	return s
+}
+
+// Hub returns the broker of the fleets.
+func (s *Service) Hub() *hub.Hub { return s.hub }
+
+// Run reviews logins and advances jobs until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var reviews crash.Group
+	defer reviews.Wait()
+	reviews.Go(func() { s.Reviews.Run(ctx) }) // ends when ctx does
+	(&job.Runner{All: s.allJobs, Changed: &s.jobChanged, Logger: s.logger}).Run(ctx)
+}
+
+// allJobs is job.Runner.All. It also forgets the fleets of deleted virtual hosts.
+func (s *Service) allJobs() (all []*job.Jobs) {
+	s.mu.Lock()
+	maps.DeleteFunc(s.byHost, func(v *hub.VirtualHost, _ *Fleet) bool { return v.Deleted() })
+	s.mu.Unlock()
+	for _, v := range s.hub.VirtualHosts() {
+		if v.Documents().Len() > 0 {
+			all = append(all, s.Of(v).Jobs)
+		}
+	}
+	return all
+}
+
+// DialectOf implements hub.Dialects. The result is a Dialect.
+func (s *Service) DialectOf(vhost string) dialect.Dialect { return s.dialects[vhost] }
+
+// DocumentChanged implements hub.Dialects.
+func (s *Service) DocumentChanged(vhost string, key document.Key) {
+	if key.Collection == "" || registry.IsWatched(key.Collection) || job.IsWatched(key.Collection) {
+		s.changes.Note(vhost, key)
+	}
+	if job.IsJob(key.Collection) {
+		s.jobChanged.Broadcast()
+	}
+}
+
+// In returns the fleet of a virtual host by its name.
+func (s *Service) In(vhost string) (*Fleet, error) {
+	v, err := s.hub.VirtualHost(vhost)
+	if err != nil {
+		return nil, err
+	}
+	return s.Of(v), nil
+}
+
+// Of returns the fleet of a virtual host. Every virtual host has one, though only those in the configuration have clients for it.
+func (s *Service) Of(v *hub.VirtualHost) *Fleet {
+	s.mu.RLock()
+	f := s.byHost[v]
+	s.mu.RUnlock()
+	if f != nil {
+		return f
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byHost[v] == nil {
+		s.byHost[v] = s.newFleet(v)
+	}
+	return s.byHost[v]
+}
+
+func (s *Service) newFleet(v *hub.VirtualHost) *Fleet {
+	store, d := v.Documents(), s.dialects[v.Name()]
+	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: d}}
+	f.Registry = registry.New(registry.Options{VirtualHost: v.Name(), Store: store, Changes: s.changes, Reviews: s.Reviews, OnDelete: f.clear})
+	f.Jobs = job.New(job.Options{VirtualHost: v.Name(), Store: store, Registry: f.Registry, Changes: s.changes, Changed: &s.jobChanged, Notifier: d})
+	return f
+}
+
+// clear is registry.Options.OnDelete.
+func (f *Fleet) clear(ctx context.Context, device string) error {
+	if err := f.Jobs.DeleteAllOf(ctx, device); err != nil {
+		return err
+	}
+	return f.Documents.DeleteAll(ctx, device)
+}
+
+// VirtualHostAt returns the virtual host of the fleet that has a host name, or that has none.
+func (s *Service) VirtualHostAt(hostName string) (string, error) {
+	i := slices.IndexFunc(s.settings, func(f config.Fleet) bool { return slices.Contains(f.HostNames, hostName) })
+	if i < 0 {
+		i = slices.IndexFunc(s.settings, func(f config.Fleet) bool { return len(f.HostNames) == 0 })
+	}
+	if i < 0 {
+		return "", auth.OpenRefusal("no fleet has the host name %.255q: see fleets in the broker's configuration", hostName)
+	}
+	return s.settings[i].VirtualHost, nil
+}
+
+// LogIn is auth.Authority.Authenticate for the peers of iot and iots listeners. A token, or a certificate without a password, makes the
+// peer a device. Others are users, and none is anonymous. The host name decides about the virtual host.
+func (s *Service) LogIn(ctx context.Context, c auth.Credentials) (_ *auth.Access, err error) {
+	if c.VirtualHost, err = s.VirtualHostAt(c.HostName); err != nil {
+		return nil, err
+	}
+	c.User, _, _ = strings.Cut(c.User, "?") // SDKs append their name and version
+	switch isDevice := registry.IsToken(c.Password) || c.Password == "" && c.Unverified != nil; {
+	case isDevice:
+		return s.hub.Authority().AuthenticateDevice(ctx, c, func(ctx context.Context) (auth.Device, error) {
+			f, err := s.In(c.VirtualHost)
+			if err != nil {
+				return auth.Device{}, auth.Refusal("the fleet has no registry: %v", err)
+			}
+			return f.Registry.Admit(ctx, c)
+		})
+	case c.Password == "":
+		return nil, auth.OpenRefusal("a certificate, a token, a signature or a password is needed")
+	}
+	return s.hub.Authority().Authenticate(ctx, c)
+}
+
+// MayManage returns an error unless a user may read the registry and the jobs of its virtual host, or with changes also change them.
+// Whoever changes policies can give any right on topics, so that takes a tag as well as a permission.
+func MayManage(access *auth.Access, changes bool) error {
+	tags, check := object.Tags, access.Read
+	if changes {
+		tags, check = []string{"administrator", "policymaker"}, access.Configure
+	}
+	if !slices.ContainsFunc(access.Tags(), func(tag string) bool { return slices.Contains(tags, tag) }) {
+		return errcode.Errorf(errcode.Refused, "user %q needs one of the tags %s for this", access.User(), strings.Join(tags, ", "))
+	}
+	return check(auth.OnExchange, Resource)
+}
+
+// Resource is the name that the permission of a user must match for MayManage.
+const Resource = "$devices"

@@ -1,0 +1,194 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// maxClientID bounds the client id of a device, and with it the work of matching a policy.
+const maxClientID = 128
+
+// Admit is the function that auth.Authority.AuthenticateDevice needs, for a peer with an unverified certificate or with a token as its
+// password. It sees all changes that were committed before the call.
+func (r *Registry) Admit(ctx context.Context, c auth.Credentials) (auth.Device, error) {
+	l := &login{registry: r, values: devicepolicy.Login{ClientID: c.ClientID, Peer: c.Peer, HostName: c.HostName}}
+	switch now := time.Now(); {
+	case len(c.ClientID) > maxClientID:
+		return auth.Device{}, auth.ErrClientID
+	case IsToken(c.Password):
+		l.values.Credential = Fingerprint([]byte(c.Password))
+	case now.Before(c.Unverified.NotBefore) || now.After(c.Unverified.NotAfter):
+		return auth.Device{}, auth.OpenRefusal("the certificate is valid only from %s to %s", c.Unverified.NotBefore.Format(time.DateOnly), c.Unverified.NotAfter.Format(time.DateOnly))
+	default:
+		l.values.Credential, l.values.Certificate = Fingerprint(c.Unverified.Raw), c.Unverified
+	}
+	err := r.o.Store.CatchUp(ctx)
+	var d auth.Device
+	if err == nil {
+		d, err = l.judge()
+	}
+	if err != nil && !errors.Is(err, auth.ErrCredentials) {
+		return d, errcode.Wrapf(errcode.Unavailable, auth.ErrBusy, "the registry cannot be read: %v", err)
+	}
+	l.given, d.Review = digestOf(d), l.review
+	return d, err
+}
+
+// A login is a peer as the registry has judged it.
+type login struct {
+	registry *Registry
+	values   devicepolicy.Login // without a device
+	given    string             // see digestOf
+
+	watch   atomic.Pointer[document.Watch] // of all documents that the judgement depends on
+	waiting atomic.Bool                    // for a review
+}
+
+// digestOf returns a short text that differs for logins with other rights. A connection keeps it instead of its grants.
+func digestOf(d auth.Device) string {
+	text := []byte(d.Name)
+	for _, g := range d.Grants {
+		text = g.Append(text)
+	}
+	return Fingerprint(text)[:32]
+}
+
+// judge reads the peer's credential, device, groups and policies from this node's replicas.
+func (l *login) judge() (auth.Device, error) {
+	r, values := l.registry, l.values
+	w := r.o.Changes.Watch(r.o.VirtualHost)
+	c, err := peek(&r.Credentials, w, values.Credential)
+	switch {
+	case err != nil:
+		return auth.Device{}, err
+	case c == nil || (c.Certificate == nil) != (values.Certificate == nil): // a certificate is public, and must not serve as a token
+		return auth.Device{}, auth.Refusal("credential %s is not in the registry of vhost %q", values.Credential, r.o.VirtualHost)
+	case c.Status != Active:
+		return auth.Device{}, auth.Refusal("credential %s is %s", c.ID, c.Status)
+	}
+	d, err := l.deviceOf(c, w)
+	if err != nil {
+		return auth.Device{}, err
+	}
+	name := "#" + ownerOfCredential(c.ID)
+	if d != nil {
+		name, values.Device, values.DeviceType, values.Attributes = d.Name, d.Name, d.Type, d.Attributes
+	}
+	names, err := r.policiesOf(c, orZero(d), w)
+	if err != nil {
+		return auth.Device{}, err
+	}
+	var grants []devicepolicy.Grant
+	for _, policy := range names {
+		w.Add(r.Policies.Key(policy))
+		statements, err := r.statementsOf(policy)
+		if err != nil {
+			return auth.Device{}, err
+		}
+		grants = append(grants, devicepolicy.Bind(statements, &values)...)
+	}
+	l.watch.Store(w)
+	return auth.Device{Name: name, Credential: c.ID, Grants: grants}, nil
+}
+
+func peek[T any](in *document.Table[T], w *document.Watch, name string) (*T, error) {
+	w.Add(in.Key(name))
+	return in.Peek(name)
+}
+
+// deviceOf returns the device that a credential stands for in this login; nil for none.
+func (l *login) deviceOf(c *Credential, w *document.Watch) (*Device, error) {
+	name := l.values.ClientID
+	if c.Exclusive {
+		name = c.Devices[0]
+	}
+	if !slices.Contains(c.Devices, name) {
+		return nil, nil
+	}
+	d, err := peek(&l.registry.Devices, w, name)
+	if d == nil || !slices.Contains(d.Credentials, c.ID) {
+		return nil, err
+	}
+	return d, nil
+}
+
+// policiesOf returns the names of the policies of a credential, and of a device's groups with their ancestors.
+func (r *Registry) policiesOf(c *Credential, d *Device, w *document.Watch) ([]string, error) {
+	names, groups := c.Policies, d.Groups
+	for i := 0; i < len(groups); i++ {
+		g, err := peek(&r.Groups, w, groups[i])
+		if err != nil {
+			return nil, err
+		}
+		if g = orZero(g); g.Parent != "" && !slices.Contains(groups, g.Parent) {
+			groups = append(groups, g.Parent)
+		}
+		names = append(names, g.Policies...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names))), nil
+}
+
+// IsWatched reports whether Options.Changes must get the changes of a collection.
+func IsWatched(collection string) bool {
+	switch collection {
+	case credentials, devices, groups, policies:
+		return true
+	}
+	return strings.HasPrefix(collection, membersOf) || strings.HasPrefix(collection, childrenOf)
+}
+
+// review is auth.Device.Review.
+func (l *login) review(withdraw func()) {
+	if !l.watch.Load().Changed() || l.waiting.Swap(true) {
+		return
+	}
+	select {
+	case l.registry.o.Reviews.waiting <- review{l, withdraw}:
+	default:
+		l.waiting.Store(false) // the next call tries again
+	}
+}
+
+// Reviews judges connected devices again whose documents may have changed. All registries of a node share it.
+type Reviews struct {
+	waiting chan review
+	// Withdrawn counts the logins that it has ended.
+	Withdrawn atomic.Uint64
+}
+
+type review struct {
+	*login
+	withdraw func()
+}
+
+// maxWaitingReviews is how many reviews can begin in a second.
+const maxWaitingReviews = 1 << 14
+
+// NewReviews returns reviews that the caller must Run.
+func NewReviews() *Reviews { return &Reviews{waiting: make(chan review, maxWaitingReviews)} }
+
+// Run makes the reviews until ctx ends. A login whose rights are others now is withdrawn: its client connects again, and gets those.
+func (rs *Reviews) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case r := <-rs.waiting:
+			if d, err := r.judge(); errors.Is(err, auth.ErrCredentials) || err == nil && digestOf(d) != r.given {
+				rs.Withdrawn.Add(1)
+				r.withdraw()
+			} else {
+				r.waiting.Store(false)
+			}
+		}
+	}
+}

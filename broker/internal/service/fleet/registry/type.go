@@ -1,0 +1,31 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+)
+
+// A Type is a kind of device.
+type Type struct {
+	Name string `json:"name"`
+	Meta
+	Description string `json:"description,omitempty"`
+	// Attributes name the attributes that its devices are expected to have. They are for people and tools, and restrict nothing.
+	Attributes []string `json:"attributes,omitempty"`
+	// Deprecated is from when on it takes no more devices; zero while it does.
+	Deprecated time.Time `json:"deprecated,omitzero"`
+}
+
+func (r *Registry) prepareType(ctx context.Context, tx *document.Tx, before, t *Type) error {
+	if t == nil {
+		return r.checkUnused(ctx, devicesOfType+before.Name, "type %q still has devices", before.Name)
+	}
+	attributes := make(map[string]string)
+	for _, name := range t.Attributes {
+		attributes[name] = ""
+	}
+	return cmp.Or(CheckName(types, t.Name), CheckDescription(t.Description), CheckPairs("attributes", attributes), t.Touch(tx))
+}

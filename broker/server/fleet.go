@@ -1,0 +1,52 @@
+package server
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
+)
+
+// startFleets starts the registries, documents and jobs of devices, with the dialects of the configured fleets.
+func (s *Server) startFleets(ctx context.Context) error {
+	s.fleets = fleet.New(s.hub, s.logger, newDialect)
+	s.deviceAPI = &deviceapi.Handler{Fleets: s.fleets, Logger: s.logger, Audit: s.audit.Load()}
+	s.runBeforeHubStops(ctx, s.fleets.Run)
+	return nil
+}
+
+func newDialect(fleets *fleet.Service, f config.Fleet) fleet.Dialect {
+	return &deviceapi.Native{Fleets: fleets, VirtualHost: f.VirtualHost}
+}
+
+// listenFleets opens the iot and iots listeners.
+func (s *Server) listenFleets(ctx context.Context) error {
+	all, err := s.bindAll(ctx, config.IsFleetListener)
+	if err != nil || len(all.names) == 0 {
+		return err
+	}
+	o := listener.Fleet{API: s.deviceAPI}
+	if s.hasCertificateFor(config.FleetScheme) || s.hasCertificateFor(config.SecureFleetScheme) {
+		o.Certificates = s.sockets.Certificates
+	}
+	for i, l := range all.sockets {
+		s.onStop(s.sockets.ServeFleet(ctx, all.names[i], l, o))
+	}
+	return nil
+}
+
+func (m *monitor) exposeFleets() {
+	totals := m.hub.DocumentTotals()
+	m.Gauge("turnstone_documents", "Stored documents of all kinds: devices, credentials, policies, states, jobs, executions and their indexes.", m.once(func() (n int) {
+		for _, v := range m.hub.VirtualHosts() {
+			n += v.Documents().Len()
+		}
+		return n
+	}))
+	m.Counter("turnstone_document_commits_total", "Transactions of this node that have changed documents.", totals.Commits.Load)
+	m.Counter("turnstone_document_conflicts_total", "Transactions on documents that were repeated because another node had changed them.", totals.Conflicts.Load)
+	m.Counter("turnstone_device_logins_withdrawn_total", "Connections of devices that were ended because their credential or their policies changed.", m.server.fleets.Reviews.Withdrawn.Load)
+	m.Group(m.server.deviceAPI.Metrics())
+}
