@@ -89,7 +89,11 @@ func (p *provisioner) createUsers(ctx context.Context, users []config.BootstrapU
 
 // applyAll applies changes, and returns the first refusal as an error.
 func (s *Server) applyAll(ctx context.Context, owner string, changes []object.Change) error {
-	results, err := management.ApplyAs(ctx, s.hub, s.actor(viaConfiguration), owner, changes, hub.ApplyOptions{})
+	return s.applyWith(ctx, owner, changes, hub.ApplyOptions{})
+}
+
+func (s *Server) applyWith(ctx context.Context, owner string, changes []object.Change, o hub.ApplyOptions) error {
+	results, err := management.ApplyAs(ctx, s.hub, s.actor(viaConfiguration), owner, changes, o)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,13 @@ const (
 	clientEnvFile     = "client.env"
 	selfSignedFile    = "servicebus.crt"
 	selfSignedKeyFile = "servicebus.key"
+
+	authorityFile      = "authority.crt"
+	authorityKeyFile   = "authority.key"
+	issuedFile         = "server.crt"
+	issuedKeyFile      = "server.key"
+	firstDeviceFile    = firstDevice + ".crt"
+	firstDeviceKeyFile = firstDevice + ".key"
 )
 
 // The modes of those files.

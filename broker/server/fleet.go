@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/awsiot"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
@@ -18,6 +20,9 @@ func (s *Server) startFleets(ctx context.Context) error {
 }
 
 func newDialect(fleets *fleet.Service, f config.Fleet) fleet.Dialect {
+	if f.Dialect == config.DialectAWSIoT {
+		return awsiot.New(fleets, f)
+	}
 	return &deviceapi.Native{Fleets: fleets, VirtualHost: f.VirtualHost}
 }
 
@@ -30,6 +35,13 @@ func (s *Server) listenFleets(ctx context.Context) error {
 	o := listener.Fleet{API: s.deviceAPI}
 	if s.hasCertificateFor(config.FleetScheme) || s.hasCertificateFor(config.SecureFleetScheme) {
 		o.Certificates = s.sockets.Certificates
+	}
+	if s.options.Config.IsFleetTrial() {
+		generated, err := s.beginFleetTrial(ctx, all.addresses, o.Certificates != nil)
+		if err != nil {
+			return all.abandon(err)
+		}
+		o.Certificates = cmp.Or(generated, o.Certificates)
 	}
 	for i, l := range all.sockets {
 		s.onStop(s.sockets.ServeFleet(ctx, all.names[i], l, o))

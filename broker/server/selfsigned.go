@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -34,12 +35,26 @@ func ensureSelfSigned(dir string, addresses []netip.AddrPort) error {
 	if err == nil && time.Until(pair.Leaf.NotAfter) > selfSignedRenewal && !slices.ContainsFunc(addresses, lacks) {
 		return nil
 	}
+	template := serverTemplate(addresses)
+	hosts := slices.Clone(template.DNSNames)
+	for _, a := range addresses {
+		for _, host := range hosts {
+			template.DNSNames = append(template.DNSNames, withPort(host, a)) // Microsoft's Go client verifies the name with its port
+		}
+	}
+	return writeCertificate(dir, selfSignedFile, selfSignedKeyFile, template, nil, nil)
+}
+
+// writeCertificate writes a new key and its certificate into a directory. Without an issuer the certificate signs itself.
+func writeCertificate(dir, file, keyFile string, template, issuer *x509.Certificate, signer crypto.Signer) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
 	}
-	template := selfSignedTemplate(addresses)
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if issuer == nil {
+		issuer, signer = template, key
+	}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, issuer, key.Public(), signer)
 	if err != nil {
 		return err
 	}
@@ -47,13 +62,14 @@ func ensureSelfSigned(dir string, addresses []netip.AddrPort) error {
 	if err != nil {
 		return err
 	}
-	if err := writeFile(dir, selfSignedKeyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), privateFile); err != nil {
+	if err := writeFile(dir, keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), privateFile); err != nil {
 		return err
 	}
-	return writeFile(dir, selfSignedFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), publicFile)
+	return writeFile(dir, file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), publicFile)
 }
 
-func selfSignedTemplate(addresses []netip.AddrPort) *x509.Certificate {
+// serverTemplate returns a certificate for this machine's names, and the addresses of some listeners.
+func serverTemplate(addresses []netip.AddrPort) *x509.Certificate {
 	hosts := []string{"localhost"}
 	if name, err := os.Hostname(); err == nil && name != "" && !strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
 		hosts = slices.Compact(append(hosts, strings.ToLower(name)))
@@ -62,12 +78,9 @@ func selfSignedTemplate(addresses []netip.AddrPort) *x509.Certificate {
 		Subject:   pkix.Name{CommonName: "Turnstone on localhost"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(selfSignedLifetime),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
-		DNSNames: slices.Clone(hosts), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+		DNSNames: hosts, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 	}
 	for _, a := range addresses {
-		for _, host := range hosts {
-			c.DNSNames = append(c.DNSNames, withPort(host, a)) // Microsoft's Go client verifies the name with its port
-		}
 		if ip := net.IP(a.Addr().AsSlice()); !ip.IsUnspecified() && !slices.ContainsFunc(c.IPAddresses, ip.Equal) {
 			c.IPAddresses = append(c.IPAddresses, ip)
 		}

@@ -111,9 +111,7 @@ func (s *Server) serviceBusCertificates(addresses []netip.AddrPort) (_ *listener
 // tellClients prints the variables with which clients connect, and writes them into the data directory.
 func (s *Server) tellClients(connection, certificate string) error {
 	var lines strings.Builder
-	set := func(name, value string) {
-		lines.WriteString(name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'\n")
-	}
+	set := func(name, value string) { lines.WriteString(shellAssignment(name, value)) }
 	if s.hub.Configuration().EmulatorKey() != config.EmulatorKeyNever {
 		set("SERVICEBUS_CONNECTION_STRING", connection)
 	}
@@ -128,6 +126,11 @@ func (s *Server) tellClients(connection, certificate string) error {
 	}
 	_, err := io.WriteString(s.options.PrintTo, lines.String())
 	return err
+}
+
+// shellAssignment returns a line of client.env.
+func shellAssignment(name, value string) string {
+	return name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "'\n"
 }
 
 // connectionString returns the emulator's connection string for one of some listeners. It prefers those that need no TLS.

@@ -1,0 +1,271 @@
+package awsiot
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/sigv4"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+)
+
+// The three APIs.
+const (
+	controlAPI = "control"
+	dataAPI    = "data"
+	jobsAPI    = "jobs"
+)
+
+// handlers has the operations that are served. The result of one is plain data, a jsondoc.Value, or nil for an empty object.
+var handlers = map[string]map[string]func(*call) (any, error){
+	dataAPI: {
+		"Publish": publish, "GetRetainedMessage": getRetainedMessage, "ListRetainedMessages": listRetainedMessages,
+		"GetThingShadow": serveShadow("get"), "UpdateThingShadow": serveShadow("update"), "DeleteThingShadow": serveShadow("delete"),
+		"ListNamedShadowsForThing": listNamedShadows,
+	},
+	jobsAPI: {
+		"GetPendingJobExecutions": serveExecution(devicepolicy.ListJobs), "StartNextPendingJobExecution": serveExecution(devicepolicy.StartJob),
+		"DescribeJobExecution": serveExecution(devicepolicy.GetJob), "UpdateJobExecution": serveExecution(devicepolicy.UpdateJob),
+	},
+	controlAPI: union(thingOperations, groupOperations, certificateOperations, policyOperations, jobOperations, templateOperations, tagOperations),
+}
+
+type operations = map[string]func(*call) (any, error)
+
+func union(all ...operations) operations {
+	out := make(operations)
+	for _, some := range all {
+		maps.Copy(out, some)
+	}
+	return out
+}
+
+// operationList has all operations, so that those without a handler are refused by name.
+//
+//go:embed operations.txt
+var operationList string
+
+type operation struct {
+	api, name string
+	path      []string
+}
+
+// operationsAt has the operations by their method and the first segment of their path. Those with fewer variables come first.
+var operationsAt = sync.OnceValue(func() map[string][]operation {
+	all := make(map[string][]operation)
+	for line := range strings.Lines(operationList) {
+		if f := strings.Fields(line); f[0] != "#" {
+			o := operation{api: f[0], name: f[1], path: strings.Split(f[3][1:], "/")}
+			all[f[2]+" "+o.path[0]] = append(all[f[2]+" "+o.path[0]], o)
+		}
+	}
+	variables := func(o operation) int { return strings.Count(strings.Join(o.path, ""), "*") }
+	for _, some := range all {
+		slices.SortStableFunc(some, func(a, b operation) int { return cmp.Compare(variables(a), variables(b)) })
+	}
+	return all
+})
+
+// match returns the segments of a path that the operation's variables stand for.
+func (o operation) match(path []string) (args []string, ok bool) {
+	for i, segment := range o.path {
+		switch {
+		case i == len(path):
+			return nil, false
+		case segment == "**":
+			return append(args, path[i:]...), true
+		case segment == "*" && path[i] != "":
+			args = append(args, path[i])
+		case segment != path[i]:
+			return nil, false
+		}
+	}
+	return args, len(path) == len(o.path) || len(path) == len(o.path)+1 && path[len(o.path)] == ""
+}
+
+// operationOf returns the operation of a request. Two APIs have the paths of a thing's jobs, and only the signature's service tells them apart.
+func operationOf(r *deviceapi.Request) (found operation, args []string) {
+	preferred := jobsAPI
+	if r.Note == "iot" || r.Note == "execute-api" {
+		preferred = controlAPI
+	}
+	for _, o := range operationsAt()[r.Method+" "+r.Path[0]] {
+		if own, ok := o.match(r.Path); ok && (found.name == "" || o.api == preferred && found.api != preferred) {
+			found, args = o, own
+		}
+	}
+	return found, args
+}
+
+// Prove implements deviceapi.Dialect. The ID of an access key is the name of a user, and the secret one of its shared access keys.
+func (d *Dialect) Prove(r *deviceapi.Request) (endpoint.LogIn, error) {
+	if !sigv4.IsSigned(r.Request) {
+		return nil, nil
+	}
+	s, err := sigv4.Parse(r.Request, time.Now())
+	if err != nil {
+		return nil, auth.OpenRefusal("%v", err)
+	}
+	s.Cover(r.Request, r.Content)
+	r.Note, r.From.User = s.Service, s.KeyID
+	h := d.fleets.Hub()
+	return func(ctx context.Context, c auth.Credentials) (*auth.Access, error) {
+		c = auth.Credentials{User: s.KeyID, Peer: c.Peer, Listener: c.Listener, ClientID: c.ClientID, VirtualHost: d.settings.VirtualHost}
+		return h.Authority().AuthenticateKey(ctx, c, func() (auth.Principal, error) { return h.SharedAccess().UserOf(s.KeyID, s.IsMadeWith) })
+	}, nil
+}
+
+// A call is a request for an operation.
+type call struct {
+	*deviceapi.Request
+	*Dialect
+	ctx      context.Context
+	args     []string // the variables of the path; an operation adds other names that the audit log should have
+	query    url.Values
+	registry *registry.Registry
+}
+
+// Serve implements deviceapi.Dialect.
+func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
+	o, args := operationOf(r)
+	handle := handlers[o.api][o.name]
+	switch {
+	case o.name == "":
+		return deviceapi.Response{}, &exception{"UnknownOperationException", http.StatusNotFound, invalid("no operation of AWS IoT Core has this method and path")}
+	case handle == nil:
+		return deviceapi.Response{}, invalid("Turnstone does not support the operation %s", o.name)
+	}
+	changes := o.api == controlAPI && !slices.ContainsFunc([]string{"List", "Describe", "Get"}, func(verb string) bool { return strings.HasPrefix(o.name, verb) })
+	if o.api == controlAPI {
+		if err := fleet.MayManage(r.Access, changes); err != nil {
+			return deviceapi.Response{}, err
+		}
+	}
+	c := &call{r, d, r.Context(), args, r.URL.Query(), r.Fleet.Registry}
+	out, err := handle(c)
+	if err != nil {
+		return deviceapi.Response{}, err
+	}
+	if changes {
+		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", o.name, "names", strings.Join(c.args, " "))
+	}
+	response := deviceapi.Response{Header: http.Header{"X-Amzn-Requestid": {registry.NewUID()}}, Body: []byte("{}")}
+	if text, isJSON := out.(jsondoc.Value); isJSON {
+		response.Body = text
+	} else if out != nil {
+		response.Body = deviceapi.Marshal(out)
+	}
+	return response, nil
+}
+
+// decode reads the body, which may be empty.
+func (r *call) decode(into any) error {
+	if len(r.Content) == 0 {
+		return nil
+	}
+	if err := deviceapi.DecodeStrictly(r.Content, into); err != nil {
+		return invalid("cannot use the request: %v", err)
+	}
+	return nil
+}
+
+func (r *call) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
+
+// optionalNumber returns nil for an empty text.
+func optionalNumber(name, text string) (*uint64, error) {
+	if text == "" {
+		return nil, nil
+	}
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return nil, invalid("%s must be a whole number that is not negative", name)
+	}
+	return &n, nil
+}
+
+// fields are the members of an object in a response. Those that are nil or an empty string are left out.
+type fields map[string]any
+
+// MarshalJSON implements json.Marshaler.
+func (f fields) MarshalJSON() ([]byte, error) {
+	present := maps.Clone(map[string]any(f))
+	maps.DeleteFunc(present, func(_ string, v any) bool {
+		pairs, isPairs := v.(map[string]string)
+		return v == nil || isPairs && pairs == nil || v == ""
+	})
+	return deviceapi.Marshal(present), nil
+}
+
+func (f fields) encode() []byte { return deviceapi.Marshal(f) }
+
+// date returns a time as the control API writes it; nil for the zero time.
+func date(t time.Time) any {
+	if t.IsZero() {
+		return nil
+	}
+	return float64(t.UnixMilli()) / 1000
+}
+
+// An exception is an error whose name and status do not follow from its cause.
+type exception struct {
+	name   string
+	status int
+	error
+}
+
+func (e *exception) Unwrap() error { return e.error }
+
+// exceptions has the names and statuses of causes.
+var exceptions = []exception{
+	{"ResourceAlreadyExistsException", http.StatusConflict, document.ErrExists},
+	{"VersionConflictException", http.StatusConflict, registry.ErrVersion},
+	{"DeleteConflictException", http.StatusConflict, registry.ErrInUse},
+	{"CertificateStateException", http.StatusNotAcceptable, registry.ErrState},
+	{"InvalidStateTransitionException", http.StatusConflict, job.ErrTransition},
+	{"TerminalStateException", http.StatusGone, job.ErrEnded},
+}
+
+var exceptionOfStatus = map[int]string{
+	http.StatusBadRequest: "InvalidRequestException", http.StatusForbidden: "ForbiddenException", http.StatusNotFound: "ResourceNotFoundException",
+	http.StatusConflict: "ConflictException", http.StatusRequestEntityTooLarge: "RequestEntityTooLargeException",
+	http.StatusTooManyRequests: "ThrottlingException", http.StatusServiceUnavailable: "ServiceUnavailableException",
+}
+
+func exceptionOf(err error) exception {
+	if e, ok := errors.AsType[*exception](err); ok {
+		return *e
+	}
+	if i := slices.IndexFunc(exceptions, func(e exception) bool { return errors.Is(err, e.error) }); i >= 0 {
+		return exception{exceptions[i].name, exceptions[i].status, err}
+	}
+	status := deviceapi.StatusOf(err)
+	if status == http.StatusBadRequest && errcode.CodeOf(err) == errcode.TooMany {
+		return exception{"LimitExceededException", http.StatusGone, err}
+	}
+	return exception{cmp.Or(exceptionOfStatus[status], "InternalFailureException"), status, err}
+}
+
+// Refuse implements deviceapi.Dialect.
+func (*Dialect) Refuse(err error) deviceapi.Response {
+	e := exceptionOf(err)
+	header := http.Header{"X-Amzn-Errortype": {e.name}, "X-Amzn-Requestid": {registry.NewUID()}}
+	return deviceapi.Response{Status: e.status, Header: header, Body: fields{"message": err.Error()}.encode()}
+}

@@ -1,0 +1,250 @@
+package awsiot
+
+import (
+	"cmp"
+	"crypto/x509"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+)
+
+var certificateOperations = operations{
+	"CreateKeysAndCertificate": createKeys, "CreateCertificateFromCsr": createFromRequest,
+	"RegisterCertificate": registerCertificate, "RegisterCertificateWithoutCA": registerCertificate,
+	"DescribeCertificate": describeCertificate, "UpdateCertificate": updateCertificate, "DeleteCertificate": deleteCertificate,
+	"ListCertificates": listCertificates, "AttachThingPrincipal": attachPrincipal, "DetachThingPrincipal": detachPrincipal,
+	"ListThingPrincipals": listPrincipals, "ListThingPrincipalsV2": listPrincipalsV2,
+	"ListPrincipalThings": listThingsOfPrincipal, "ListPrincipalThingsV2": listThingsOfPrincipalV2,
+}
+
+const (
+	// commonName is the subject of certificates with new keys. Policies may compare it.
+	commonName = "AWS IoT Certificate"
+
+	pendingActivation = "PENDING_ACTIVATION"
+	exclusiveThing    = "EXCLUSIVE_THING"
+	nonExclusiveThing = "NON_EXCLUSIVE_THING"
+)
+
+func statusName(s registry.Status) string {
+	if s == registry.Pending {
+		return pendingActivation
+	}
+	return constant(s)
+}
+
+func parseStatus(name string) registry.Status {
+	if strings.EqualFold(name, pendingActivation) || strings.EqualFold(name, "PendingActivation") {
+		return registry.Pending
+	}
+	return fromConstant[registry.Status](name)
+}
+
+// firstStatus returns the status of a certificate that a request creates.
+func (r *call) firstStatus() registry.Status {
+	if r.flag("setAsActive") {
+		return registry.Active
+	}
+	return registry.Inactive
+}
+
+// addCertificate stores a certificate, unless its making has failed. The result is not nil.
+func (r *call) addCertificate(c registry.Credential, err error) (fields, error) {
+	if err == nil {
+		_, err = r.registry.Credentials.Create(r.ctx, c.ID, c)
+	}
+	r.args = []string{c.ID}
+	return fields{"certificateArn": r.arn(kindCertificate, c.ID), "certificateId": c.ID, "certificatePem": c.PEM()}, err
+}
+
+func createKeys(r *call) (any, error) {
+	c, keys, err := registry.WithNewKeys(commonName, r.firstStatus())
+	out, err := r.addCertificate(c, err)
+	out["keyPair"] = fields{"PublicKey": keys.Public, "PrivateKey": keys.Private}
+	return out, err
+}
+
+func createFromRequest(r *call) (any, error) {
+	var in struct {
+		Request string `json:"certificateSigningRequest"`
+	}
+	if err := r.decode(&in); err != nil {
+		return nil, err
+	}
+	return r.addCertificate(registry.FromRequest(in.Request, r.firstStatus()))
+}
+
+func registerCertificate(r *call) (any, error) {
+	var in struct {
+		Certificate string `json:"certificatePem"`
+		Authority   string `json:"caCertificatePem"`
+		Status      string `json:"status"`
+	}
+	if err := r.decode(&in); err != nil {
+		return nil, err
+	}
+	c, err := registry.FromCertificate(in.Certificate, cmp.Or(parseStatus(in.Status), r.firstStatus()))
+	if err == nil && in.Authority != "" {
+		err = checkIssuer(c, in.Authority)
+	}
+	if err != nil {
+		return nil, &exception{"CertificateValidationException", http.StatusBadRequest, err}
+	}
+	out, err := r.addCertificate(c, nil)
+	delete(out, "certificatePem")
+	return out, err
+}
+
+// checkIssuer returns an error unless an authority in PEM form has signed a certificate. Nothing later depends on it.
+func checkIssuer(c registry.Credential, authority string) error {
+	issuer, err := registry.FromCertificate(authority, registry.Inactive)
+	if err != nil {
+		return err
+	}
+	both, err := x509.ParseCertificates(slices.Concat(c.Certificate, issuer.Certificate))
+	if err == nil {
+		err = both[0].CheckSignatureFrom(both[1])
+	}
+	if err != nil {
+		return invalid("caCertificatePem has not signed the certificate: %v", err)
+	}
+	return nil
+}
+
+// certificate returns the certificate with an ID. A token is none.
+func (r *call) certificate(id string) (*registry.Credential, error) {
+	c, err := r.registry.Credentials.Get(r.ctx, id)
+	if err == nil && c.Certificate == nil {
+		return nil, r.registry.Credentials.ErrNotFound(id)
+	}
+	return c, err
+}
+
+func (r *call) certificateFields(c *registry.Credential) fields {
+	return fields{
+		"certificateArn": r.arn(kindCertificate, c.ID), "certificateId": c.ID, "status": statusName(c.Status), "certificateMode": "DEFAULT",
+		"creationDate": date(c.Created),
+	}
+}
+
+func describeCertificate(r *call) (any, error) {
+	c, err := r.certificate(r.args[0])
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := x509.ParseCertificate(c.Certificate)
+	if err != nil {
+		return nil, err
+	}
+	out := r.certificateFields(c)
+	out["certificatePem"], out["ownedBy"], out["lastModifiedDate"], out["generationId"] = c.PEM(), r.settings.Account, date(c.Modified), c.UID
+	out["validity"] = fields{"notBefore": date(parsed.NotBefore), "notAfter": date(parsed.NotAfter)}
+	return fields{"certificateDescription": out}, nil
+}
+
+func updateCertificate(r *call) (any, error) {
+	status := parseStatus(r.query.Get("newStatus"))
+	if status == registry.Pending || !slices.Contains(registry.Statuses, status) {
+		return nil, invalid("newStatus must be ACTIVE, INACTIVE or REVOKED")
+	}
+	return nil, r.registry.SetStatus(r.ctx, r.args[0], status)
+}
+
+func deleteCertificate(r *call) (any, error) {
+	return nil, r.registry.Credentials.Delete(r.ctx, r.args[0], func(c *registry.Credential) error {
+		if c.Status == registry.Active {
+			return errcode.Wrapf(errcode.Precondition, registry.ErrState, "certificate %s is active: deactivate it first", c.ID)
+		}
+		if len(c.Policies) > 0 && !r.flag("forceDelete") {
+			return errcode.Wrapf(errcode.Precondition, registry.ErrInUse, "certificate %s has policies: detach them, or delete it with forceDelete", c.ID)
+		}
+		return nil
+	})
+}
+
+func listCertificates(r *call) (any, error) {
+	return page(r, "certificates", listingOf(r, r.registry.Credentials.All), func(c *registry.Credential) (string, any) {
+		return c.ID, only(c.Certificate != nil, r.certificateFields(c))
+	})
+}
+
+// principal returns the ID of the certificate that a header names.
+func (r *call) principal() (string, error) {
+	id, err := nameIn(cmp.Or(r.Header.Get("X-Amzn-Principal"), r.Header.Get("X-Amzn-Iot-Principal")), kindCertificate)
+	r.args = append(r.args, id)
+	return id, err
+}
+
+func attachPrincipal(r *call) (any, error) {
+	id, err := r.principal()
+	if err != nil {
+		return nil, err
+	}
+	return nil, r.registry.Attach(r.ctx, r.args[0], id, r.query.Get("thingPrincipalType") == exclusiveThing)
+}
+
+func detachPrincipal(r *call) (any, error) {
+	id, err := r.principal()
+	if err != nil {
+		return nil, err
+	}
+	return nil, r.registry.Detach(r.ctx, r.args[0], id)
+}
+
+// attachment returns what the second versions of the lists show of an attachment, if the request asks for its type.
+func (r *call) attachment(c *registry.Credential, field, name string) any {
+	kind := nonExclusiveThing
+	if c.Exclusive {
+		kind = exclusiveThing
+	}
+	return only(cmp.Or(r.query.Get("thingPrincipalType"), kind) == kind, fields{field: name, "thingPrincipalType": kind})
+}
+
+// pageOfPrincipals lists the certificates of the request's thing.
+func pageOfPrincipals(r *call, field string, show func(c *registry.Credential, arn string) any) (any, error) {
+	d, err := r.registry.Devices.Get(r.ctx, r.args[0])
+	if err != nil {
+		return nil, err
+	}
+	shown := make(map[string]any)
+	for _, id := range d.Credentials {
+		if c, err := r.certificate(id); err == nil {
+			shown[id] = show(c, r.arn(kindCertificate, id))
+		} else if registry.IgnoreAbsence(err) != nil {
+			return nil, err
+		}
+	}
+	return pageOfNames(r, field, d.Credentials, func(id string) any { return shown[id] })
+}
+
+func listPrincipals(r *call) (any, error) {
+	return pageOfPrincipals(r, "principals", func(_ *registry.Credential, arn string) any { return arn })
+}
+
+func listPrincipalsV2(r *call) (any, error) {
+	return pageOfPrincipals(r, "thingPrincipalObjects", func(c *registry.Credential, arn string) any { return r.attachment(c, "principal", arn) })
+}
+
+// pageOfThings lists the things of the request's certificate.
+func pageOfThings(r *call, field string, show func(c *registry.Credential, name string) any) (any, error) {
+	id, err := r.principal()
+	if err != nil {
+		return nil, err
+	}
+	c, err := r.certificate(id)
+	if err != nil {
+		return nil, err
+	}
+	return pageOfNames(r, field, c.Devices, func(name string) any { return show(c, name) })
+}
+
+func listThingsOfPrincipal(r *call) (any, error) {
+	return pageOfThings(r, "things", func(_ *registry.Credential, name string) any { return name })
+}
+
+func listThingsOfPrincipalV2(r *call) (any, error) {
+	return pageOfThings(r, "principalThingObjects", func(c *registry.Credential, name string) any { return r.attachment(c, "thingName", name) })
+}

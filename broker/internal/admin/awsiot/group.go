@@ -1,0 +1,195 @@
+package awsiot
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+)
+
+var groupOperations = operations{
+	"CreateThingGroup": createGroup, "DescribeThingGroup": describeGroup, "UpdateThingGroup": updateGroup, "DeleteThingGroup": deleteGroup,
+	"ListThingGroups": listGroups, "ListThingsInThingGroup": listMembers, "ListThingGroupsForThing": listGroupsOfThing,
+	"AddThingToThingGroup": changeMember(true), "RemoveThingFromThingGroup": changeMember(false), "UpdateThingGroupsForThing": updateGroupsOfThing,
+}
+
+type groupProperties struct {
+	Description *string           `json:"thingGroupDescription"`
+	Attributes  *attributePayload `json:"attributePayload"`
+}
+
+func (p groupProperties) applyTo(g *registry.Group) {
+	if g.Attributes = p.Attributes.applyTo(g.Attributes); p.Description != nil {
+		g.Description = *p.Description
+	}
+}
+
+func createGroup(r *call) (any, error) {
+	var in struct {
+		Parent     string          `json:"parentGroupName"`
+		Properties groupProperties `json:"thingGroupProperties"`
+		Tags       tagList         `json:"tags"`
+	}
+	if err := r.decode(&in); err != nil {
+		return nil, err
+	}
+	want := registry.Group{Name: r.args[0], Meta: in.Tags.meta(), Parent: in.Parent}
+	in.Properties.applyTo(&want)
+	g, err := createOrMatch(r, &r.registry.Groups, want.Name, want, func(g *registry.Group) bool {
+		return g.Parent == want.Parent && g.Description == want.Description && maps.Equal(g.Attributes, want.Attributes)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return fields{"thingGroupName": g.Name, "thingGroupArn": r.arn(kindGroup, g.Name), "thingGroupId": g.UID}, nil
+}
+
+func (r *call) groupReference(name string) any {
+	return fields{"groupName": name, "groupArn": r.arn(kindGroup, name)}
+}
+
+func describeGroup(r *call) (any, error) {
+	g, err := r.registry.Groups.Get(r.ctx, r.args[0])
+	if err != nil {
+		return nil, err
+	}
+	var ancestors []any
+	for _, name := range g.Ancestors {
+		ancestors = append(ancestors, r.groupReference(name))
+	}
+	return fields{
+		"thingGroupName": g.Name, "thingGroupArn": r.arn(kindGroup, g.Name), "thingGroupId": g.UID, "version": g.Version,
+		"thingGroupProperties": fields{"thingGroupDescription": g.Description, "attributePayload": only(len(g.Attributes) > 0, fields{"attributes": g.Attributes})},
+		"thingGroupMetadata":   fields{"creationDate": date(g.Created), "parentGroupName": g.Parent, "rootToParentThingGroups": only(ancestors != nil, ancestors)},
+	}, nil
+}
+
+func updateGroup(r *call) (any, error) {
+	var in struct {
+		Properties groupProperties `json:"thingGroupProperties"`
+		Version    *uint64         `json:"expectedVersion"`
+	}
+	if err := r.decode(&in); err != nil {
+		return nil, err
+	}
+	g, err := r.registry.Groups.Update(r.ctx, r.args[0], func(g *registry.Group) error {
+		in.Properties.applyTo(g)
+		return registry.CheckVersion(in.Version, g.Version)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return fields{"version": g.Version}, nil
+}
+
+func deleteGroup(r *call) (any, error) {
+	version, err := optionalNumber("expectedVersion", r.query.Get("expectedVersion"))
+	if err != nil {
+		return nil, err
+	}
+	return nil, inUseIsInvalid(r.registry.DeleteGroup(r.ctx, r.args[0], version))
+}
+
+func listGroups(r *call) (any, error) {
+	parent, prefix := r.query.Get("parentGroup"), r.query.Get("namePrefixFilter")
+	recursive := !r.query.Has("recursive") || r.flag("recursive")
+	return page(r, "thingGroups", listingOf(r, r.registry.Groups.All), func(g *registry.Group) (string, any) {
+		below := g.Parent == parent || recursive && (parent == "" || slices.Contains(g.Ancestors, parent))
+		return g.Name, only(below && strings.HasPrefix(g.Name, prefix), r.groupReference(g.Name))
+	})
+}
+
+func listMembers(r *call) (_ any, err error) {
+	groups := r.args[:1]
+	if _, err = r.registry.Groups.Get(r.ctx, groups[0]); err == nil && r.flag("recursive") {
+		groups, err = r.registry.Descendants(r.ctx, nil, groups[0])
+	}
+	if err != nil {
+		return nil, err
+	}
+	items := func(after string) iter.Seq2[string, error] {
+		return func(yield func(string, error) bool) {
+			names, err := r.firstMembers(groups, after)
+			if err != nil {
+				yield("", err)
+			}
+			for i := 0; i < len(names) && yield(names[i], nil); {
+				i++
+			}
+		}
+	}
+	return page(r, "things", items, func(name string) (string, any) { return name, name })
+}
+
+// firstMembers returns the members of some groups behind a name, as far as it takes to fill a page and to know whether another follows.
+func (r *call) firstMembers(groups []string, after string) (names []string, _ error) {
+	for _, g := range groups {
+		before := len(names)
+		for name, err := range r.registry.Members(r.ctx, g, after) {
+			if err != nil {
+				return nil, err
+			}
+			if names = append(names, name); len(names)-before > maxPage {
+				break
+			}
+		}
+		slices.Sort(names)
+		names = slices.Compact(names)
+		names = names[:min(len(names), maxPage+1)]
+	}
+	return names, nil
+}
+
+func listGroupsOfThing(r *call) (any, error) {
+	d, err := r.registry.Devices.Get(r.ctx, r.args[0])
+	if err != nil {
+		return nil, err
+	}
+	return pageOfNames(r, "thingGroups", d.Groups, r.groupReference)
+}
+
+func changeMember(joins bool) func(*call) (any, error) {
+	return func(r *call) (any, error) {
+		var in struct {
+			Group    string `json:"thingGroupName"`
+			GroupARN string `json:"thingGroupArn"`
+			Thing    string `json:"thingName"`
+			ThingARN string `json:"thingArn"`
+			// There are no dynamic groups that it could concern.
+			Override bool `json:"overrideDynamicGroups"`
+		}
+		if err := r.decode(&in); err != nil {
+			return nil, err
+		}
+		group, _ := nameIn(in.GroupARN, kindGroup) // empty without an ARN
+		thing, _ := nameIn(in.ThingARN, kindThing)
+		if group, thing = cmp.Or(in.Group, group), cmp.Or(in.Thing, thing); group == "" || thing == "" {
+			return nil, invalid("the request needs the name or the ARN of a thing, and of a group")
+		}
+		if r.args = []string{thing, group}; joins {
+			return nil, r.registry.Join(r.ctx, thing, group)
+		}
+		return nil, r.registry.Leave(r.ctx, thing, group)
+	}
+}
+
+func updateGroupsOfThing(r *call) (any, error) {
+	var in struct {
+		Thing    string   `json:"thingName"`
+		Add      []string `json:"thingGroupsToAdd"`
+		Remove   []string `json:"thingGroupsToRemove"`
+		Override bool     `json:"overrideDynamicGroups"`
+	}
+	if err := r.decode(&in); err != nil {
+		return nil, err
+	}
+	r.args = []string{in.Thing}
+	_, err := r.registry.Devices.Update(r.ctx, in.Thing, func(d *registry.Device) error {
+		d.Groups = slices.DeleteFunc(append(d.Groups, in.Add...), func(g string) bool { return slices.Contains(in.Remove, g) })
+		return nil
+	})
+	return nil, err
+}
