@@ -240,7 +240,7 @@ var exceptions = []exception{
 	{"DeleteConflictException", http.StatusConflict, registry.ErrInUse},
 	{"CertificateStateException", http.StatusNotAcceptable, registry.ErrState},
 	{"InvalidStateTransitionException", http.StatusConflict, job.ErrTransition},
-	{"TerminalStateException", http.StatusGone, job.ErrEnded},
+	{"InvalidStateTransitionException", http.StatusConflict, job.ErrEnded},
 }
 
 var exceptionOfStatus = map[int]string{

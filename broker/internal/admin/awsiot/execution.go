@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
@@ -43,7 +44,7 @@ func (c *executionCall) topic() string {
 	return thingsPrefix + c.thing + "/jobs/" + paths[c.action]
 }
 
-// executionService returns the service of the levels behind jobs; nil if they are no request.
+// executionService returns the service of the levels behind jobs; nil if only the broker publishes there.
 func executionService(thing string, levels []string) topicService {
 	model := executionCall{thing: thing}
 	switch len(levels) {
@@ -52,7 +53,7 @@ func executionService(thing string, levels []string) topicService {
 	case 2:
 		model.job, model.action = levels[0], map[string]devicepolicy.Action{"get": devicepolicy.GetJob, "update": devicepolicy.UpdateJob}[levels[1]]
 	}
-	if model.action == "" {
+	if last := "/" + levels[len(levels)-1]; last == accepted || last == rejected || len(levels) == 1 && strings.HasPrefix(last, "/notify") {
 		return nil
 	}
 	return func(ctx context.Context, r topicRequest) error {
@@ -69,18 +70,21 @@ func executionService(thing string, levels []string) topicService {
 	}
 }
 
-var errInvalidJSON = invalid("the request is no JSON object in UTF-8")
+var (
+	errInvalidJSON  = invalid("the request is no JSON object in UTF-8")
+	errInvalidTopic = invalid("the topic is none of get, start-next, JOB/get and JOB/update")
+)
 
 func executionCode(err error) string {
 	switch {
 	case errors.Is(err, errInvalidJSON):
 		return "InvalidJson"
+	case errors.Is(err, errInvalidTopic):
+		return "InvalidTopic"
 	case errors.Is(err, registry.ErrVersion):
 		return "VersionMismatch"
 	case errors.Is(err, job.ErrEnded):
 		return "TerminalStateReached"
-	case errors.Is(err, job.ErrTransition):
-		return "InvalidStateTransition"
 	case errcode.CodeOf(err) == errcode.NotFound:
 		return "ResourceNotFound"
 	}
@@ -159,8 +163,10 @@ func (c *executionCall) make(ctx context.Context, f *fleet.Fleet, payload []byte
 		return c.update(ctx, f, report)
 	case devicepolicy.StartJob:
 		e, j, err = f.Jobs.Start(ctx, c.thing, report.Details, report.StepMinutes)
-	default:
+	case devicepolicy.GetJob:
 		e, j, err = f.Jobs.Execution(ctx, c.thing, c.job)
+	default:
+		err = errInvalidTopic
 	}
 	if e == nil || err != nil {
 		return fields{}, err

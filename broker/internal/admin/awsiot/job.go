@@ -2,7 +2,6 @@ package awsiot
 
 import (
 	"cmp"
-	"errors"
 	"iter"
 	"slices"
 
@@ -226,11 +225,7 @@ func cancelExecution(r *call) (any, error) {
 	if err := r.decode(&in); err != nil {
 		return nil, err
 	}
-	err := r.Fleet.Jobs.CancelExecution(r.ctx, r.args[0], r.args[1], r.flag("force"), in.Version, in.Details)
-	if errors.Is(err, job.ErrEnded) { // the operation has no TerminalStateException
-		err = errcode.Wrapf(errcode.Precondition, job.ErrTransition, "%v", err)
-	}
-	return nil, err
+	return nil, r.Fleet.Jobs.CancelExecution(r.ctx, r.args[0], r.args[1], r.flag("force"), in.Version, in.Details)
 }
 
 func deleteExecution(r *call) (any, error) {

@@ -27,6 +27,8 @@ const (
 	maxStateBytes = 8 << 10
 	// maxLevels bounds the objects and arrays within each other in desired and in reported, those included.
 	maxLevels = 8
+	// maxShadowName bounds the name of a shadow.
+	maxShadowName = 64
 )
 
 // A shadowCall is an operation on a shadow.
@@ -100,6 +102,9 @@ func (c shadowCall) make(ctx context.Context, f *fleet.Fleet, payload []byte) (r
 	e := devicedoc.Edit{Target: c.Target, MaxBytes: maxStateBytes}
 	if err := c.parse(payload, &e); err != nil {
 		return nil, e.Token, err
+	}
+	if len(c.Name) > maxShadowName {
+		return nil, e.Token, invalid("the name of a shadow can have at most %d characters", maxShadowName)
 	}
 	var change *devicedoc.Change
 	switch c.operation {
@@ -219,9 +224,7 @@ func (*Dialect) NotifyOfDocument(tx *document.Tx, c *devicedoc.Change) {
 	tx.Notify(prefix+"update"+accepted, func() []byte { return updateResponse(c) })
 	// A report that leaves the difference as it was does not repeat it: a device that answers each delta with a report would never stop.
 	if delta := deltaOf(c.After); delta != nil && (c.Patch.Get("desired") != nil || !bytes.Equal(delta, deltaOf(c.Before))) {
-		tx.Notify(prefix+"update/delta", func() []byte {
-			return endResponse(appendState(nil, delta, delta, c.After.Times.Get("desired"), c.After.Version), c.Time, c.Token)
-		})
+		tx.Notify(prefix+"update/delta", func() []byte { return deltaResponse(c, delta) })
 	}
 	tx.Notify(prefix+"update/documents", func() []byte { return documentsResponse(c) })
 }
@@ -250,6 +253,14 @@ func getResponse(d devicedoc.Document, token string) []byte {
 
 func updateResponse(c *devicedoc.Change) []byte {
 	return endResponse(appendState(nil, c.Patch, c.Patch, strconv.AppendInt(nil, c.Time.Unix(), 10), c.After.Version), c.Time, c.Token)
+}
+
+// deltaResponse returns nil for a nil delta.
+func deltaResponse(c *devicedoc.Change, delta jsondoc.Value) []byte {
+	if delta == nil {
+		return nil
+	}
+	return endResponse(appendState(nil, delta, delta, c.After.Times.Get("desired"), c.After.Version), c.Time, c.Token)
 }
 
 func deleteResponse(c *devicedoc.Change) []byte {

@@ -113,15 +113,12 @@ func (s *Signature) Cover(r *http.Request, body []byte) {
 	for _, name := range s.headers {
 		headers.WriteString(name + ":" + headerValue(r, name) + "\n")
 	}
-	path, _, _ := strings.Cut(cmp.Or(r.RequestURI, r.URL.RequestURI()), "?")
+	path := escape(r.URL.EscapedPath(), "/") // a second time; it is not normalized, since a//b is another topic than a/b
 	scope := strings.Join([]string{s.date, s.Region, s.Service, terminator}, "/")
 	bodySum := hash(body)
 	for _, query := range s.queries(r.URL.RawQuery) {
-		// Most signers remove empty and relative segments from the path, and some do not.
-		for _, path := range slices.Compact([]string{normalize(path), path}) {
-			canonical := strings.Join([]string{r.Method, escape(path, "/"), query, headers.String(), strings.Join(s.headers, ";"), bodySum}, "\n")
-			s.signed = append(s.signed, strings.Join([]string{algorithm, s.time.Format(timeLayout), scope, hash([]byte(canonical))}, "\n"))
-		}
+		canonical := strings.Join([]string{r.Method, path, query, headers.String(), strings.Join(s.headers, ";"), bodySum}, "\n")
+		s.signed = append(s.signed, strings.Join([]string{algorithm, s.time.Format(timeLayout), scope, hash([]byte(canonical))}, "\n"))
 	}
 }
 
@@ -183,23 +180,6 @@ func escape(text, also string) string {
 		}
 	}
 	return b.String()
-}
-
-func normalize(path string) string {
-	var kept []string
-	for segment := range strings.SplitSeq(path, "/") {
-		switch segment {
-		case "", ".":
-		case "..":
-			kept = kept[:max(0, len(kept)-1)]
-		default:
-			kept = append(kept, segment)
-		}
-	}
-	if len(kept) > 0 && strings.HasSuffix(path, "/") {
-		kept = append(kept, "")
-	}
-	return "/" + strings.Join(kept, "/")
 }
 
 func hash(data []byte) string {

@@ -31,6 +31,14 @@ func TestRecordsOfWorkQueuesKeepTheirBytes(t *testing.T) {
 	}
 }
 
+func TestDocumentKeepsItsBytes(t *testing.T) {
+	rec := &Document{Offset: 9, VirtualHost: "/", Key: "k", Expires: 300, Value: []byte("v")}
+	written := Append(nil, rec)
+	if got, err := ReadAt(9, written); hex.EncodeToString(written) != "2e012f016bac020176" || err != nil || !reflect.DeepEqual(got, rec) {
+		t.Errorf("it is written as %x, and read as %+v, %v", written, got, err)
+	}
+}
+
 func TestBuryKeepsItsBytes(t *testing.T) {
 	written := AppendBury(nil, 7, queue.Forwarded, []queue.Item{{ID: 10}, {ID: 11}})
 	want := &Bury{Reason: queue.Forwarded}

@@ -39,6 +39,8 @@ func (s *Store) Leads(owner string) bool { return s.host.State.DocumentsOf(owner
 // View runs a function that reads the documents of an owner. It sees one state, which includes all that was committed before the call.
 // The function may run several times.
 func (s *Store) View(ctx context.Context, owner string, fn func(*Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
+	defer cancel()
 	const current = true
 	return s.run(ctx, owner, current, fn)
 }
@@ -46,6 +48,8 @@ func (s *Store) View(ctx context.Context, owner string, fn func(*Tx) error) erro
 // Update runs a function that reads and changes the documents of an owner, and commits the changes unless it fails. The function may run
 // several times, and must have no other effect. After an error with errcode.Unavailable the changes may still take effect.
 func (s *Store) Update(ctx context.Context, owner string, fn func(*Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout) // it includes the wait for the owner's earlier transactions
+	defer cancel()
 	s.writers.Lock(owner)
 	defer s.writers.Unlock(owner)
 	const current = false // the leader checks what it has read
@@ -53,8 +57,6 @@ func (s *Store) Update(ctx context.Context, owner string, fn func(*Tx) error) er
 }
 
 func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx) error) error {
-	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
-	defer cancel()
 	if err := s.host.AwaitLease(ctx.Done()); err != nil { // for the routes of notices
 		return err
 	}
@@ -71,7 +73,7 @@ func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx
 			s.totals.Conflicts.Add(1)
 		}
 	}
-	return errcode.Errorf(errcode.Unavailable, "the documents of %q did not stay unchanged for long enough: try again", owner)
+	return errcode.Errorf(errcode.Unavailable, "the documents of %q are too busy, or their shard does not respond: try again", owner)
 }
 
 // Publish publishes a message of the broker, as Tx.Notify does without a change.

@@ -135,8 +135,11 @@ func (s workSnapshot) capture(c *checkpoint.State) {
 	})
 }
 
-// stepItems is how many states or IDs a restore adds in one step.
-const stepItems = 512
+// stepItems is how many states or IDs a restore adds in one step. Steps of retries are larger, because each has to find its first item.
+const (
+	stepItems   = 512
+	stepRetries = 16 * stepItems
+)
 
 // restoreWork restores what some work queues keep beside their items.
 func (qs *Queues) restoreWork(c *checkpoint.State, wanted func(*Queue) bool, step func()) {
@@ -148,7 +151,9 @@ func (qs *Queues) restoreWork(c *checkpoint.State, wanted func(*Queue) bool, ste
 		}
 	}
 	for _, r := range c.Retries {
-		with(0, r.Queue, func(q *Queue) { q.Items.RestoreRetries(r.Items) })
+		for items := range slices.Chunk(r.Items, stepRetries) {
+			with(0, r.Queue, func(q *Queue) { q.Items.RestoreRetries(items) })
+		}
 	}
 	for i, s := range c.GroupStates {
 		with(i, s.Queue, func(q *Queue) {

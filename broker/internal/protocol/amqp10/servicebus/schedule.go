@@ -2,12 +2,14 @@ package servicebus
 
 import (
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -126,13 +128,17 @@ func (t *Target) publishAlone(all []accepted) <-chan error {
 }
 
 // findTickets returns the IDs of the scheduled messages with some consecutive tickets. It searches from an ID on, and moves that behind them.
-func (c *call) findTickets(q *hub.Queue, from *uint64, first uint64, count int) (numbers []int64, err error) {
-	numbers = make([]int64, count)
+func (c *call) findTickets(q *hub.Queue, from *uint64, first uint64, count int) ([]int64, error) {
+	numbers := make([]int64, count)
 	v := queue.View{From: *from, Count: count, States: queue.StatesOf(queue.StateScheduled)}
 	for missing := count; missing > 0 && numbers[count-1] == notScheduled; v.Count = min(2*v.Count, maxPeeked) {
-		var found []queue.Peeked
 		c.room.release()
-		if found, v.From, err = c.room.reading(q).Peek(v, nil); err != nil {
+		found, next, err := c.room.reading(q).Peek(v, nil)
+		if errors.Is(err, budget.ErrExhausted) { // the messages are stored, and the client would send them again: one at a time needs no room
+			v.Count = 1
+			found, next, err = q.Work().Peek(v, nil)
+		}
+		if v.From = next; err != nil {
 			return nil, err
 		}
 		for i := range found {
