@@ -188,7 +188,7 @@ func serve(b Build, stderr io.Writer) *cobra.Command {
 func (f *flags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.data, "data", "", "data `DIR` (default \"data\")")
-	set.StringArrayVar(&f.listen, "listen", nil, "listener `URL`: mqtt, mqtts, ws, wss, amqp, amqps, sb, sbs, http, https, metrics or peer://HOST:PORT; repeatable, and replaces the default listeners")
+	set.StringArrayVar(&f.listen, "listen", nil, "listener `URL`: mqtt, mqtts, ws, wss, amqp, amqps, sb, sbs, iot, iots, http, https, metrics or peer://HOST:PORT; repeatable, and replaces the default listeners")
 	set.StringVar(&f.user, "user", "", "`NAME:PASSWORD` of an administrator of virtual host / to create when there is no user yet")
 	set.StringVar(&f.tlsCert, "tls-cert", "", "certificate `FILE` of every …s:// listener")
 	set.StringVar(&f.tlsKey, "tls-key", "", "key `FILE` of the certificate")

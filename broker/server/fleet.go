@@ -57,6 +57,12 @@ func (m *monitor) exposeFleets() {
 		}
 		return n
 	}))
+	m.Gauge("turnstone_document_bytes", "Bytes that those documents take on each node's disk.", m.once(func() (n int) {
+		for _, v := range m.hub.VirtualHosts() {
+			n += int(v.Documents().Bytes())
+		}
+		return n
+	}))
 	m.Counter("turnstone_document_commits_total", "Transactions of this node that have changed documents.", totals.Commits.Load)
 	m.Counter("turnstone_document_conflicts_total", "Transactions on documents that were repeated because another node had changed them.", totals.Conflicts.Load)
 	m.Counter("turnstone_device_logins_withdrawn_total", "Connections of devices that were ended because their credential or their policies changed.", m.server.fleets.Reviews.Withdrawn.Load)

@@ -108,7 +108,7 @@ func TestDevicesAndUsersKeepToTheirRights(t *testing.T) {
 	equal(t, "a user without the permission", p.post("ann", "/devices/pump/document/get", ""), forbidden)
 	equal(t, "a notification", p.post("root", "/topics/$devices/pump/document/changed", "{}"), forbidden)
 	equal(t, "a large body", p.post("", "/topics/pump/state", strings.Repeat("x", 300<<10)), "413 Request Entity Too Large")
-	for _, topic := range []string{"$devices/pump/document/changed", "$devices/valve/document/get", "$delayed/1/$devices/pump/document/get"} {
+	for _, topic := range []string{"$devices/pump/document/changed", "$devices/valve/document/get", "$delayed/1/pump/state", "$SYS/broker/connection/pump/state"} {
 		if _, err := p.mqtt.Publish(t.Context(), &paho.Publish{Topic: topic, QoS: 1}); err == nil {
 			t.Errorf("the device may publish to %s", topic)
 		}

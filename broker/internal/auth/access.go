@@ -148,7 +148,7 @@ func (a *Access) Write(r Resource, name string) error {
 
 // Read reports whether the peer may consume from a queue, purge it, or bind from an exchange.
 func (a *Access) Read(r Resource, name string) error {
-	if p := a.permission(); p == nil || !p.read(resourceName(name)) {
+	if p := a.permission(); p == nil || !p.read(resourceName(name)) || r == OnQueue && a.IsDevice() {
 		return a.askOrDeny(p, ActionRead, verbRead, r, resourceName(name))
 	}
 	return nil

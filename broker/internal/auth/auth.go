@@ -221,12 +221,13 @@ func newUser(o *object.Object, before *user) *user {
 // permission is a compiled PermissionSpec, or the combination of one with the roles of its user.
 type permission struct {
 	expressions
-	spec   object.PermissionSpec
-	topics []rule
-	keys   []keyRule
-	scopes *hostScopes          // of a credential, if they restrict routing keys
-	rights *rights              // that it was compiled from, which it keeps in their table; nil for a user of the catalogue
-	device *devicepolicy.Rights // nil except for a device
+	spec      object.PermissionSpec
+	topics    []rule
+	keys      []keyRule
+	scopes    *hostScopes          // of a credential, if they restrict routing keys
+	rights    *rights              // that it was compiled from, which it keeps in their table; nil for a user of the catalogue
+	device    *devicepolicy.Rights // nil except for a device
+	keepsDots bool                 // of a device's virtual host
 
 	roles     []*role     // that the user has, in the order in which they are evaluated
 	own       *permission // the user's alone, if there are roles; nil if it has none

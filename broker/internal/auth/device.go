@@ -97,6 +97,14 @@ func (a *Access) DeviceMay(action devicepolicy.Action, resource string) error {
 	return a.denied(action.Verb(), resource, "its policies do not allow it")
 }
 
+// MayDelay returns an error for a device. No policy speaks of delays, and the delayed messages of a virtual host share one limit.
+func (a *Access) MayDelay(topic string) error {
+	if a.IsDevice() {
+		return a.denied(verbPublish, topic, "a device cannot delay messages")
+	}
+	return nil
+}
+
 // MayReceive reports whether the peer may get a message on a topic without a subscription.
 func (a *Access) MayReceive(topic string) bool {
 	if a.IsDevice() {
@@ -106,20 +114,23 @@ func (a *Access) MayReceive(topic string) bool {
 }
 
 // devicePermission returns the permission of a device's rights in a virtual host; nil in any other than its own.
-func (r *rights) devicePermission(host, exchange string) *permission {
+func (r *rights) devicePermission(host, exchange string, keepsDots bool) *permission {
 	if !slices.Contains(r.TopicHosts, host) {
 		return nil
 	}
 	topics := func(name string) bool { return name == exchange }
-	return &permission{expressions: expressions{nothing.configure, topics, topics}, device: devicepolicy.Compile(r.Grants), withholds: true}
+	return &permission{expressions: expressions{nothing.configure, topics, topics}, device: devicepolicy.Compile(r.Grants), withholds: true, keepsDots: keepsDots}
 }
 
 // deviceOnTopic is onTopic for a device.
-func (a *Access) deviceOnTopic(q *question, share, subject string) error {
+func (a *Access) deviceOnTopic(p *permission, q *question, share, subject string) error {
 	switch q {
 	case &subscribing:
 		return a.DeviceMay(devicepolicy.Subscribe, share+subject)
 	case &publishing:
+		if p.keepsDots && p.device.Denies(devicepolicy.Publish, strings.ReplaceAll(subject, ".", "/"), a.clientID) {
+			return a.denied(q.verb, subject, "its policies deny a topic with the same routing key")
+		}
 		if err := a.DeviceMay(devicepolicy.Publish, subject); err != nil || a.modes.orAll()&Retained == 0 {
 			return err
 		}

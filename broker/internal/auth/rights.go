@@ -138,7 +138,7 @@ func (a *Authority) permissionOfLocked(r *rights, host string) *permission {
 		return c.permission
 	}
 	if now.permission = scopesIn(r.Scopes, host, now.keepsDots); r.Device {
-		now.permission = r.devicePermission(host, a.config().MQTT.Exchange)
+		now.permission = r.devicePermission(host, a.config().MQTT.Exchange, now.keepsDots)
 	}
 	if of := r.rolesIn(host, now.roles); len(of) > 0 {
 		now.permission = combine(a.config().MQTT.Exchange, now.permission, of)

@@ -59,7 +59,7 @@ func (a *Access) onTopic(q *question, exchange, share, subject string) error {
 		return a.denied(q.verb, subject, "")
 	}
 	if p.device != nil {
-		return a.deviceOnTopic(q, share, subject)
+		return a.deviceOnTopic(p, q, share, subject)
 	}
 	if len(p.roles) > 0 || p.rights.isDelegated() {
 		switch v, by := a.byRoles(p, q, exchange, share, subject); {

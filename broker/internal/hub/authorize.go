@@ -77,7 +77,7 @@ func (h inquiry) decidePublish(i *auth.Inquiry, q AuthorizationRequest) (name st
 	} else {
 		name = h.mappingIn(q.VirtualHost).Topic(name)
 	}
-	if publish.IsBridgeState(name, q.ClientID) {
+	if publish.IsBridgeState(name, i.Access) {
 		i.Allow("every client may say here whether it is connected, as bridges do")
 		return name
 	}

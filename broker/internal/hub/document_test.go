@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
@@ -281,4 +282,35 @@ func TestAFullDiskTakesOnlyEssentialChangesOfDocuments(t *testing.T) {
 		b.count("kept", 0)
 		b.expectVersion("kept", 2)
 	})
+}
+
+func TestAResponseStaysBehindEarlierNotices(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	b.collectCounts()
+	var want []string
+	for version := 1; version <= 50; version++ {
+		b.count("owner", 0)
+		check(t, b.host.Documents().Publish(t.Context(), "owner", "counted", func() []byte { return []byte("read") }))
+		want = append(want, fmt.Sprint("owner ", version), "read")
+	}
+	s := newSink()
+	b.consume("counts", s, hub.ConsumerOptions{NoAck: true})
+	s.expect(t, want...)
+}
+
+func TestOnlyTheirOwnLimitRefusesDocuments(t *testing.T) {
+	c := small()
+	c.Limits.DocumentBytes, c.Limits.DelayedMessages = 10_000, 1
+	b := open(t, vfs.NewMemory(), c)
+	b.collectCounts()
+	p := b.publisher(message.AMQP091)
+	p.later(time.Hour, "", "counts", durable("uses up the limit"))
+	p.settle()
+	b.count("a", 6000)
+	if _, err := count(t.Context(), b.host, "b", 6000); errcode.CodeOf(err) != errcode.TooMany {
+		t.Errorf("a document beyond the limit is answered with %v", err)
+	}
+	b.count("a", 6000)
+	b.count("a", 0)
+	b.count("b", 6000)
 }

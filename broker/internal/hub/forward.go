@@ -31,7 +31,7 @@ func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) e
 	if err := publish.CheckReserved(v.hub.Configuration(), v.TopicMapping(), filter); err != nil {
 		return err
 	}
-	if err := publish.CheckDialect(v.Dialect(), v.TopicMapping(), filter); err != nil {
+	if _, err := publish.CheckDialect(v.Dialect(), v.TopicMapping(), filter); err != nil {
 		return err
 	}
 	// An exchange that does not exist yet may become a topic exchange.

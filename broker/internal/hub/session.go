@@ -29,7 +29,7 @@ func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 	switch {
 	case access == nil:
 		return false
-	case publish.IsBridgeState(m.Topic(), access.ClientID()):
+	case publish.IsBridgeState(m.Topic(), access):
 		return true
 	case access.Write(auth.OnExchange, m.Exchange) != nil:
 		return false

@@ -233,6 +233,14 @@ type exception struct {
 
 func (e *exception) Unwrap() error { return e.error }
 
+// A detailedError has further fields for its response.
+type detailedError struct {
+	error
+	details fields
+}
+
+func (e *detailedError) Unwrap() error { return e.error }
+
 // exceptions has the names and statuses of causes.
 var exceptions = []exception{
 	{"ResourceAlreadyExistsException", http.StatusConflict, document.ErrExists},
@@ -267,5 +275,9 @@ func exceptionOf(err error) exception {
 func (*Dialect) Refuse(err error) deviceapi.Response {
 	e := exceptionOf(err)
 	header := http.Header{"X-Amzn-Errortype": {e.name}, "X-Amzn-Requestid": {registry.NewUID()}}
-	return deviceapi.Response{Status: e.status, Header: header, Body: fields{"message": err.Error()}.encode()}
+	body := fields{"message": err.Error()}
+	if d, ok := errors.AsType[*detailedError](err); ok {
+		maps.Copy(body, d.details)
+	}
+	return deviceapi.Response{Status: e.status, Header: header, Body: body.encode()}
 }

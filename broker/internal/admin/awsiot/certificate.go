@@ -3,10 +3,12 @@ package awsiot
 import (
 	"cmp"
 	"crypto/x509"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
@@ -61,7 +63,7 @@ func (r *call) addCertificate(c registry.Credential, err error) (fields, error) 
 }
 
 func createKeys(r *call) (any, error) {
-	c, keys, err := registry.WithNewKeys(commonName, r.firstStatus())
+	c, keys, err := registry.WithNewRSAKeys(commonName, r.firstStatus())
 	out, err := r.addCertificate(c, err)
 	out["keyPair"] = fields{"PublicKey": keys.Public, "PrivateKey": keys.Private}
 	return out, err
@@ -94,7 +96,9 @@ func registerCertificate(r *call) (any, error) {
 		return nil, &exception{"CertificateValidationException", http.StatusBadRequest, err}
 	}
 	out, err := r.addCertificate(c, nil)
-	delete(out, "certificatePem")
+	if delete(out, "certificatePem"); errors.Is(err, document.ErrExists) { // scripts that are run again take the ARN from it
+		err = &detailedError{err, fields{"resourceId": c.ID, "resourceArn": out["certificateArn"]}}
+	}
 	return out, err
 }
 

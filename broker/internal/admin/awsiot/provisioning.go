@@ -124,7 +124,7 @@ func issue(ctx context.Context, f *fleet.Fleet, c registry.Credential) (fields, 
 }
 
 var errOwnership = &exception{
-	"InvalidCertificateOwnershipToken", http.StatusBadRequest, invalid("the ownership token is wrong or older than an hour, or its certificate was deactivated"),
+	"InvalidCertificateOwnershipToken", http.StatusBadRequest, invalid("the ownership token is wrong, older than an hour or used for other parameters, or its certificate was deactivated"),
 }
 
 func (d *Dialect) provision(ctx context.Context, f *fleet.Fleet, name string, in provisioningCall) (fields, error) {
@@ -135,30 +135,48 @@ func (d *Dialect) provision(ctx context.Context, f *fleet.Fleet, name string, in
 	if !t.Enabled {
 		return nil, invalid("template %q is not enabled", name)
 	}
-	// A token can be used again, since the response may have been lost.
-	owns := func(c *registry.Credential) error {
-		isOpen := c.Status == registry.Pending || c.Status == registry.Active
-		if !isOpen || c.Receipt != registry.Fingerprint([]byte(in.Token)) || time.Since(c.Created) > registry.ReceiptLifetime {
-			return errOwnership
-		}
-		return nil
-	}
-	id, _, _ := strings.Cut(in.Token, ".")
-	c, err := f.Registry.Credentials.Get(ctx, id)
-	if deviceapi.IsUndecided(err) {
-		return nil, err
-	} else if err != nil || owns(c) != nil {
-		return nil, errOwnership
-	}
 	v, err := t.version(t.Current)
 	if err != nil {
 		return nil, err
 	}
-	p, err := d.plan(v.Body, in.Parameters, c.ID)
+	id, _, _ := strings.Cut(in.Token, ".")
+	if id == "" {
+		return nil, errOwnership
+	}
+	p, err := d.plan(v.Body, in.Parameters, id)
 	if err != nil {
 		return nil, &exception{"InvalidParameters", http.StatusBadRequest, err}
 	}
-	return fields{"thingName": p.thing.ThingName, "deviceConfiguration": p.configuration}, p.carryOut(ctx, f.Registry, c.ID, owns)
+	// The first request ties the token to itself. That request can be repeated, since its response may have been lost.
+	unused, tied := registry.Fingerprint([]byte(in.Token)), registry.Fingerprint(deviceapi.Marshal([]any{in.Token, name, pairs(in.Parameters)}))
+	claim := func(c *registry.Credential) error {
+		isOpen := c.Status == registry.Pending || c.Status == registry.Active
+		if !isOpen || c.Receipt != unused && c.Receipt != tied || time.Since(c.Created) > registry.ReceiptLifetime {
+			return errOwnership
+		}
+		if c.Receipt == tied && c.Status == registry.Active {
+			return errProvisioned
+		}
+		c.Receipt = tied
+		return nil
+	}
+	switch _, err = f.Registry.Credentials.Update(ctx, id, claim); {
+	case err == nil:
+		err = p.carryOut(ctx, f.Registry, id, func(c *registry.Credential) error { return unlessProvisioned(claim(c)) })
+	case errcode.CodeOf(err) == errcode.NotFound:
+		err = errOwnership
+	}
+	return fields{"thingName": p.thing.ThingName, "deviceConfiguration": p.configuration}, unlessProvisioned(err)
+}
+
+// errProvisioned ends the repetition of a request that has succeeded. It must not undo what an administrator has changed since.
+var errProvisioned = errors.New("the certificate is provisioned already")
+
+func unlessProvisioned(err error) error {
+	if errors.Is(err, errProvisioned) {
+		return nil
+	}
+	return err
 }
 
 // A plan is a template with the values of one device.

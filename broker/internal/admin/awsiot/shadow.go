@@ -61,9 +61,9 @@ func shadowService(thing string, levels []string) topicService {
 		case deviceapi.IsUndecided(err):
 			return err
 		case err != nil:
-			return store.Publish(ctx, r.topic+rejected, rejection(err, token))
+			return store.Publish(ctx, thing, r.topic+rejected, func() []byte { return rejection(err, token) })
 		case c.operation == "get": // NotifyOfDocument answers the others
-			return store.Publish(ctx, r.topic+accepted, response())
+			return store.Publish(ctx, thing, r.topic+accepted, response)
 		}
 		return nil
 	}

@@ -68,7 +68,8 @@ type policyStatement struct {
 	Condition        map[string]map[string]oneOrMany[scalar]
 }
 
-// ParsePolicy translates the text of a policy. It refuses whatever could make the result allow more than the text does.
+// ParsePolicy translates the text of a policy. It ignores regions and accounts, and refuses whatever else could make the result allow
+// more than the text does.
 func ParsePolicy(text string) (statements []devicepolicy.Statement, err error) {
 	defer func() {
 		if err != nil {
@@ -139,8 +140,9 @@ func (s policyStatement) names(action string) bool {
 // resourcePattern returns the pattern for the last field of an ARN; an empty one for the ARN of another service.
 func resourcePattern(arn string) (string, error) {
 	fields := strings.SplitN(arn, ":", arnFields)
+	head := strings.Join(fields[:len(fields)-1], ":") // a variable there would have hidden a missing field by its colon
 	switch isShort := len(fields) < arnFields; {
-	case arn != "*" && (fields[0] != "arn" || isShort && fields[len(fields)-1] != "*"):
+	case arn != "*" && (fields[0] != "arn" || isShort && fields[len(fields)-1] != "*" || strings.Contains(head, "${")):
 		return "", fmt.Errorf("resource %.300q is neither * nor an ARN such as arn:aws:iot:REGION:ACCOUNT:topic/NAME", arn)
 	case len(fields) > 2 && !devicepolicy.Like(fields[2], "iot"):
 		return "", nil

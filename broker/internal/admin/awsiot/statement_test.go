@@ -55,6 +55,7 @@ func TestPoliciesWithUnknownPartsAreRefusedByName(t *testing.T) {
 		"Principal":        `{"Effect":"Allow","Action":"*","Resource":"*","Principal":"*"}`,
 		"Effect":           `{"Effect":"allow","Action":"*","Resource":"*"}`,
 		"topic/a":          `{"Effect":"Deny","Action":"*","Resource":"topic/a"}`,
+		"neither":          `{"Effect":"Deny","Action":"*","Resource":"arn:aws:iot:*:topic/${iot:ClientId}"}`,
 		"aws:username":     `{"Effect":"Deny","Action":"*","Resource":"ARN:topic/${aws:username}"}`,
 		"DateLessThan":     `{"Effect":"Allow","Action":"*","Resource":"*","Condition":{"DateLessThan":{"aws:CurrentTime":"2020-01-01"}}}`,
 		"aws:SourceVpc":    `{"Effect":"Allow","Action":"*","Resource":"*","Condition":{"StringEquals":{"aws:SourceVpc":"x"}}}`,

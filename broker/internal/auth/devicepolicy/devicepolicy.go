@@ -143,7 +143,12 @@ func Compile(grants []Grant) *Rights {
 // Allows reports whether a client may perform an action.
 func (r *Rights) Allows(a Action, resource, clientID string) bool {
 	matches := func(p pattern) bool { return p.matches(resource, clientID) }
-	return r != nil && slices.ContainsFunc(r.allowed[a], matches) && !slices.ContainsFunc(r.denied[a], matches)
+	return r != nil && slices.ContainsFunc(r.allowed[a], matches) && !r.Denies(a, resource, clientID)
+}
+
+// Denies reports whether a statement denies an action. The rights must not be nil.
+func (r *Rights) Denies(a Action, resource, clientID string) bool {
+	return slices.ContainsFunc(r.denied[a], func(p pattern) bool { return p.matches(resource, clientID) })
 }
 
 // ReceivesAll reports whether a client may receive every topic that a filter of MQTT matches. With wildcards it may return false too often.

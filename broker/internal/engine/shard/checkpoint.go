@@ -79,6 +79,7 @@ func (s *Shard) GroupOptions() raftgroup.GroupOptions {
 	o.Bodies = raftgroup.Bodies{Length: record.Length, Repaired: s.repaired, Each: func(first, last uint64, fn func(index uint64, at uint32, bytes int64)) {
 		s.Replica.EachRef(first, last, func(ref queue.Ref) { fn(ref.Index, ref.At, int64(ref.Share)) })
 	}}
+	o.Bodies.Unordered = s.Replica.Documents.Len
 	return o
 }
 

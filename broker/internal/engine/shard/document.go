@@ -19,7 +19,8 @@ import (
 // The alternative, to run the change at the leader, would keep the shard's queues waiting for JSON.
 //
 // The notices of an edit are delayed messages that are due at once. They are thus in the log with the change, and reach their queues once
-// whichever node leads.
+// whichever node leads. Their due time is the index of the newest applied entry. As a time that is in 1970, and it keeps the order of a
+// document's versions whatever the clocks of successive leaders say.
 
 // documents is the leader's state for the changes of documents.
 type documents struct {
@@ -129,7 +130,7 @@ func (o *EditOp) write(s *Shard, now int64) {
 	}
 	for i, m := range o.Notices {
 		rec := &o.notices[i]
-		*rec = record.Delay{VirtualHost: o.In.Name(), Due: now, Message: m}
+		*rec = record.Delay{VirtualHost: o.In.Name(), Due: int64(s.Group().Applied()), Message: m}
 		rec.Offset = s.WriteRecord(now, journal.Always, rec)
 	}
 	if !o.Essential {

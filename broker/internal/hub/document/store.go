@@ -33,6 +33,9 @@ func NewStore(host *publish.Host, totals *Totals) *Store { return &Store{host: h
 // Len returns how many documents this node's replicas have, in all collections.
 func (s *Store) Len() int { return s.host.State.Documents() }
 
+// Bytes returns how much of the log those documents take.
+func (s *Store) Bytes() int64 { return s.host.State.DocumentBytes() }
+
 // Leads reports whether this node leads the shard of an owner. A task for one node can follow it.
 func (s *Store) Leads(owner string) bool { return s.host.State.DocumentsOf(owner).Shard.IsLeader() }
 
@@ -61,7 +64,7 @@ func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx
 		return err
 	}
 	for ; ctx.Err() == nil; current = true {
-		tx := &Tx{ctx: ctx, store: s, shard: s.host.State.DocumentsOf(owner), owner: owner, now: s.host.Node.Now()}
+		tx := s.begin(ctx, owner)
 		if current {
 			tx.catchUp()
 		}
@@ -76,9 +79,22 @@ func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx
 	return errcode.Errorf(errcode.Unavailable, "the documents of %q are too busy, or their shard does not respond: try again", owner)
 }
 
-// Publish publishes a message of the broker, as Tx.Notify does without a change.
-func (s *Store) Publish(ctx context.Context, topic string, payload []byte) error {
-	return s.host.PublishOwn(ctx.Done(), s.host.OwnMessage(topic, payload))
+// Publish is Tx.Notify without a transaction. The message follows the notices of the owner's changes that this node has made or read.
+func (s *Store) Publish(ctx context.Context, owner, topic string, payload func() []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
+	defer cancel()
+	if err := s.host.AwaitLease(ctx.Done()); err != nil {
+		return err
+	}
+	tx := s.begin(ctx, owner)
+	if tx.Notify(topic, payload); len(tx.edit.Notices) == 0 {
+		return nil
+	}
+	return tx.publish()
+}
+
+func (s *Store) begin(ctx context.Context, owner string) *Tx {
+	return &Tx{ctx: ctx, store: s, shard: s.host.State.DocumentsOf(owner), owner: owner, now: s.host.Node.Now()}
 }
 
 // CatchUp waits until Peek sees all that was committed before the call.

@@ -26,6 +26,7 @@ type Tx struct {
 	seen  map[Key]*entry
 	edit  shardrpc.Edit
 	added int64 // bytes of new keys
+	grown int64 // bytes by which the documents grow
 }
 
 // An entry is a document as the transaction has it.
@@ -106,7 +107,9 @@ func (tx *Tx) PutUntil(d Document, expires time.Time) {
 	}
 	if !e.exists {
 		tx.added += int64(len(w.Key))
+		tx.grown += int64(len(w.Key))
 	}
+	tx.grown += int64(len(d.Body) + len(d.Notes) - len(e.Body) - len(e.Notes))
 	e.Document, e.exists = d, true
 	tx.write(e, w)
 }
@@ -114,6 +117,7 @@ func (tx *Tx) PutUntil(d Document, expires time.Time) {
 // Remove removes a document, if there is one.
 func (tx *Tx) Remove(collection, name string) {
 	if e := tx.entry(collection, name); e.exists {
+		tx.grown -= int64(len(e.Body) + len(e.Notes))
 		e.Document, e.exists = Document{Key: e.Key}, false
 		tx.write(e, shardrpc.DocumentWrite{Key: e.String()})
 	}
@@ -175,7 +179,7 @@ func (tx *Tx) Notify(topic string, payload func() []byte) {
 	}
 }
 
-// SetEssential has the changes stored also while the disk or the memory is short. It is for administrators who revoke or delete.
+// SetEssential has the changes stored also while the disk or the memory is short. It is for changes that take a right away or make room.
 func (tx *Tx) SetEssential() { tx.edit.Essential = true }
 
 // finish ends an attempt whose function has returned an outcome. The error is shardrpc.ErrConflict if another attempt is needed.
@@ -196,28 +200,45 @@ func (tx *Tx) finish(outcome error) error {
 	if outcome != nil || len(tx.edit.Notices) == 0 {
 		return outcome
 	}
+	return tx.publish()
+}
+
+// publish publishes the notices of a transaction without changes. They need the log only to stay behind earlier ones.
+func (tx *Tx) publish() error {
+	switch behind, err := tx.shard.HasNotices(); {
+	case err != nil:
+		return err
+	case behind:
+		return tx.commit()
+	}
 	return tx.store.host.PublishOwn(tx.ctx.Done(), tx.edit.Notices...)
 }
 
-func (tx *Tx) commit() error {
-	h, notices := tx.store.host.State, int64(len(tx.edit.Notices))
-	if !tx.edit.Essential {
-		if tx.added > 0 {
-			tx.Fail(h.CheckDocumentMemory(tx.added))
-		}
-		if notices > 0 {
-			tx.Fail(tx.store.host.AdmitOwn(tx.ctx.Done()))
-		}
-		if tx.err != nil {
-			return tx.err
-		}
-		if err := h.AdmitDelayed(notices); err != nil {
+// admit returns an error if the virtual host has no room for the changes, and waits for room for the notices.
+func (tx *Tx) admit() error {
+	h := tx.store.host
+	if limit := h.Node.Limits().DocumentBytes; tx.grown > 0 && h.State.DocumentBytes()+tx.grown > limit {
+		return errcode.Errorf(errcode.TooMany, "the documents of vhost '%s' would exceed the %d bytes that limits.documentBytes allows", h.Name(), limit)
+	}
+	if tx.added > 0 {
+		if err := h.State.CheckDocumentMemory(tx.added); err != nil {
 			return err
 		}
-		defer h.CancelDelayed(notices) // each replica counts those that it stores
+	}
+	if len(tx.edit.Notices) == 0 {
+		return nil
+	}
+	return h.AdmitOwn(tx.ctx.Done())
+}
+
+func (tx *Tx) commit() error {
+	if !tx.edit.Essential {
+		if err := tx.admit(); err != nil {
+			return err
+		}
 	}
 	err := tx.shard.Edit(tx.ctx, &tx.edit)
-	if err == nil {
+	if err == nil && len(tx.edit.Writes) > 0 {
 		tx.store.totals.Commits.Add(1)
 	}
 	return err

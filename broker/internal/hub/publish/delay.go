@@ -64,6 +64,9 @@ func milliseconds(v any) int64 {
 func (p *Publisher) publishDelayed(r *Route, m *message.Message, token uint64) (routed int, err error) {
 	due := p.delayUntil
 	p.delayUntil = 0
+	if err := p.access.MayDelay(r.Key); err != nil {
+		return 0, err
+	}
 	if err := p.limit(r, m); err != nil {
 		return 0, err
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -39,26 +40,22 @@ func (h *Host) dialect() dialect.Dialect {
 	return h.Dialect()
 }
 
-// CheckDialect refuses a topic to which a dialect, which may be nil, gives a meaning, and others with the same routing key.
-func CheckDialect(d dialect.Dialect, m topic.Mapping, name string) error {
-	return (&Route{source: &source{dialect: d}}).consult(m, name)
-}
-
-// consult asks the dialect about the topic of a route. The route of a service has an error too, so only a caller that knows IsService can use it.
-func (r *Route) consult(m topic.Mapping, name string) (err error) {
-	d := r.source.dialect
+// CheckDialect refuses a topic to which a dialect, which may be nil, gives a meaning, and others with the same routing key. A service comes
+// with an error too, so only a caller that knows Route.IsService can use it.
+func CheckDialect(d dialect.Dialect, m topic.Mapping, name string) (dialect.Service, error) {
 	if d == nil {
-		return nil
+		return nil, nil
 	}
-	if r.Service, err = d.Resolve(name); r.Service != nil {
-		return &serviceError{errcode.Errorf(errcode.Refused, "'%s' takes requests, which must be plain publishes of MQTT", name)}
+	service, err := d.Resolve(name)
+	if service != nil {
+		return service, &serviceError{errcode.Errorf(errcode.Refused, "'%s' takes requests, which must be plain publishes of MQTT", name)}
 	}
 	if same := m.Topic(m.Key(name)); err == nil && same != name {
 		if service, reserved := d.Resolve(same); service != nil || reserved != nil {
-			return errcode.Errorf(errcode.Refused, "'%s' has the routing key of the reserved topic '%s'", name, same)
+			return nil, errcode.Errorf(errcode.Refused, "'%s' has the routing key of the reserved topic '%s'", name, same)
 		}
 	}
-	return err
+	return nil, err
 }
 
 // A serviceError refuses an ordinary message to the topic of a service.
@@ -79,12 +76,12 @@ const (
 	bridgeStateBytes = 1 // of the payload
 )
 
-// IsBridgeState reports whether a topic is the one at which a client announces its connection state.
-func IsBridgeState(name, clientID string) bool {
+// IsBridgeState reports whether a topic is the one at which a client announces its connection state. A device is no bridge.
+func IsBridgeState(name string, client *auth.Access) bool {
 	rest, ok := strings.CutPrefix(name, bridgeStates)
-	if !ok || clientID == "" {
+	if !ok || client.ClientID() == "" || client.IsDevice() {
 		return false
 	}
 	id, ok := strings.CutSuffix(rest, bridgeState)
-	return ok && id == clientID
+	return ok && id == client.ClientID()
 }

@@ -205,7 +205,7 @@ func (p *Publisher) exchange(name string) (spec object.ExchangeSpec, err error) 
 
 // allowed returns why the publisher may not use a route.
 func (p *Publisher) allowed(r *Route) error {
-	if p.encoding == message.MQTT && IsBridgeState(r.Key, p.access.ClientID()) {
+	if p.encoding == message.MQTT && IsBridgeState(r.Key, p.access) {
 		r.Limits.MaxPayloadBytes = bridgeStateBytes
 		return nil
 	}
@@ -231,7 +231,9 @@ func (p *Publisher) allowed(r *Route) error {
 			return err
 		}
 	}
-	return r.consult(p.host.Mapping(), name)
+	var err error
+	r.Service, err = CheckDialect(r.source.dialect, p.host.Mapping(), name)
+	return err
 }
 
 // Permit returns why the publisher may not use a route for a message with a QoS and a retain flag. The route keeps the answer.

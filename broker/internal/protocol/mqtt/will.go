@@ -32,6 +32,11 @@ func (c *connection) acceptWill(w *packet.Will) error {
 	if err != nil {
 		return &refusal{packet.TopicNameInvalid, err}
 	}
+	if wait > 0 {
+		if err := c.Access.MayDelay(string(topic)); err != nil {
+			return err
+		}
+	}
 	if n := packet.Levels(topic); n > c.Config.Limits.TopicLevels {
 		return &refusal{packet.TopicNameInvalid, fmt.Errorf("will topic has %d levels, more than %d", n, c.Config.Limits.TopicLevels)}
 	}

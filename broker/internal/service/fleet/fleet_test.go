@@ -118,7 +118,7 @@ func TestAChangeConcernsOnlyItsDevice(t *testing.T) {
 		idOfA, ofA := s.addCertificate("a", "own")
 		_, ofB := s.addCertificate("b", "own")
 		a, b := must(s.service.LogIn(s.Context(), ofA)), must(s.service.LogIn(s.Context(), ofB))
-		if !a.MayReceive("news") || b.MayReceive("news") || a.Subscribe("things/a/#") != nil || a.Subscribe("things/b/#") == nil {
+		if !a.MayReceive("news") || b.MayReceive("news") || a.Subscribe("things/a/+") != nil || a.Subscribe("things/b/+") == nil {
 			s.Error("the devices lack the rights of their policies and groups")
 		}
 
@@ -277,10 +277,15 @@ func TestAContinuousJobFollowsItsGroupsAndLeavesNothing(t *testing.T) {
 			s.Errorf("the execution of a device that has come back has the number %d", e.Number)
 		}
 
+		s.check(s.Jobs.DeleteExecution(s.Context(), "d3", "j", nil, false))
+		s.stop()
+		s.start()
+		s.expectJob("j", job.InProgress, map[job.Status]int{job.Queued: n - 1, job.InProgress: 1})
+
 		must(s.Jobs.Cancel(s.Context(), "j", job.Cancellation{}))
-		s.expectJob("j", job.Canceled, map[job.Status]int{job.Canceled: n - 1, job.InProgress: 1, job.Failed: 1})
+		s.expectJob("j", job.Canceled, map[job.Status]int{job.Canceled: n - 1, job.InProgress: 1})
 		must(s.Jobs.Cancel(s.Context(), "j", job.Cancellation{Force: true}))
-		s.expectJob("j", job.Canceled, map[job.Status]int{job.Canceled: n, job.Failed: 1})
+		s.expectJob("j", job.Canceled, map[job.Status]int{job.Canceled: n})
 		if s.check(s.Jobs.Delete(s.Context(), "j", false)); s.Host.Documents().Len() != before {
 			s.Errorf("the job has left %d documents", s.Host.Documents().Len()-before)
 		}

@@ -14,6 +14,8 @@ type Bodies struct {
 	Each func(first, last uint64, fn func(index uint64, at uint32, bytes int64))
 	// Length returns the length of the piece at the start of data. Any goroutine may call it.
 	Length func(data []byte) (int, error)
+	// Unordered returns how many references Each has to visit whatever entries it is asked for. It may be nil.
+	Unordered func() int
 	// Repaired is called when an entry that Read could not read has come from a peer. It may be nil.
 	Repaired func(index uint64)
 }

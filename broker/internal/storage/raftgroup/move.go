@@ -20,15 +20,25 @@ type Move struct {
 // maxMoveBytes is about how many bytes are moved at once.
 const maxMoveBytes = 1 << 20
 
+// moveBytes is maxMoveBytes, or more for a machine whose references take long to visit: each move visits them three times.
+func (es *Entries) moveBytes() int64 {
+	const bytesPerReference, segmentShare = 32, 8
+	unordered := es.g.options.Bodies.Unordered
+	if unordered == nil {
+		return maxMoveBytes
+	}
+	return max(maxMoveBytes, min(bytesPerReference*int64(unordered()), es.g.store.journal.SegmentBytes()/segmentShare))
+}
+
 // LiveIn returns entries of a segment that the machine still needs, some of them at a time. They are for Relocate.
 func (es *Entries) LiveIn(segment uint64) []Move {
 	x := es.g.log.shares[segment]
 	if x == nil || x.live == 0 || es.Segment(segment).Pinned {
 		return nil
 	}
-	chosen, size := make(map[uint64]bool), int64(0)
+	chosen, size, limit := make(map[uint64]bool), int64(0), es.moveBytes()
 	es.eachBody(x.first, x.last, func(index uint64, _ uint32, bytes int64) {
-		if size < maxMoveBytes && es.g.log.places.get(index).segment() == segment {
+		if size < limit && es.g.log.places.get(index).segment() == segment {
 			chosen[index] = true
 			size += bytes
 		}

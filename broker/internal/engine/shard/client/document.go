@@ -57,6 +57,15 @@ func (d Documents) Hold(conditions []shardrpc.Condition) (all bool, err error) {
 	return all, err
 }
 
+// HasNotices reports whether notices of earlier edits may still be on their way to their queues.
+func (d Documents) HasNotices() (some bool, err error) {
+	err = d.ask(func() error {
+		some = d.Shard.Replica.Delays.HasDue(int64(d.Shard.Group().Applied()))
+		return nil
+	})
+	return some, err
+}
+
 // Keys returns up to limit keys with a prefix, from one on, in their order.
 func (d Documents) Keys(prefix, from string, limit int) (keys []string, err error) {
 	err = d.ask(func() error {
@@ -77,12 +86,21 @@ func (d Documents) Keys(prefix, from string, limit int) (keys []string, err erro
 	return keys, err
 }
 
+// maxWaitingNotices is from how many delayed messages on a writer waits for earlier notices. The limit of delayed messages does not apply to
+// notices, since other clients can use that up for weeks.
+const maxWaitingNotices = 4096
+
 // Edit has the leader carry out an edit, and returns when this node's replica has it. The error may be shardrpc.ErrConflict. After an error
 // with errcode.Unavailable the edit may still take effect.
 func (d Documents) Edit(ctx context.Context, e *shardrpc.Edit) error {
 	st := d.host.store
 	if st.Forwards() && st.FeatureLevel() < feature.Documents {
 		return errcode.Errorf(errcode.Unavailable, "devices and documents need feature level %d: upgrade all members first", feature.Documents)
+	}
+	if len(e.Notices) > 0 && d.host.Delayed() > maxWaitingNotices {
+		if some, _ := d.HasNotices(); some {
+			st.transport().awaitDue(ctx, d.Shard)
+		}
 	}
 	done := make(chan error, 1)
 	st.transport().edit(d, e, func(err error) { done <- err })

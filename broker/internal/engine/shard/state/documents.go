@@ -14,13 +14,14 @@ import (
 type Documents struct {
 	replica *Replica
 	byHost  map[*Host]*keyindex.Index // none is empty
+	stored  map[*Host]int64           // the bytes that their documents take in the log
 }
 
 // AllDocuments stands for every key in Owner.DocumentChanged.
 const AllDocuments = ""
 
 func newDocuments(r *Replica) Documents {
-	return Documents{replica: r, byHost: make(map[*Host]*keyindex.Index)}
+	return Documents{replica: r, byHost: make(map[*Host]*keyindex.Index), stored: make(map[*Host]int64)}
 }
 
 // Get returns the entry of a key; zero if it has none.
@@ -49,22 +50,38 @@ func (ds *Documents) apply(e entry, rec record.Record) bool {
 		ds.byHost[h] = x
 	}
 	length, bytes := x.Len(), x.Bytes()
-	var old keyindex.Entry
+	var old, now keyindex.Entry
 	var had bool
 	if len(r.Value) == 0 {
 		old, had = x.Delete(r.Key)
 	} else {
-		old, had = x.Set(r.Key, keyindex.Entry{Ref: r.Ref(e.index), Expires: r.Expires})
-		ds.replica.addLive(r.Ref(e.index))
+		now = keyindex.Entry{Ref: r.Ref(e.index), Expires: r.Expires}
+		old, had = x.Set(r.Key, now)
+		ds.replica.addLive(now.Ref)
 	}
 	if had {
 		ds.replica.RemoveLive(old.Ref)
 	}
+	ds.countStored(h, int64(now.Ref.Share)-int64(old.Ref.Share))
 	if h.countDocuments(x.Len()-length, x.Bytes()-bytes); x.Len() == 0 {
 		delete(ds.byHost, h)
+		delete(ds.stored, h)
 	}
 	ds.replica.owner.DocumentChanged(h, r.Key)
 	return true
+}
+
+func (ds *Documents) countStored(h *Host, bytes int64) {
+	ds.stored[h] += bytes
+	h.stored.Add(bytes)
+}
+
+// Len returns how many documents the shard has.
+func (ds *Documents) Len() (n int) {
+	for _, x := range ds.byHost {
+		n += x.Len()
+	}
+	return n
 }
 
 func (ds *Documents) capture(c *checkpoint.State) {
@@ -78,7 +95,7 @@ const documentsPerStep = 1 << 14
 
 func (ds *Documents) restore(c *checkpoint.State) error {
 	for _, saved := range c.Documents {
-		h, x, n := ds.replica.hostOf(saved.VirtualHost), saved.Index.Clone(), 0
+		h, x, n, stored := ds.replica.hostOf(saved.VirtualHost), saved.Index.Clone(), 0, int64(0)
 		if x.Len() == 0 {
 			continue
 		}
@@ -89,7 +106,9 @@ func (ds *Documents) restore(c *checkpoint.State) error {
 				ds.replica.owner.CountStep()
 			}
 			ds.replica.addLive(e.Ref)
+			stored += int64(e.Ref.Share)
 		}
+		ds.countStored(h, stored)
 		ds.replica.owner.DocumentChanged(h, AllDocuments)
 	}
 	return nil
@@ -103,7 +122,9 @@ func (ds *Documents) clear(*checkpoint.State) {
 
 func (ds *Documents) forget(h *Host) {
 	x := ds.byHost[h]
+	h.stored.Add(-ds.stored[h])
 	delete(ds.byHost, h)
+	delete(ds.stored, h)
 	h.countDocuments(-x.Len(), -x.Bytes())
 	ds.replica.owner.DocumentChanged(h, AllDocuments)
 }

@@ -24,6 +24,7 @@ type Host struct {
 	delayed   atomic.Int64    // messages that wait for their time
 	backlog   *budget.Account // counts their memory; may be nil
 	documents atomic.Int64
+	stored    atomic.Int64    // their bytes in the logs
 	index     *budget.Account // counts their memory; may be nil
 }
 
@@ -75,6 +76,9 @@ func (h *Host) CheckDelayedMemory(n int64) error {
 
 // Documents returns how many documents there are.
 func (h *Host) Documents() int { return int(h.documents.Load()) }
+
+// DocumentBytes returns how many bytes the documents take in the logs.
+func (h *Host) DocumentBytes() int64 { return h.stored.Load() }
 
 func (h *Host) countDocuments(n int, bytes int64) {
 	h.documents.Add(int64(n))

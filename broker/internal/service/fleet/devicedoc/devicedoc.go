@@ -178,6 +178,7 @@ func (ds *Documents) Delete(ctx context.Context, e Edit) (*Change, error) {
 		if c.Before.Body == nil {
 			return e.errNotFound()
 		}
+		tx.SetEssential()
 		tx.Remove(documents, e.Name)
 		tx.PutUntil(document.Document{Key: document.Key{Collection: deleted, Name: e.Name}, Version: c.Before.Version}, c.Time.Add(memory))
 		return nil

@@ -103,8 +103,8 @@ func (l ledger) jobOf(e *Execution) *Job {
 	if err == nil && (j == nil || j.UID != e.JobUID) { // this node's replica may be behind
 		j, err = l.jobs.Table.Get(l.ctx, e.Job)
 	}
-	if l.Fail(registry.IgnoreAbsence(err)); j == nil {
-		return &Job{ID: e.Job, Document: "{}"}
+	if l.Fail(registry.IgnoreAbsence(err)); j == nil || j.UID != e.JobUID {
+		return &Job{ID: e.Job, Document: "{}", Idle: true}
 	}
 	return j
 }
@@ -118,6 +118,7 @@ func (l ledger) put(id string, e *Execution) {
 	after := slices.DeleteFunc(slices.Clone(before), func(s Summary) bool { return s.Job == id })
 	if l.Mark(history, id, e != nil); e == nil {
 		l.Remove(executionsOf+id, "")
+		l.Remove(forgottenOf+id, "")
 	} else {
 		if e.Version, e.Updated = e.Version+1, l.Now(); e.Status.IsPending() {
 			after = append(after, e.Summary)
@@ -310,20 +311,24 @@ func (js *Jobs) CancelExecution(ctx context.Context, device, id string, force bo
 	})
 }
 
-// DeleteExecution removes an execution. A pending one needs force. The number may be nil.
+// DeleteExecution removes an execution, which the device does not get again. A pending one needs force. The number may be nil.
 func (js *Jobs) DeleteExecution(ctx context.Context, device, id string, number *uint64, force bool) error {
 	if err := registry.CheckName(jobs, id); err != nil {
 		return err
 	}
 	return js.update(ctx, device, func(l ledger) error {
-		switch e := l.get(id); {
+		e := l.get(id)
+		switch {
 		case e == nil || number != nil && *number != e.Number:
 			return errNoExecution(device, id)
 		case e.Status.IsPending() && !force:
 			return errTransition("the execution of job %q on device %q is %s: delete it with force", id, device, e.Status)
 		}
 		l.SetEssential()
-		l.put(id, nil)
+		if l.put(id, nil); !l.jobOf(e).Idle && e.Status != Removed {
+			l.Mark(forgottenOf+id, "", true)
+			l.Mark(history, id, true) // for DeleteAllOf
+		}
 		return nil
 	})
 }
@@ -362,15 +367,16 @@ func (js *Jobs) OfDevice(ctx context.Context, device, after string) iter.Seq2[*E
 }
 
 // DeleteAllOf removes the executions of a device, one by one.
-func (js *Jobs) DeleteAllOf(ctx context.Context, device string) error {
-	for e, err := range js.OfDevice(ctx, device, "") {
-		if err == nil {
-			const force = true
-			err = registry.IgnoreAbsence(js.DeleteExecution(ctx, device, e.Job, nil, force))
-		}
-		if err != nil {
-			return err
-		}
+func (js *Jobs) DeleteAllOf(ctx context.Context, device string) (err error) {
+	for more := true; more && err == nil; {
+		err = js.update(ctx, device, func(l ledger) error {
+			ids := l.Names(history, "", 1)
+			if more = len(ids) > 0; more {
+				l.SetEssential()
+				l.put(ids[0], nil)
+			}
+			return nil
+		})
 	}
-	return nil
+	return err
 }

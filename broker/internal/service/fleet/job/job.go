@@ -83,6 +83,7 @@ const (
 	executionsOf = "execution/" // and the job
 	withStatus   = "status/"    // and JOB/STATUS: an index of executions
 	deadlinesOf  = "deadline/"  // and the job: an index of executions, with the second as the name
+	forgottenOf  = "forgotten/" // and the job: executions that were deleted while the job could give them again
 	history      = "job-of"     // an index of a device's executions, with the job as the name
 	pendingList  = "pending"    // the executions of a device that have not ended
 )
@@ -163,6 +164,9 @@ func (js *Jobs) prepare(ctx context.Context, tx *document.Tx, before, j *Job) er
 	}
 	if before == nil {
 		before = new(Job)
+	}
+	if j.Status == Canceled || j.Status == Deleting {
+		tx.SetEssential()
 	}
 	j.Devices, j.Groups = slices.Compact(slices.Sorted(slices.Values(j.Devices))), slices.Compact(slices.Sorted(slices.Values(j.Groups)))
 	if n := len(j.Devices) + len(j.Groups); n == 0 || n > maxTargets {
@@ -252,14 +256,17 @@ func (js *Jobs) Delete(ctx context.Context, id string, force bool) error {
 
 // want makes a change that the executions must follow.
 func (js *Jobs) want(ctx context.Context, id string, change func(*Job) error) (*Job, error) {
-	j, err := js.Table.Update(ctx, id, func(j *Job) error {
-		j.Wanted, j.Idle = j.Wanted+1, false
-		return change(j)
-	})
+	j, err := js.Table.Update(ctx, id, func(j *Job) error { return cmp.Or(j.want(), change(j)) })
 	if err == nil {
 		js.awaitRunner(ctx, j)
 	}
 	return j, err
+}
+
+// want is a change for document.Table.Update that only asks for a pass.
+func (j *Job) want() error {
+	j.Wanted, j.Idle = j.Wanted+1, false
+	return nil
 }
 
 // awaitRunner waits a little for the executions to follow a change, so that a caller with a small job can rely on them.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 	"strconv"
 	"time"
 
@@ -57,7 +56,9 @@ func (p *pass) run() (err error) {
 	case p.Status == Canceled:
 		p.members, err = nil, p.cancel()
 	case behind || p.Continuous && p.members.Changed():
-		err = p.rollOut()
+		if err = p.rollOut(); err != nil || !p.jobs.o.Store.Leads(p.id) {
+			err = cmp.Or(p.amend(), err)
+		}
 	}
 	if err == nil {
 		err = p.expire()
@@ -112,19 +113,46 @@ func (p *pass) owners(collection string) iter.Seq2[string, error] {
 func (p *pass) end(from, to Status) func(ledger, *Execution) {
 	return func(l ledger, e *Execution) {
 		if e != nil && e.Status == from {
+			if to == Canceled {
+				l.SetEssential()
+			}
 			e.Status, e.Forced = to, from == InProgress && to == Canceled
 			l.put(p.id, e)
 		}
 	}
 }
 
-func (p *pass) deleteAll() error {
-	err := p.each(p.owners(executionsOf+p.id), func(l ledger, _ *Execution) {
-		l.SetEssential()
-		l.put(p.id, nil)
-	})
-	if err != nil {
+// amend follows a rollout that may have overlapped with the pass of another leader, which has canceled or deleted the job meanwhile.
+func (p *pass) amend() error {
+	j, err := p.jobs.Table.Get(p.ctx, p.id)
+	switch {
+	case registry.IgnoreAbsence(err) != nil:
 		return err
+	case j != nil && j.UID == p.UID && j.Status == InProgress:
+		return nil
+	case j != nil && j.UID == p.UID: // its leader makes another pass
+		_, err = p.jobs.Table.Update(p.ctx, p.id, (*Job).want)
+		return registry.IgnoreAbsence(err)
+	}
+	return registry.Each(p.owners(executionsOf+p.id), func(device string) error {
+		return p.jobs.update(p.ctx, device, func(l ledger) error {
+			if e := l.get(p.id); e != nil && e.JobUID == p.UID {
+				l.put(p.id, nil)
+			}
+			return nil
+		})
+	})
+}
+
+func (p *pass) deleteAll() error {
+	for _, collection := range [...]string{executionsOf, forgottenOf} {
+		err := p.each(p.owners(collection+p.id), func(l ledger, _ *Execution) {
+			l.SetEssential()
+			l.put(p.id, nil)
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return registry.IgnoreAbsence(p.jobs.Table.Delete(p.ctx, p.id, func(j *Job) error {
 		if j.UID != p.UID {
@@ -155,7 +183,7 @@ func (p *pass) rollOut() error {
 	}
 	served := without(p.owners(executionsOf+p.id), p.owners(statusIndex(p.id, Removed)))
 	for _, devices := range targets {
-		if err := p.each(without(devices, served), p.enqueue); err != nil {
+		if err := p.each(without(without(devices, served), p.owners(forgottenOf+p.id)), p.enqueue); err != nil {
 			return err
 		}
 	}
@@ -171,7 +199,8 @@ func (p *pass) rollOut() error {
 }
 
 func (p *pass) enqueue(l ledger, former *Execution) {
-	if _, exists := l.Get(p.jobs.o.Registry.Devices.Collection, ""); !exists || former != nil && former.Status != Removed {
+	_, exists := l.Get(p.jobs.o.Registry.Devices.Collection, "")
+	if _, forgotten := l.Get(forgottenOf+p.id, ""); !exists || forgotten || former != nil && former.Status != Removed {
 		return
 	}
 	e := &Execution{Summary: Summary{Job: p.id, Status: Queued, Number: 1, Queued: l.Now()}, Device: l.Owner(), JobUID: p.UID}
@@ -234,7 +263,7 @@ func (p *pass) finish() error {
 
 func listed(names []string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		for name := range slices.Values(names) {
+		for _, name := range names {
 			if !yield(name, nil) {
 				return
 			}

@@ -87,12 +87,25 @@ func WithNewKeys(commonName string, s Status) (c Credential, k Keys, err error) 
 	if err != nil {
 		return c, k, fmt.Errorf("encode a key: %w", err)
 	}
-	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	return withKeys(commonName, s, key.Public(), encodePEM("EC PRIVATE KEY", private))
+}
+
+// WithNewRSAKeys is WithNewKeys for RSA. It takes about a tenth of a second, so it is not for devices to call.
+func WithNewRSAKeys(commonName string, s Status) (Credential, Keys, error) {
+	key, err := rsa.GenerateKey(rand.Reader, minRSABits)
 	if err != nil {
-		return c, k, fmt.Errorf("encode a key: %w", err)
+		return Credential{}, Keys{}, fmt.Errorf("generate a key: %w", err)
 	}
-	c, err = issue(&x509.Certificate{Subject: pkix.Name{CommonName: commonName}}, key.Public(), s)
-	return c, Keys{Public: encodePEM("PUBLIC KEY", public), Private: encodePEM("EC PRIVATE KEY", private)}, err
+	return withKeys(commonName, s, key.Public(), encodePEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(key)))
+}
+
+func withKeys(commonName string, s Status, key crypto.PublicKey, private string) (Credential, Keys, error) {
+	public, err := x509.MarshalPKIXPublicKey(key)
+	if err != nil {
+		return Credential{}, Keys{}, fmt.Errorf("encode a key: %w", err)
+	}
+	c, err := issue(&x509.Certificate{Subject: pkix.Name{CommonName: commonName}}, key, s)
+	return c, Keys{Public: encodePEM("PUBLIC KEY", public), Private: private}, err
 }
 
 func issue(template *x509.Certificate, key crypto.PublicKey, s Status) (Credential, error) {

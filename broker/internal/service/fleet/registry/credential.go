@@ -92,7 +92,7 @@ func (r *Registry) prepareCredential(ctx context.Context, tx *document.Tx, befor
 		return errcode.Errorf(errcode.TooMany, "at most %d devices can share a credential", maxDevices)
 	case c.Exclusive && len(c.Devices) != 1:
 		return Invalid("credential %s cannot be exclusive to one device and also belong to another", c.ID)
-	case old.Status == Active && c.Status != Active || len(c.Policies) < len(old.Policies):
+	case old.Status == Active && c.Status != Active || len(c.Policies) < len(old.Policies) || len(c.Devices) < len(old.Devices):
 		tx.SetEssential()
 	}
 	if err := c.Touch(tx); err != nil {

@@ -40,6 +40,9 @@ func (r *Registry) prepareDevice(ctx context.Context, tx *document.Tx, before, d
 	if d.Version = old.Version; before == nil || d.Type != old.Type || !maps.Equal(d.Attributes, old.Attributes) {
 		d.Version++
 	}
+	if len(d.Groups) < len(old.Groups) || len(d.Credentials) < len(old.Credentials) {
+		tx.SetEssential()
+	}
 	if len(d.Credentials) > maxCredentials {
 		return errcode.Errorf(errcode.TooMany, "a device can have at most %d credentials", maxCredentials)
 	}
@@ -73,10 +76,13 @@ func (r *Registry) DeleteDevice(ctx context.Context, name string, version *uint6
 	if err == nil {
 		err = r.o.OnDelete(ctx, name)
 	}
+	if err == nil {
+		err = r.Devices.Delete(ctx, name, check)
+	}
 	if err != nil {
 		return err
 	}
-	return r.Devices.Delete(ctx, name, check)
+	return r.o.OnDelete(ctx, name) // a job may have reached the device meanwhile
 }
 
 // DevicesOfType yields the devices of a type behind a name.

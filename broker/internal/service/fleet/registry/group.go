@@ -40,6 +40,9 @@ func (r *Registry) prepareGroup(ctx context.Context, tx *document.Tx, before, g 
 	if g.Version = old.Version; before == nil || g.Description != old.Description || !maps.Equal(g.Attributes, old.Attributes) {
 		g.Version++
 	}
+	if len(g.Policies) < len(old.Policies) {
+		tx.SetEssential()
+	}
 	if before != nil && g.Parent != before.Parent {
 		return Invalid("group %q cannot get another parent", g.Name)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -60,6 +61,9 @@ func (r *Registry) preparePolicy(ctx context.Context, tx *document.Tx, before, p
 	if p.Revision(p.Current) == nil {
 		return Invalid("policy %q needs a revision that is in force", p.Name)
 	}
+	if before != nil && p.Current != before.Current {
+		tx.SetEssential() // it may take rights away
+	}
 	p.Revisions = slices.Clone(p.Revisions)
 	for i := range p.Revisions {
 		v := &p.Revisions[i]
@@ -96,7 +100,7 @@ type cachedPolicy struct {
 // maxCachedBytes is the size of the stored policies from which on the cache begins again.
 const maxCachedBytes = 1 << 20
 
-// statementsOf returns the statements in force as this node's replica has them; none if there is no such policy.
+// statementsOf returns the statements in force as this node's replica has them. It refuses the login if there is no such policy.
 func (r *Registry) statementsOf(name string) ([]devicepolicy.Statement, error) {
 	c := &r.policies
 	c.mu.Lock()
@@ -109,7 +113,7 @@ func (r *Registry) statementsOf(name string) ([]devicepolicy.Statement, error) {
 	cached.watch.Add(r.Policies.Key(name))
 	d, found, err := r.o.Store.Peek(r.Policies.Key(name))
 	if !found {
-		return nil, err
+		return nil, cmp.Or(err, auth.Refusal("policy %q is attached and does not exist: create it, or detach it", name))
 	}
 	var p Policy
 	if err := d.Decode(&p); err != nil {

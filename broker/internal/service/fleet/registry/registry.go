@@ -2,6 +2,7 @@
 // these are documents, so a device costs only its keys in memory, and a change of one concerns no other client.
 //
 // A transaction covers one object. References to others are checked when they are added, and one that has lost its object grants nothing.
+// A login with a lost policy is refused, since that policy may have denied something.
 package registry
 
 import (
@@ -35,7 +36,7 @@ type Options struct {
 	Store       *document.Store
 	Changes     *document.Changes // must get the collections for which IsWatched holds
 	Reviews     *Reviews
-	// OnDelete removes whatever else belongs to a device, before the device is deleted.
+	// OnDelete removes whatever else belongs to a device that is deleted.
 	OnDelete func(ctx context.Context, device string) error
 }
 
