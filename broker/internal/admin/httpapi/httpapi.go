@@ -156,7 +156,7 @@ func New(o Options) *Server {
 }
 
 func (s *Server) table() []route {
-	return slices.Concat(s.profileRoutes(), s.managementRoutes(), []route{
+	return slices.Concat(s.profileRoutes(), s.managementRoutes(), s.fleetRoutes(), []route{
 		{http.MethodGet, "/healthz", nothing, nil, s.health},
 		{http.MethodGet, "/readyz", nothing, nil, s.ready},
 		{http.MethodGet, "/v1/openapi.json", nothing, nil, s.openAPI},

@@ -18,9 +18,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -32,6 +34,7 @@ const waitTimeout = 20 * time.Second
 type api struct {
 	*Server
 	hub      *hub.Hub
+	fleets   *fleet.Service
 	url      string
 	problems []string
 	pending  []string
@@ -56,12 +59,14 @@ func newAPIWithoutUsers(t *testing.T) *api {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &api{hub: h}
+	logger := slog.New(slog.DiscardHandler)
+	a := &api{hub: h, fleets: fleet.New(h, logger, nil)}
 	text := func(s string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, s) }) //nolint:errcheck // the client sees
 	}
 	a.Server = New(Options{
-		Hub: h, Version: "1.2.3", Logger: slog.New(slog.DiscardHandler),
+		Hub: h, Version: "1.2.3", Logger: logger,
+		Management: management.New(management.Options{Hub: h, Logger: logger, Version: "1.2.3", Fleets: a.fleets}),
 		Connections: func() []client.ConnectionState {
 			return []client.ConnectionState{{ID: 7, Protocol: "mqtt", User: "ann"}}
 		},

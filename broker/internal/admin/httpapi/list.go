@@ -64,6 +64,7 @@ func listRoute[T any](name string, list func(*management.Caller, management.Quer
 // listPaths are the routes, and the folders of routes, whose responses grow with the number of objects or clients.
 var listPaths = []string{
 	"/v1/list", "/v1/objects", "/v1/queues", "/v1/queue", "/v1/connections", "/v1/definitions", "/api",
+	"/v1/devices", "/v1/credentials", "/v1/device-groups", "/v1/device-policies", "/v1/jobs", "/v1/job", "/v1/executions",
 	"/metrics/queues", "/metrics/per-object", "/metrics/detailed",
 }
 

@@ -19,7 +19,7 @@ func TestManagementNeedsTag(t *testing.T) {
 	a := newAPI(t)
 	a.want(t, object.KindUser, "", "app", object.UserSpec{PasswordHash: passwordHash()})
 	a.want(t, object.KindPermission, "/", "app", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
-	for _, rt := range a.managementRoutes() {
+	for _, rt := range slices.Concat(a.managementRoutes(), a.fleetRoutes()) {
 		for user, want := range map[string]int{"": http.StatusUnauthorized, "app": http.StatusForbidden} {
 			if status, body := a.call(t, rt.method, rt.path, user, "application/json", "{}"); status != want && rt.need != nothing {
 				t.Errorf("%s %s as %q: %d %s, want %d", rt.method, rt.path, user, status, body, want)
@@ -124,6 +124,12 @@ func TestManagementSchemas(t *testing.T) {
 		"QueuedMessages": client.QueuedMessages{}, "CancelRequest": client.CancelRequest{}, "DeferredRequest": client.DeferredRequest{},
 		"RenewRequest": client.RenewRequest{}, "Renewed": client.Renewed{}, "SettleRequest": client.SettleRequest{}, "Settled": client.Settled{},
 		"Groups": client.Groups{}, "GroupState": client.GroupState{},
+		"DevicePage": client.FleetPage[client.Device]{}, "NewDevice": client.NewDevice{}, "CreatedDevice": client.CreatedDevice{}, "DeviceChange": client.DeviceChange{},
+		"DeviceCredentialPage": client.FleetPage[client.DeviceCredential]{}, "CredentialChange": client.CredentialChange{},
+		"DeviceGroupPage": client.FleetPage[client.DeviceGroup]{}, "DeviceGroupChange": client.DeviceGroupChange{},
+		"DevicePolicyPage": client.FleetPage[client.DevicePolicy]{}, "DevicePolicySpec": client.DevicePolicySpec{},
+		"Document": client.Document{}, "DocumentNames": client.DocumentNames{}, "JobPage": client.FleetPage[client.Job]{}, "JobSpec": client.JobSpec{},
+		"JobCancellation": client.JobCancellation{}, "ExecutionPage": client.FleetPage[client.Execution]{},
 	} {
 		compare(name, reflect.TypeOf(value), document.Components.Schemas[name])
 	}

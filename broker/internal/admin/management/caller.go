@@ -54,7 +54,7 @@ type Caller struct {
 func Observer() *Caller { return &Caller{} }
 
 // Local returns an administrator without a user, for a peer whom the operating system has identified as the broker's own user.
-// It may change the catalogue, and has no permission in any virtual host.
+// It may change the catalogue and the fleets, and has no permission in any virtual host.
 func Local() *Caller { return &Caller{local: true} }
 
 // Authenticate identifies a user, whatever its tags. Its errors, and the delay after wrong passwords, are those of

@@ -156,13 +156,15 @@ func (s *Service) report() report {
 	return r
 }
 
-// A peerRequest is a request to the other nodes, as JSON: for their reports, for their links, or else to close connections.
+// A peerRequest is a request to the other nodes, as JSON: for their reports, for their links, for their devices, or else to close connections.
 type peerRequest struct {
 	closeRequest
 	Report bool `json:"report,omitempty"`
 	Links  bool `json:"links,omitempty"`
 	// Consumed asks whether a queue has consumers that want messages from its upstreams.
 	Consumed object.Key `json:"consumed,omitzero"`
+	// Presence asks for the connections of some devices.
+	Presence *presenceRequest `json:"presence,omitempty"`
 }
 
 // ServePeers responds to the management services of the other nodes, until ctx ends. A single node returns at once.
@@ -173,6 +175,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 		case json.Unmarshal(request, &r) != nil:
 		case r.Report:
 			response, _ = json.Marshal(s.report())
+		case r.Presence != nil:
+			response, _ = json.Marshal(s.Cluster.presenceHere(r.Presence))
 		case r.Links:
 			response, _ = json.Marshal(s.options.Links())
 		case r.Consumed.Name != "":

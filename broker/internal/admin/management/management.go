@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 )
 
 // Options configure New. Hub and Logger are needed.
@@ -26,6 +27,8 @@ type Options struct {
 	Connections func() []endpoint.Inspectable
 	// Links returns the status of the links that this node runs, without their specs.
 	Links func() []client.Link
+	// Fleets has the devices of all virtual hosts; nil is none.
+	Fleets *fleet.Service
 	// Node returns the resources that the hub does not know: listeners, files, disk, and the limit of the process's memory.
 	Node func() client.Node
 	// Memory returns the resident bytes of the process.
