@@ -38,11 +38,13 @@ func turnstone(stdin string, stdout, stderr io.Writer, args ...string) int {
 type scenario struct {
 	*process
 	url, dir, stdin string
+	credentials     []string // the IDs that commands have printed, which scenarios call $ID1, $ID2 and so on
+	token           string   // the last one that a command has printed
 }
 
-func newScenario(t *testing.T) *scenario {
+func newScenario(t *testing.T, flags ...string) *scenario {
 	s := &scenario{dir: t.TempDir()}
-	s.process = start(t, "--data", t.TempDir(), "--listen", anyHTTP, "--listen", "amqp://127.0.0.1:0", "--listen", "mqtt://127.0.0.1:0")
+	s.process = start(t, append([]string{"--data", t.TempDir(), "--listen", anyHTTP, "--listen", "amqp://127.0.0.1:0", "--listen", "mqtt://127.0.0.1:0"}, flags...)...)
 	s.url = "http://" + s.address("http")
 	for _, name := range []string{"USER", "PASSWORD", "CA", "CONTEXT"} {
 		t.Setenv("TURNSTONE_"+name, "")
@@ -95,6 +97,9 @@ func TestManagementScenarios(t *testing.T) {
 var word = regexp.MustCompile(`"(\\.|[^"\\])*"|\S+`)
 
 func (s *scenario) words(line string) []string {
+	for i, id := range s.credentials {
+		line = strings.ReplaceAll(line, "$ID"+strconv.Itoa(i+1), id)
+	}
 	words := word.FindAllString(strings.NewReplacer("$URL", s.url, "$DIR", s.dir).Replace(line), -1)
 	for i, w := range words {
 		if plain, err := strconv.Unquote(w); err == nil {
@@ -120,7 +125,25 @@ func (s *scenario) run(args []string) string {
 	if code != 0 {
 		fmt.Fprintf(&out, "[exit %d]\n", code)
 	}
-	return varying.ReplaceAllString(strings.NewReplacer(s.url, "URL", s.dir, "DIR").Replace(out.String()), "$1$2…")
+	return varying.ReplaceAllString(strings.NewReplacer(s.url, "URL", s.dir, "DIR").Replace(s.nameCredentials(out.String())), "$1$2…")
+}
+
+var credential = regexp.MustCompile(`\b[0-9a-f]{64}\b|tsd_\w+|(?s:-----BEGIN CERTIFICATE-----\n.*?-----END CERTIFICATE-----)`)
+
+// nameCredentials replaces the IDs of credentials, tokens and certificates, which are random.
+func (s *scenario) nameCredentials(text string) string {
+	return credential.ReplaceAllStringFunc(text, func(found string) string {
+		switch {
+		case strings.HasPrefix(found, "-"):
+			return "CERTIFICATE"
+		case strings.HasPrefix(found, "tsd_"):
+			s.token = found
+			return "TOKEN"
+		case !slices.Contains(s.credentials, found):
+			s.credentials = append(s.credentials, found)
+		}
+		return "ID" + strconv.Itoa(slices.Index(s.credentials, found)+1)
+	})
 }
 
 func (s *scenario) prepare(args []string) {
