@@ -108,7 +108,7 @@ func TestDeviceStateInACluster(t *testing.T) {
 	if _, err := connectDevice(t, address, "pump", created.Credential.Token); err != nil {
 		t.Fatal(err)
 	}
-	if d := awaitState(t, b.api("guest", "guest"), "pump", client.DeviceConnected); d.Connections[0].Node != "c" {
+	if d := awaitState(t, b.api("guest", "guest"), "pump", client.DeviceConnected); d.Connections[0].Node != "turnstone@c" {
 		t.Errorf("connections: %+v", d.Connections)
 	}
 	a.expect(0, "pump   connected", "devices")

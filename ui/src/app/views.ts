@@ -13,6 +13,10 @@ import { Connections } from "../views/connections/Connections";
 import { Exchange } from "../views/exchanges/Exchange";
 import { Exchanges } from "../views/exchanges/Exchanges";
 import { Routes } from "../views/exchanges/Routes";
+import { Device } from "../views/fleet/Device";
+import { Devices } from "../views/fleet/Devices";
+import { Job } from "../views/fleet/Job";
+import { Jobs } from "../views/fleet/Jobs";
 import { Link } from "../views/links/Link";
 import { Links } from "../views/links/Links";
 import { Live } from "../views/mqtt/Live";
@@ -53,6 +57,10 @@ export const views: View[] = [
   { id: "session", title: "Session", component: Session, parent: "sessions" },
   { id: "retained", title: "Retained messages", component: Retained, group: "MQTT" },
   { id: "live", title: "Live view", component: Live, group: "MQTT" },
+  { id: "devices", title: "Devices", component: Devices, group: "Fleet" },
+  { id: "device", title: "Device", component: Device, parent: "devices" },
+  { id: "jobs", title: "Jobs", component: Jobs, group: "Fleet" },
+  { id: "job", title: "Job", component: Job, parent: "jobs" },
   { id: "users", title: "Users", component: Users, group: "Administration" },
   { id: "user", title: "User", component: User, parent: "users" },
   { id: "roles", title: "Roles", component: Roles, group: "Administration", tags: ["monitoring"] },

@@ -64,7 +64,7 @@ export function List<Row>({ load, inputs = [], children, ...table }: Props<Row>)
   );
 }
 
-function Search({ label, value }: { label: string; value: string }) {
+export function Search({ label, value }: { label: string; value: string }) {
   const [typed, setTyped] = useState<string>(); // until the route has it
   useEffect(() => {
     if (typed === undefined) return;

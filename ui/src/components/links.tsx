@@ -32,6 +32,22 @@ export function SessionLink({ vhost, name }: Named) {
   );
 }
 
+export function DeviceLink({ vhost, name }: Named) {
+  return (
+    <a href={href("device", { vhost, name })}>
+      <Text value={name} />
+    </a>
+  );
+}
+
+export function JobLink({ vhost, name }: Named) {
+  return (
+    <a href={href("job", { vhost, name })}>
+      <Text value={name} />
+    </a>
+  );
+}
+
 export function ConnectionLink({ id, label }: { id: number; label: string }) {
   return (
     <a href={href("connection", { id })}>

@@ -36,3 +36,30 @@ function roundOutsideTables(value: unknown): unknown {
     Object.entries(value).map(([name, field]) => [name, tables.has(name) ? field : roundOutsideTables(field)]),
   );
 }
+
+/** A string, a punctuation mark, or a number or literal. */
+const token = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
+
+const opens = (part?: string) => part === "{" || part === "[";
+const closes = (part?: string) => part === "}" || part === "]";
+
+/** memberText returns a member of a JSON object as indented text. It converts no number, so all keep their digits in every browser. */
+export function memberText(json: string, name: string): string {
+  const parts: string[] = json.match(token) ?? [];
+  let depth = 0;
+  const at = parts.findIndex((part, i) => {
+    depth += Number(opens(part)) - Number(closes(part));
+    return depth === 1 && part === JSON.stringify(name) && parts[i + 1] === ":";
+  });
+  let text = "";
+  depth = 0;
+  for (let i = at + 2; at >= 0 && i < parts.length && (text === "" || depth > 0); i++) {
+    const part = parts[i]!;
+    const before = parts[i - 1];
+    if (closes(part)) depth--;
+    if (text !== "" && (before === "," || opens(before) !== closes(part))) text += `\n${"  ".repeat(depth)}`;
+    text += part === ":" ? ": " : part.startsWith('"') ? JSON.stringify(JSON.parse(part)) : part;
+    if (opens(part)) depth++;
+  }
+  return text;
+}

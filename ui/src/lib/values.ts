@@ -43,6 +43,17 @@ export class Values {
     return value as Record<string, unknown> | undefined;
   }
 
+  /** objectText returns a JSON object as it was typed, so that its numbers keep their digits. */
+  objectText(field: string): string {
+    if (this.object(field) === undefined) throw new Error(`${this.label(field)}: write a JSON object, such as {}.`);
+    return this.text(field).trim();
+  }
+
+  /** words returns the names in a field that separates them by white space. */
+  words(field: string): string[] {
+    return this.text(field).match(/\S+/g) ?? [];
+  }
+
   /** array returns a JSON array, or undefined for an empty field. The broker checks its items. */
   array<Item>(field: string): Item[] | undefined {
     const value = this.json(field);

@@ -3,5 +3,6 @@ import "./login.js";
 import "./provider.js";
 import "./messaging.js";
 import "./clients.js";
+import "./fleet.js";
 import "./administration.js";
 import "./views.js";

@@ -1,12 +1,20 @@
 // Every view in light and dark: accessibility, width on a phone, and optionally screenshots.
 import assert from "node:assert/strict";
 import axe from "axe-core";
-import { apply, list } from "./broker.js";
+import { apply, call, list } from "./broker.js";
 import { scenario, Tab } from "./tab.js";
 
 const folder = process.env.SCREENSHOTS;
 const desktop = { width: 1440, height: 900 };
 const phone = { width: 390, height: 844 };
+
+/** addFleet creates a device with a credential, a document and a job, unless it exists. */
+async function addFleet() {
+  if (await call("device", { name: "boiler" })) return;
+  await call("device", { name: "boiler" }, { attributes: { site: "north" }, credential: { from: "keys" } });
+  await call("document", { device: "boiler" }, { desired: { celsius: 60 }, reported: { celsius: 58.5 } });
+  await call("job", { name: "calibrate" }, { devices: ["boiler"], document: { operation: "calibrate" } });
+}
 
 /** views has the steps that bring each view into a typical state. */
 const views = {
@@ -41,6 +49,16 @@ const views = {
     await tab.button("Start").click();
     await tab.row("plant/").nth(3).waitFor();
     await tab.button("Stop").click();
+  },
+  devices: (tab) => tab.go("devices"),
+  async device(tab) {
+    await addFleet();
+    await tab.go("device", { vhost: "/", name: "boiler" });
+  },
+  jobs: (tab) => tab.go("jobs"),
+  async job(tab) {
+    await addFleet();
+    await tab.go("job", { vhost: "/", name: "calibrate" });
   },
   users: (tab) => tab.go("users"),
   user: (tab) => tab.go("user", { name: "viewer" }),
