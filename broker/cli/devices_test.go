@@ -3,6 +3,7 @@ package cli
 import (
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -112,4 +113,12 @@ func TestDeviceStateInACluster(t *testing.T) {
 		t.Errorf("connections: %+v", d.Connections)
 	}
 	a.expect(0, "pump   connected", "devices")
+	c.kill()
+	poll(t, func() error { // the state is unknown for as long as the others wait for the member
+		d, err := a.api("guest", "guest").Device(t.Context(), "", "pump")
+		if d.State == client.DeviceConnected {
+			return errors.New("the device is still connected")
+		}
+		return err
+	})
 }

@@ -19,11 +19,13 @@ var credentialTable = layout[client.DeviceCredential]{
 	row: func(c client.DeviceCredential) []any { return []any{c.ID, c.Kind, c.Status, c.Devices, c.Policies} },
 }
 
+func byHolder(set *pflag.FlagSet, q *client.FleetQuery) {
+	set.StringVar(&q.Device, "device", "", "only the credentials of `DEVICE`")
+	set.StringVar(&q.Policy, "policy", "", "only the credentials with `POLICY`")
+}
+
 func credentials() verb {
-	list := &fleetList[client.DeviceCredential]{layout: credentialTable, noun: "credentials", from: (*client.Client).ListCredentials, filters: func(set *pflag.FlagSet, q *client.FleetQuery) {
-		set.StringVar(&q.Device, "device", "", "only the credentials of `DEVICE`")
-		set.StringVar(&q.Policy, "policy", "", "only the credentials with `POLICY`")
-	}}
+	list := &fleetList[client.DeviceCredential]{layout: credentialTable, noun: "credentials", from: (*client.Client).ListCredentials, filters: byHolder}
 	return subject("credentials", "List, add, change and delete the tokens and certificates of devices", list.verb(),
 		showCredential(), addCredential(), setCredential(), attachCredential(), detachCredential(), deleteCredentials())
 }

@@ -25,11 +25,13 @@ var deviceConnectionTable = layout[client.DeviceConnection]{
 
 var deviceNames = pager[client.Device]((*client.Client).ListDevices).names(func(d client.Device) string { return d.Name })
 
+func byPrefixAndGroup(set *pflag.FlagSet, q *client.FleetQuery) {
+	byPrefix(set, q)
+	set.StringVar(&q.Group, "group", "", "only the devices of `GROUP` itself")
+}
+
 func devices() verb {
-	list := &fleetList[client.Device]{layout: deviceTable, noun: "devices", from: (*client.Client).ListDevices, filters: func(set *pflag.FlagSet, q *client.FleetQuery) {
-		byPrefix(set, q)
-		set.StringVar(&q.Group, "group", "", "only the devices of `GROUP` itself")
-	}}
+	list := &fleetList[client.Device]{layout: deviceTable, noun: "devices", from: (*client.Client).ListDevices, filters: byPrefixAndGroup}
 	return subject("devices", "List, show, add, change and delete devices", list.verb(), showDevice(), addDevice(), setDevice(), deleteDevices())
 }
 

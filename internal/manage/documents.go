@@ -16,7 +16,7 @@ func documents() verb {
 	s := subject("documents", "List, read, change and delete the documents of a device", list, getDocument(),
 		writeDocument("merge", "Merge an object into a document; a null removes its member", (*client.Client).MergeDocument),
 		writeDocument("replace", "Replace a document", (*client.Client).ReplaceDocument), deleteDocument())
-	s.below[len(s.below)-1].use, s.complete = list.use, nil
+	s.below[len(s.below)-1].use, s.complete = list.use, nil // this list alone has an argument, so it is not the default
 	return s
 }
 
@@ -91,7 +91,10 @@ func getDocument() verb {
 	}
 }
 
-func writeDocument(name, short string, write func(*client.Client, context.Context, client.DocumentKey, json.RawMessage, *uint64) (client.Document, error)) verb {
+// A documentWriter is the method of the client that merges or replaces.
+type documentWriter func(*client.Client, context.Context, client.DocumentKey, json.RawMessage, *uint64) (client.Document, error)
+
+func writeDocument(name, short string, write documentWriter) verb {
 	var f documentFlags
 	var file string
 	return verb{

@@ -91,11 +91,13 @@ func addJob() verb {
 	}
 }
 
+func byStatusOrDevice(set *pflag.FlagSet, q *client.FleetQuery) {
+	set.Var(OneOf(&q.Status, client.ExecutionStatuses()...), "status", "only the job's executions with `STATUS`: "+strings.Join(client.ExecutionStatuses(), ", "))
+	set.StringVar(&q.Device, "device", "", "the executions of `DEVICE`, instead of a job's; --after then takes a job")
+}
+
 func listExecutions() verb {
-	list := &fleetList[client.Execution]{layout: executionTable, noun: "executions", from: (*client.Client).ListExecutions, filters: func(set *pflag.FlagSet, q *client.FleetQuery) {
-		set.Var(OneOf(&q.Status, client.ExecutionStatuses()...), "status", "only the job's executions with `STATUS`: "+strings.Join(client.ExecutionStatuses(), ", "))
-		set.StringVar(&q.Device, "device", "", "the executions of `DEVICE`, instead of a job's; --after then takes a job")
-	}}
+	list := &fleetList[client.Execution]{layout: executionTable, noun: "executions", from: (*client.Client).ListExecutions, filters: byStatusOrDevice}
 	v := list.verb()
 	v.use, v.short, v.complete = "executions [JOB]", "List the executions of a job or of a device", []completer{jobNames}
 	v.run = func(ctx context.Context, c *call, args []string) error {

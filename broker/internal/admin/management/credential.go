@@ -96,7 +96,8 @@ func issue(device string, n client.NewCredential) (c registry.Credential, secret
 		c, keys, err = registry.WithNewKeys(cmp.Or(device, "Turnstone device"), status)
 		secret.PrivateKey = keys.Private
 	default:
-		err = registry.Invalid("from must be %s or %s without pem, or %s or %s with it", client.FromNewToken, client.FromNewKeys, client.FromSigningRequest, client.FromCertificate)
+		err = registry.Invalid("from must be %s or %s without pem, or %s or %s with it",
+			client.FromNewToken, client.FromNewKeys, client.FromSigningRequest, client.FromCertificate)
 	}
 	c.Policies = n.Policies
 	return c, secret, err
