@@ -277,6 +277,10 @@ type Limits struct {
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	DelayedMessages *int64 `json:"delayedMessages,omitempty"`
+	// DocumentBytes of the devices, documents and jobs of one virtual host; unset, 8 GiB.
+	// +kubebuilder:validation:Minimum=1
+	// +optional
+	DocumentBytes *int64 `json:"documentBytes,omitempty"`
 	// MemoryBudgetBytes is all memory that clients can cause on a node; unset, half of the memory that resources.limits allows the
 	// broker's container. Beyond their share of it, clients are blocked or refused.
 	// +kubebuilder:validation:Minimum=1

@@ -292,7 +292,7 @@ type Limits struct {
 	TableEntries          int   `json:"tableEntries,omitempty"`          // entries of an AMQP table or array
 	RetainedMessages      int   `json:"retainedMessages,omitempty"`      // retained messages of a virtual host
 	DelayedMessages       int   `json:"delayedMessages,omitempty"`       // delayed messages of a virtual host
-	DocumentBytes         int64 `json:"documentBytes,omitempty"`         // stored bytes of a virtual host's devices, documents and jobs
+	DocumentBytes         int64 `json:"documentBytes,omitempty"`         // stored bytes of a virtual host's devices, documents and jobs. The default is 8 GiB
 	BodyCacheBytes        int64 `json:"bodyCacheBytes,omitempty"`        // memory for the bodies of durable messages, up to an eighth of memoryBudgetBytes
 	MemoryBudgetBytes     int64 `json:"memoryBudgetBytes,omitempty"`     // all memory that clients can cause. Beyond their share of it they are blocked or refused. The default is half of the memory of the container or machine, and at least five quarters of memoryBytes
 	MemoryBytes           int64 `json:"memoryBytes,omitempty"`           // memory for transient messages. Publishers are blocked beyond it. The default is 40 % of the memory of the container, where that is limited
@@ -404,7 +404,6 @@ func Default() Config {
 			TableEntries:          4096,
 			RetainedMessages:      1_000_000,
 			DelayedMessages:       1_000_000,
-			DocumentBytes:         8 << 30,
 			BodyCacheBytes:        64 << 20,
 			MemoryBytes:           512 << 20,
 			ShardInboxBytes:       16 << 20,

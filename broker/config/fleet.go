@@ -120,3 +120,9 @@ func (c *Config) validateFleets(errs *problems) {
 	speaks := func(f Fleet) bool { return f.Dialect == DialectAWSIoT }
 	errs.addIf(c.Dialect == DialectAWSIoT && !slices.ContainsFunc(c.AllFleets(), speaks), "dialect: aws-iot needs a fleet with that dialect, or no fleets at all")
 }
+
+// DocumentLimit returns DocumentBytes or its default. Default leaves the key unset, since brokers without fleets would refuse it.
+func (l *Limits) DocumentLimit() int64 {
+	const usual = 8 << 30
+	return cmp.Or(l.DocumentBytes, usual)
+}

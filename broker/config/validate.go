@@ -141,8 +141,8 @@ func (c Config) Validate() error {
 	errs.check("limits.rates.user.", c.Limits.Rates.User.Check())
 	oneOf("limits.rates.onExcess", string(c.Limits.Rates.OnExcess), string(object.SlowDown), string(object.Drop), string(object.Disconnect))
 	for _, l := range appendLeaves(nil, reflect.ValueOf(c.Limits), "limits.", false) {
-		derived := l.Name == "limits.memoryBudgetBytes" && c.Limits.MemoryBudgetBytes == 0
-		if l.value.CanInt() && l.value.Int() <= 0 && !derived {
+		mayBeUnset := l.Name == "limits.memoryBudgetBytes" || l.Name == "limits.documentBytes"
+		if l.value.CanInt() && (l.value.Int() < 0 || l.value.Int() == 0 && !mayBeUnset) {
 			wrong("%s: must be greater than 0", l.Name)
 		}
 	}

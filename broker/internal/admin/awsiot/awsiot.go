@@ -84,7 +84,7 @@ func (d *Dialect) Resolve(topic string) (dialect.Service, error) {
 		if err != nil {
 			return err
 		}
-		return serve(ctx, topicRequest{r, topic, f})
+		return f.Serve(ctx, len(r.Payload), func() error { return serve(ctx, topicRequest{r, topic, f}) })
 	}, nil
 }
 

@@ -155,7 +155,11 @@ func (r *Request) serve(w http.ResponseWriter) (err error) {
 	if r.Fleet, err = r.handler.Fleets.In(r.From.VirtualHost); err != nil {
 		return err
 	}
-	response, err := r.dialect.Serve(r)
+	var response Response
+	err = r.Fleet.Serve(r.Context(), len(r.Content), func() (err error) {
+		response, err = r.dialect.Serve(r)
+		return err
+	})
 	if errcode.CodeOf(err) == errcode.Refused && r.handler.Audit.TakesRefusal(r.From.Peer) {
 		r.Actor.Refusal("operation refused", err, "vhost", r.From.VirtualHost)
 	}

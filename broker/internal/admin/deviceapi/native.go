@@ -145,12 +145,14 @@ func (n *Native) Resolve(topic string) (dialect.Service, error) {
 		if err != nil {
 			return err
 		}
-		result, err := c.make(ctx, f, r.Payload)
-		if IsUndecided(err) {
-			return err
-		}
-		r.Respond(topic+responseSuffix, result.with(err))
-		return nil
+		return f.Serve(ctx, len(r.Payload), func() error {
+			result, err := c.make(ctx, f, r.Payload)
+			if IsUndecided(err) {
+				return err
+			}
+			r.Respond(topic+responseSuffix, result.with(err))
+			return nil
+		})
 	}, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
@@ -18,8 +20,12 @@ import (
 type Store struct {
 	host    *publish.Host
 	totals  *Totals
-	writers syncs.KeyLocks // by owner: the transactions of one node do not conflict with each other
+	writers syncs.KeyLocks      // by owner: the transactions of one node do not conflict with each other
+	large   *semaphore.Weighted // a small request can cause a large transaction, on each of many connections
 }
+
+// maxLarge is how many large transactions of a virtual host a node has on their way.
+const maxLarge = 16
 
 // Totals count the transactions of a node since its start.
 type Totals struct {
@@ -28,7 +34,9 @@ type Totals struct {
 }
 
 // NewStore returns the store of a virtual host.
-func NewStore(host *publish.Host, totals *Totals) *Store { return &Store{host: host, totals: totals} }
+func NewStore(host *publish.Host, totals *Totals) *Store {
+	return &Store{host: host, totals: totals, large: semaphore.NewWeighted(maxLarge)}
+}
 
 // Len returns how many documents this node's replicas have, in all collections.
 func (s *Store) Len() int { return s.host.State.Documents() }
@@ -63,12 +71,28 @@ func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx
 	if err := s.host.AwaitLease(ctx.Done()); err != nil { // for the routes of notices
 		return err
 	}
+	var hasTurn bool
+	defer func() {
+		if hasTurn {
+			s.large.Release(1)
+		}
+	}()
 	for ; ctx.Err() == nil; current = true {
-		tx := s.begin(ctx, owner)
+		tx := &Tx{ctx: ctx, store: s, shard: s.host.State.DocumentsOf(owner), owner: owner, now: s.host.Node.Now()}
 		if current {
 			tx.catchUp()
 		}
-		err := tx.finish(fn(tx))
+		outcome := fn(tx)
+		if outcome == nil && !hasTurn && tx.needsTurn() {
+			if hasTurn = s.large.TryAcquire(1); !hasTurn {
+				hasTurn = s.large.Acquire(ctx, 1) == nil // the attempt is dropped, so that it holds no memory meanwhile
+				continue
+			}
+		}
+		err := tx.finish(outcome)
+		if err == nil && tx.onSuccess != nil {
+			tx.onSuccess()
+		}
 		if !errors.Is(err, shardrpc.ErrConflict) {
 			return err
 		}
@@ -79,22 +103,15 @@ func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx
 	return errcode.Errorf(errcode.Unavailable, "the documents of %q are too busy, or their shard does not respond: try again", owner)
 }
 
-// Publish is Tx.Notify without a transaction. The message follows the notices of the owner's changes that this node has made or read.
+// Publish is Tx.Notify without a change. The message follows the notices of the owner's changes that this node has made or read.
 func (s *Store) Publish(ctx context.Context, owner, topic string, payload func() []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
 	defer cancel()
-	if err := s.host.AwaitLease(ctx.Done()); err != nil {
-		return err
-	}
-	tx := s.begin(ctx, owner)
-	if tx.Notify(topic, payload); len(tx.edit.Notices) == 0 {
+	const current = false // it reads nothing
+	return s.run(ctx, owner, current, func(tx *Tx) error {
+		tx.Notify(topic, payload)
 		return nil
-	}
-	return tx.publish()
-}
-
-func (s *Store) begin(ctx context.Context, owner string) *Tx {
-	return &Tx{ctx: ctx, store: s, shard: s.host.State.DocumentsOf(owner), owner: owner, now: s.host.Node.Now()}
+	})
 }
 
 // CatchUp waits until Peek sees all that was committed before the call.

@@ -23,10 +23,11 @@ type Tx struct {
 	current bool // the replica has caught up
 	err     error
 
-	seen  map[Key]*entry
-	edit  shardrpc.Edit
-	added int64 // bytes of new keys
-	grown int64 // bytes by which the documents grow
+	seen      map[Key]*entry
+	edit      shardrpc.Edit
+	added     int64 // bytes of new keys
+	grown     int64 // bytes by which the documents grow
+	onSuccess func()
 }
 
 // An entry is a document as the transaction has it.
@@ -182,6 +183,12 @@ func (tx *Tx) Notify(topic string, payload func() []byte) {
 // SetEssential has the changes stored also while the disk or the memory is short. It is for changes that take a right away or make room.
 func (tx *Tx) SetEssential() { tx.edit.Essential = true }
 
+// OnSuccess sets a function that is called if this attempt succeeds. A large result that is passed on by it takes no memory between attempts.
+func (tx *Tx) OnSuccess(fn func()) { tx.onSuccess = fn }
+
+// needsTurn reports whether the attempt has to be one of the store's few large ones.
+func (tx *Tx) needsTurn() bool { return tx.err == nil && !tx.edit.Essential && tx.edit.IsLarge() }
+
 // finish ends an attempt whose function has returned an outcome. The error is shardrpc.ErrConflict if another attempt is needed.
 func (tx *Tx) finish(outcome error) error {
 	switch {
@@ -189,7 +196,7 @@ func (tx *Tx) finish(outcome error) error {
 		return tx.err
 	case outcome == nil && len(tx.edit.Writes) > 0:
 		return tx.commit()
-	case !tx.current && tx.shard.Shard.Store().Forwards():
+	case !tx.current && len(tx.edit.Conditions) > 0 && tx.shard.Shard.Store().Forwards():
 		return shardrpc.ErrConflict // no leader has checked what it has read
 	}
 	if len(tx.edit.Conditions) > 1 {
@@ -217,7 +224,7 @@ func (tx *Tx) publish() error {
 // admit returns an error if the virtual host has no room for the changes, and waits for room for the notices.
 func (tx *Tx) admit() error {
 	h := tx.store.host
-	if limit := h.Node.Limits().DocumentBytes; tx.grown > 0 && h.State.DocumentBytes()+tx.grown > limit {
+	if limit := h.Node.Limits().DocumentLimit(); tx.grown > 0 && h.State.DocumentBytes()+tx.grown > limit {
 		return errcode.Errorf(errcode.TooMany, "the documents of vhost '%s' would exceed the %d bytes that limits.documentBytes allows", h.Name(), limit)
 	}
 	if tx.added > 0 {

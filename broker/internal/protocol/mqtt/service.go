@@ -13,8 +13,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
-// request has the service of a route carry out a message. The reader waits meanwhile. So a client's requests keep their order and take no
-// memory, and an acknowledged request has taken effect.
+// request has the service of a route carry out a message. The reader waits meanwhile. So a client's requests keep their order and do not
+// pile up, and an acknowledged request has taken effect.
 func (in *incoming) request(route *hub.Route, p *packet.Publish, m *message.Message, wait time.Duration) (routed int, err error) {
 	if wait > 0 || p.QoS == 2 {
 		return 0, errcode.Errorf(errcode.Invalid, "a request to '%s' needs QoS 0 or 1, and cannot be delayed", route.Key)

@@ -15,6 +15,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -36,6 +39,31 @@ type Fleet struct {
 	Registry  *registry.Registry
 	Documents *devicedoc.Documents
 	Jobs      *job.Jobs
+
+	work *semaphore.Weighted // the bytes of the large requests that are being served
+}
+
+const (
+	// maxWorkBytes bounds the large requests that a node serves at a time for a fleet, and largeRequest is the size from which one counts.
+	maxWorkBytes = 1 << 20
+	largeRequest = 4 << 10
+)
+
+// Serve calls a function that serves a client's request of a size. Large requests wait for their turn: their JSON takes so long to parse and
+// merge that hundreds of them would keep all other clients from the processors.
+func (f *Fleet) Serve(ctx context.Context, size int, serve func() error) error {
+	if size < largeRequest {
+		return serve()
+	}
+	const patience = 10 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	weight := min(int64(size), maxWorkBytes)
+	if err := f.work.Acquire(ctx, weight); err != nil {
+		return errcode.Errorf(errcode.Unavailable, "vhost '%s' gets too many large requests about devices: try again", f.Host.Name())
+	}
+	defer f.work.Release(weight)
+	return serve()
 }
 
 // A Dialect is the topics of a fleet.
@@ -137,7 +165,7 @@ func (s *Service) Of(v *hub.VirtualHost) *Fleet {
 
 func (s *Service) newFleet(v *hub.VirtualHost) *Fleet {
 	store, d := v.Documents(), s.dialects[v.Name()]
-	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: d}}
+	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: d}, work: semaphore.NewWeighted(maxWorkBytes)}
 	f.Registry = registry.New(registry.Options{VirtualHost: v.Name(), Store: store, Changes: s.changes, Reviews: s.Reviews, OnDelete: f.clear})
 	f.Jobs = job.New(job.Options{VirtualHost: v.Name(), Store: store, Registry: f.Registry, Changes: s.changes, Changed: &s.jobChanged, Notifier: d})
 	return f

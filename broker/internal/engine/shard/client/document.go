@@ -86,8 +86,8 @@ func (d Documents) Keys(prefix, from string, limit int) (keys []string, err erro
 	return keys, err
 }
 
-// maxWaitingNotices is from how many delayed messages on a writer waits for earlier notices. The limit of delayed messages does not apply to
-// notices, since other clients can use that up for weeks.
+// maxWaitingNotices is from how many delayed messages on a writer waits for earlier notices, as a large edit always does. The limit of
+// delayed messages does not apply to notices, since other clients can use that up for weeks.
 const maxWaitingNotices = 4096
 
 // Edit has the leader carry out an edit, and returns when this node's replica has it. The error may be shardrpc.ErrConflict. After an error
@@ -97,7 +97,7 @@ func (d Documents) Edit(ctx context.Context, e *shardrpc.Edit) error {
 	if st.Forwards() && st.FeatureLevel() < feature.Documents {
 		return errcode.Errorf(errcode.Unavailable, "devices and documents need feature level %d: upgrade all members first", feature.Documents)
 	}
-	if len(e.Notices) > 0 && d.host.Delayed() > maxWaitingNotices {
+	if len(e.Notices) > 0 && (d.host.Delayed() > maxWaitingNotices || e.IsLarge()) {
 		if some, _ := d.HasNotices(); some {
 			st.transport().awaitDue(ctx, d.Shard)
 		}

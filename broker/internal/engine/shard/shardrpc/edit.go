@@ -43,6 +43,9 @@ func (r *Edit) Size() int {
 	return n
 }
 
+// IsLarge reports whether an edit takes much more memory than a connection does, so that only few such edits may be on their way.
+func (r *Edit) IsLarge() bool { return r.Size() > 16<<10 }
+
 func (r *Edit) code(c *coder) {
 	r.Host.code(c)
 	list(c, &r.Conditions, func(c *coder, v *Condition) {

@@ -185,12 +185,12 @@ func (ds *Documents) Delete(ctx context.Context, e Edit) (*Change, error) {
 	})
 }
 
-func (ds *Documents) change(ctx context.Context, e Edit, apply func(*document.Tx, *Change) error) (c *Change, err error) {
+func (ds *Documents) change(ctx context.Context, e Edit, apply func(*document.Tx, *Change) error) (result *Change, err error) {
 	if err := e.Check(); err != nil {
 		return nil, err
 	}
 	err = ds.Store.Update(ctx, e.Device, func(tx *document.Tx) error {
-		c = &Change{Device: e.Device, Name: e.Name, Token: e.Token, Before: load(tx, e.Name), Time: tx.Now()}
+		c := &Change{Device: e.Device, Name: e.Name, Token: e.Token, Before: load(tx, e.Name), Time: tx.Now()}
 		if err := registry.CheckVersion(e.Version, c.Before.Version); err != nil {
 			return err
 		}
@@ -200,12 +200,10 @@ func (ds *Documents) change(ctx context.Context, e Edit, apply func(*document.Tx
 		if ds.Notifier != nil {
 			ds.Notifier.NotifyOfDocument(tx, c)
 		}
+		tx.OnSuccess(func() { result = c })
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
+	return result, err
 }
 
 // DeleteAll deletes the documents of a device, one by one.
