@@ -66,7 +66,7 @@ type NetworkPolicy struct {
 	// +kubebuilder:default=true
 	// +optional
 	Enabled *bool `json:"enabled,omitempty"`
-	// From are the peers, as in a NetworkPolicy, that may connect to the ports of MQTT, AMQP and WebSocket; empty allows all.
+	// From are the peers, as in a NetworkPolicy, that may connect to the ports of clients and devices; empty allows all.
 	// +kubebuilder:validation:MaxItems=64
 	// +listType=atomic
 	// +optional
@@ -189,9 +189,9 @@ type Gateway struct {
 }
 
 // ListenerRoute passes traffic from Gateways through to a listener.
-// +kubebuilder:validation:XValidation:rule="!has(self.hostnames) || self.listener in ['mqtts', 'amqps']",message="hostnames require TLS: only mqtts and amqps have them"
+// +kubebuilder:validation:XValidation:rule="!has(self.hostnames) || self.listener in ['mqtts', 'amqps', 'iots']",message="hostnames require TLS: only mqtts, amqps and iots have them"
 type ListenerRoute struct {
-	// +kubebuilder:validation:Enum=mqtt;mqtts;amqp;amqps
+	// +kubebuilder:validation:Enum=mqtt;mqtts;amqp;amqps;iots
 	Listener string `json:"listener"`
 	// ParentRefs are the Gateways to attach to.
 	// +kubebuilder:validation:MinItems=1

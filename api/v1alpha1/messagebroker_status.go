@@ -146,6 +146,9 @@ type Endpoints struct {
 	// ServiceBus is set once all pods follow spec.serviceBus.
 	// +optional
 	ServiceBus string `json:"serviceBus,omitempty"`
+	// Devices is set once all pods serve spec.fleets.
+	// +optional
+	Devices string `json:"devices,omitempty"`
 	// External are the known URLs of the load balancer and of Ingresses. Those of node ports begin with any node's address.
 	// +optional
 	// +listType=atomic

@@ -76,6 +76,15 @@ type MessageBrokerSpec struct {
 	// restarts the pods.
 	// +optional
 	ServiceBus *ServiceBus `json:"serviceBus,omitempty"`
+	// Fleets of devices, which connect to the Service BROKER-devices on port 8883, 8443 or 443. Changing them restarts the pods.
+	// +kubebuilder:validation:MaxItems=32
+	// +listType=map
+	// +listMapKey=vhost
+	// +optional
+	Fleets []Fleet `json:"fleets,omitempty"`
+	// DeviceService exposes BROKER-devices, with the fields of the same names as in service.
+	// +optional
+	DeviceService *DeviceService `json:"deviceService,omitempty"`
 	// TLS configures the server certificate and client certificates. Unset, a generated certificate authority issues
 	// the server certificate.
 	// +optional
@@ -151,8 +160,8 @@ type MessageBrokerSpec struct {
 	// +listMapKey=name
 	// +optional
 	LoginSources []LoginSource `json:"loginSources,omitempty"`
-	// Routes lead from Gateways to listeners of MQTT and AMQP.
-	// +kubebuilder:validation:MaxItems=4
+	// Routes lead from Gateways to listeners of MQTT, AMQP and devices.
+	// +kubebuilder:validation:MaxItems=5
 	// +listType=map
 	// +listMapKey=listener
 	// +optional

@@ -49,8 +49,8 @@ type UserSpec struct {
 	// +kubebuilder:validation:XValidation:rule="[self.contains('d') ? duration('0s' + self.substring(self.indexOf('d') + 1)) + (timestamp(int(self.split('d')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration('0s') && d <= duration('720h'))",message="rotationOverlap must be between 0s and 720h, written like 90s, 1h30m or 7d"
 	// +optional
 	RotationOverlap *metav1.Duration `json:"rotationOverlap,omitempty"`
-	// AccessKey generates a shared access key for clients of Azure Service Bus. The binding then has sharedAccessKey and
-	// connectionString. A MessageBroker needs spec.serviceBus for it.
+	// AccessKey generates a shared access key for clients of Azure Service Bus and AWS IoT Core. The binding then has sharedAccessKey,
+	// and connectionString or variables such as AWS_ACCESS_KEY_ID. A MessageBroker needs spec.serviceBus or spec.fleets for it.
 	// +optional
 	AccessKey *AccessKey `json:"accessKey,omitempty"`
 	// ClientIDs are patterns of the MQTT client ids that the user may have: * is any text, %u the user's name in the

@@ -155,7 +155,7 @@ func services(ctx context.Context, s *scope) (wait, error) {
 	s.clear(condition.ExposureRestricted)
 	switch {
 	case len(exposed) > 0:
-		if outside, err = s.leadOutside(ctx, external); err != nil {
+		if outside, err = s.applyOrHold(ctx, external, "no Service exposes the broker outside the cluster"); err != nil {
 			return wait{}, err
 		}
 	case clients.Spec.Type == corev1.ServiceTypeNodePort:
@@ -169,7 +169,11 @@ func services(ctx context.Context, s *scope) (wait, error) {
 	if outside != nil && s.broker.Spec.Service.Type == corev1.ServiceTypeLoadBalancer {
 		addresses = outside.Status.LoadBalancer.Ingress
 	}
-	urls := resource.External(s.broker, exposed, addresses)
+	devices, err := s.deviceService(ctx)
+	if err != nil {
+		return wait{}, err
+	}
+	urls := append(resource.External(s.broker, exposed, addresses), devices...)
 	if !slices.Equal(urls, s.external) {
 		s.again(waitingEvery) // the certificate has the addresses of the status
 	}
@@ -190,17 +194,17 @@ func adminService(ctx context.Context, s *scope) (wait, error) {
 	return wait{}, err
 }
 
-// leadOutside applies the Service that exposes some ports outside, and returns it in its current state. If it cannot
-// be made, the other steps continue.
-func (s *scope) leadOutside(ctx context.Context, external *corev1.Service) (*corev1.Service, error) {
-	present, err := s.service(ctx, external)
+// applyOrHold applies a Service that may lead outside, and returns it in its current state. If it cannot be made, the status has the
+// consequence, and the other steps continue.
+func (s *scope) applyOrHold(ctx context.Context, wanted *corev1.Service, consequence string) (*corev1.Service, error) {
+	present, err := s.service(ctx, wanted)
 	if err == nil {
-		err = s.applyService(ctx, external)
+		err = s.applyService(ctx, wanted)
 	}
 	if err == nil {
 		return present, nil
 	}
-	no, err := refused(err, "no Service exposes the broker outside the cluster")
+	no, err := refused(err, consequence)
 	if no != nil {
 		s.hold(no)
 		s.again(no.after)

@@ -11,9 +11,9 @@ import (
 )
 
 // encryptionKey maintains the Secret under whose key the broker stores shared access keys. The key is generated once. It outlasts
-// spec.serviceBus, since the data may have keys that need it.
+// spec.serviceBus and spec.fleets, since the data may have keys that need it.
 func encryptionKey(ctx context.Context, s *scope) (wait, error) {
-	if s.broker.Spec.ServiceBus == nil {
+	if !resource.StoresKeys(s.broker) {
 		return wait{}, nil
 	}
 	old, err := s.secret(ctx, resource.Encryption(s.broker, nil))
@@ -31,9 +31,14 @@ func encryptionKey(ctx context.Context, s *scope) (wait, error) {
 // serviceBusEndpoint returns status.endpoints.serviceBus, for which Users with keys wait. It is empty while a pod lacks the encryption key:
 // that pod would store their keys under a key of its own, which its successor does not read.
 func (s *scope) serviceBusEndpoint() string {
-	lacksKey := func(p *corev1.Pod) bool { return exists(p) && !resource.MountsEncryption(s.broker, p) }
-	if s.broker.Spec.ServiceBus == nil || count(s.pods, exists) == 0 && !s.finished("statefulset") || slices.ContainsFunc(s.pods, lacksKey) {
+	if s.broker.Spec.ServiceBus == nil || !s.allPods(func(p *corev1.Pod) bool { return resource.MountsEncryption(s.broker, p) }) {
 		return ""
 	}
 	return resource.ServiceBusEndpoint(s.broker)
+}
+
+// allPods reports whether all pods have a property of the wanted template, and so do the pods to come.
+func (s *scope) allPods(has func(*corev1.Pod) bool) bool {
+	lacks := func(p *corev1.Pod) bool { return exists(p) && !has(p) }
+	return (count(s.pods, exists) > 0 || s.finished("statefulset")) && !slices.ContainsFunc(s.pods, lacks)
 }

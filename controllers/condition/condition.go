@@ -41,7 +41,7 @@ const (
 
 	NamespaceNotAllowed = "NamespaceNotAllowed" // the MessageBroker does not allow its namespace
 	LoginSourceMissing  = "LoginSourceMissing"  // it names a service account, and the MessageBroker admits none
-	ServiceBusMissing   = "ServiceBusMissing"   // it has a shared access key, and the MessageBroker does not serve Service Bus yet
+	ServiceBusMissing   = "ServiceBusMissing"   // it has a shared access key, and the MessageBroker serves neither Service Bus nor fleets yet
 	InvalidConnection   = "InvalidConnection"   // the connection Secret lacks valid connection data
 )
 

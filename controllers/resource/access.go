@@ -48,11 +48,11 @@ func NetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkingv1.Net
 	}
 	n.Spec.Egress = append(n.Spec.Egress, toLoginServers(b)...)
 	if b.Spec.NetworkPolicy == nil {
-		n.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{admitTo(portsOf(b))}
+		n.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{admitTo(listenersOf(b))}
 		return n
 	}
 	var clients, admin []port
-	for _, p := range portsOf(b) {
+	for _, p := range listenersOf(b) {
 		if p.number == PortAdmin {
 			admin = append(admin, p)
 		} else {

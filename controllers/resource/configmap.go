@@ -30,13 +30,13 @@ const ConfigFile = "turnstone.yaml"
 
 // Config returns the broker's configuration with the result of LoginSources. It fails if the broker would refuse it.
 func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Config, error) {
-	if err := checkListeners(b); err != nil {
+	if err := cmp.Or(checkFleets(b), checkListeners(b)); err != nil {
 		return config.Config{}, err
 	}
 	c := config.Default()
 	c.DataDir = dataDir
 	c.Listeners = nil
-	for _, p := range portsOf(b) {
+	for _, p := range listenersOf(b) {
 		c.Listeners = append(c.Listeners, fmt.Sprintf("%s://:%d", schemeOf(b, p.name), p.number))
 	}
 	c.TLS.CertFile, c.TLS.KeyFile = tlsDir+"/"+corev1.TLSCertKey, tlsDir+"/"+corev1.TLSPrivateKeyKey
@@ -61,6 +61,10 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 	if err := configureServiceBus(&c, b); err != nil {
 		return config.Config{}, err
 	}
+	c.Fleets = fleetsOf(b)
+	if StoresKeys(b) {
+		c.Auth.EncryptionKeyFile = encryptionDir + "/" + KeyEncryption
+	}
 	unlimited := c.Limits.MemoryBytes
 	c.Limits.MemoryBytes = 0 // the broker reads the memory limit of its container
 	if err := choose(&c, b.Spec.Configuration); err != nil {
@@ -83,7 +87,7 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 // decided are the keys that other parts of the spec determine, or on which the operator relies.
 var decided = []string{
 	"dataDir", "listeners", "webSocket.", "auth.bootstrapUsers", "tls.certFile", "tls.keyFile", "tls.certificates", "tls.clientCAFile", "tls.crlFile", "tls.requireClientCert",
-	"tls.adminWithoutCert", "cluster.", "auth.sources",
+	"tls.adminWithoutCert", "cluster.", "auth.sources", "fleets",
 }
 
 // DecidesKey reports whether other parts of the spec determine a key of the broker's configuration, so that

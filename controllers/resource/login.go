@@ -49,7 +49,7 @@ func loginSource(b *v1alpha1.MessageBroker, given v1alpha1.LoginSource, issuer I
 	}
 	for i, name := range s.Listeners {
 		s.Listeners[i] = schemeOf(b, name)
-		if !slices.ContainsFunc(portsOf(b), func(p port) bool { return schemeOf(b, p.name) == s.Listeners[i] }) {
+		if !slices.ContainsFunc(listenersOf(b), func(p port) bool { return schemeOf(b, p.name) == s.Listeners[i] }) {
 			return nil, fmt.Errorf("listeners: the broker has no listener %q: name https, or one of spec.listeners such as mqtts", name)
 		}
 	}

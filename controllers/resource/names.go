@@ -26,6 +26,9 @@ func ServerNames(b *v1alpha1.MessageBroker, r Reach) []string {
 	if b.Spec.AdminService != nil {
 		names = append(names, AdminServiceName(b.Name))
 	}
+	if hasFleets(b) {
+		names = append(names, DeviceServiceName(b.Name))
+	}
 	if t := b.Spec.TLS; t != nil {
 		names = append(names, t.DNSNames...)
 	}
@@ -35,7 +38,7 @@ func ServerNames(b *v1alpha1.MessageBroker, r Reach) []string {
 // issuedNames returns the names and IP addresses in the request for a certificate of cert-manager.
 func issuedNames(b *v1alpha1.MessageBroker, r Reach) []string {
 	if names := b.Spec.TLS.DNSNames; len(names) > 0 {
-		return names
+		return unique(slices.Concat(names, fleetNames(b)))
 	}
 	return unique(r.names(b))
 }
@@ -52,6 +55,9 @@ func (r Reach) names(b *v1alpha1.MessageBroker) []string {
 	names = append(names, r.inCluster(b, "*."+NodesService(b.Name))...)
 	if admin := AdminServiceName(b.Name); b.Spec.AdminService != nil {
 		names = append(append(names, r.inCluster(b, admin)...), admin+"."+b.Namespace)
+	}
+	if devices := DeviceServiceName(b.Name); hasFleets(b) {
+		names = slices.Concat(names, r.inCluster(b, devices), []string{devices + "." + b.Namespace}, fleetNames(b))
 	}
 	for _, route := range b.Spec.Routes {
 		names = append(names, route.Hostnames...)

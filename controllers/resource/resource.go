@@ -85,7 +85,7 @@ func checkListeners(b *v1alpha1.MessageBroker) error {
 	if len(b.Spec.Listeners) == 0 {
 		return nil
 	}
-	has := portsOf(b)
+	has := listenersOf(b)
 	missing := func(name string) bool { return !slices.ContainsFunc(has, func(p port) bool { return p.name == name }) }
 	for _, name := range b.Spec.Listeners {
 		if missing(name) {

@@ -63,7 +63,7 @@ func ingress(m metav1.ObjectMeta, i v1alpha1.Ingress, prefix, service, port stri
 func HTTPRoute(b *v1alpha1.MessageBroker, g v1alpha1.Gateway) *unstructured.Unstructured {
 	u := Foreign(b, HTTPRouteKind, RouteName(b.Name))
 	match := map[string]any{"path": map[string]any{"type": "PathPrefix", "value": webSocketPath(b)}}
-	rule := map[string]any{"matches": []any{match}, "backendRefs": []any{backend(b, PortWS)}}
+	rule := map[string]any{"matches": []any{match}, "backendRefs": []any{backend(b.Name, PortWS)}}
 	u.Object["spec"] = routeSpec(g.ParentRefs, g.Hostnames, rule)
 	return u
 }
@@ -80,17 +80,20 @@ func ListenerRouteKind(r v1alpha1.ListenerRoute) schema.GroupVersionKind {
 	return TCPRouteKind
 }
 
-// ListenerRoute routes from Gateways to a listener of MQTT or AMQP. The kind is ListenerRouteKind, in the version
+// ListenerRoute routes from Gateways to a listener of MQTT, AMQP or devices. The kind is ListenerRouteKind, in the version
 // that the cluster has.
 func ListenerRoute(b *v1alpha1.MessageBroker, r v1alpha1.ListenerRoute, kind schema.GroupVersionKind) *unstructured.Unstructured {
 	u := Foreign(b, kind, ListenerRouteName(b.Name, r.Listener))
-	i := slices.IndexFunc(ports, func(p port) bool { return p.name == r.Listener })
-	u.Object["spec"] = routeSpec(r.ParentRefs, r.Hostnames, map[string]any{"backendRefs": []any{backend(b, ports[i].number)}})
+	to := backend(DeviceServiceName(b.Name), PortDevices)
+	if i := slices.IndexFunc(ports, func(p port) bool { return p.name == r.Listener }); i >= 0 {
+		to = backend(b.Name, ports[i].number)
+	}
+	u.Object["spec"] = routeSpec(r.ParentRefs, r.Hostnames, map[string]any{"backendRefs": []any{to}})
 	return u
 }
 
-func backend(b *v1alpha1.MessageBroker, port int32) map[string]any {
-	return map[string]any{"group": "", "kind": "Service", "name": b.Name, "port": int64(port)}
+func backend(service string, port int32) map[string]any {
+	return map[string]any{"group": "", "kind": "Service", "name": service, "port": int64(port)}
 }
 
 func routeSpec(gateways []v1alpha1.GatewayReference, hostnames []string, rule map[string]any) map[string]any {

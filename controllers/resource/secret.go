@@ -180,7 +180,7 @@ func (s Shown) Admin() certificate.Pair {
 const AdminListener = "https"
 
 // tlsListeners are those that can have certificates of their own.
-var tlsListeners = []string{"mqtts", "amqps", "wss", AdminListener}
+var tlsListeners = []string{"mqtts", "amqps", "wss", AdminListener, devicePort.name}
 
 // listenerKeys returns the keys of a listener's certificate.
 func listenerKeys(listener string) (cert, key string) { return listener + ".crt", listener + ".key" }

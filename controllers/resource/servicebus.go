@@ -18,7 +18,7 @@ import (
 // Services, and leads to amqps.
 
 // PortServiceBus is the port of HTTPS in the Services of a broker with spec.serviceBus.
-const PortServiceBus = 443
+const PortServiceBus = portHTTPS
 
 // The keys of a user's binding for clients of Service Bus.
 const (
@@ -34,6 +34,9 @@ const (
 	encryptionDir    = "/etc/turnstone/encryption"
 	serviceBusPort   = config.ServiceBusScheme // the name of PortServiceBus
 )
+
+// StoresKeys reports whether a broker has clients with shared access keys, and so needs the Secret that Encryption returns.
+func StoresKeys(b *v1alpha1.MessageBroker) bool { return b.Spec.ServiceBus != nil || hasFleets(b) }
 
 // EncryptionSecret returns the name of the Secret that Encryption returns.
 func EncryptionSecret(broker string) string { return broker + "-encryption" }
@@ -67,7 +70,6 @@ func configureServiceBus(c *config.Config, b *v1alpha1.MessageBroker) error {
 	case !hasPort(b, PortAMQP) && !hasPort(b, PortAMQPS):
 		return errors.New("serviceBus: needs amqp or amqps among spec.listeners")
 	}
-	c.Auth.EncryptionKeyFile = encryptionDir + "/" + KeyEncryption
 	c.ServiceBus.VirtualHost = b.Spec.ServiceBus.VHost
 	return nil
 }

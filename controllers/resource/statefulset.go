@@ -185,7 +185,7 @@ func pod(b *v1alpha1.MessageBroker, image string, c config.Config) corev1.PodSpe
 	if b.Spec.Restore != nil {
 		restoreBackup(&p, b, image)
 	}
-	if b.Spec.ServiceBus != nil {
+	if StoresKeys(b) {
 		mountEncryption(&p, b)
 	}
 	if isMember(b) {
@@ -263,7 +263,7 @@ func brokerContainer(b *v1alpha1.MessageBroker, image string) corev1.Container {
 		retime(c.LivenessProbe, p.Liveness)
 		retime(c.ReadinessProbe, p.Readiness)
 	}
-	for _, p := range portsOf(b) {
+	for _, p := range listenersOf(b) {
 		c.Ports = append(c.Ports, corev1.ContainerPort{Name: p.name, ContainerPort: p.number, Protocol: corev1.ProtocolTCP})
 	}
 	return c

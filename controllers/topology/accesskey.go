@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -37,17 +38,17 @@ type accessKey struct {
 // passwordVersion returns status.passwordVersion of a user.
 func (e *entry) passwordVersion() string { return e.secret.version + e.accessKey.version }
 
-// awaitServiceBus delays users with keys until all pods of their MessageBroker can store keys.
-func (s *scope) awaitServiceBus() {
-	if s.broker == nil || s.broker.Spec.ServiceBus != nil && serviceBusEndpoint(s.broker) != "" {
+// awaitKeyStorage delays users with keys until all pods of their MessageBroker can store keys.
+func (s *scope) awaitKeyStorage() {
+	if s.broker == nil || takesKeys(s.broker) {
 		return
 	}
 	if _, external := connection.SecretOf(s.broker.Name); external { // its listeners are not known
 		return
 	}
-	why := "the MessageBroker does not serve Service Bus: add serviceBus: {} to its spec"
-	if s.broker.Spec.ServiceBus != nil {
-		why = "not all pods of the MessageBroker have restarted for its spec.serviceBus"
+	why := "the MessageBroker has no listener for access keys: add serviceBus: {} or fleets to its spec"
+	if resource.StoresKeys(s.broker) {
+		why = "not all pods of the MessageBroker have restarted for its spec.serviceBus or spec.fleets"
 	}
 	for _, e := range s.entries {
 		if u, ok := e.object.(*v1alpha1.User); ok && u.Spec.AccessKey != nil && !e.decided && !e.deleting {
@@ -56,11 +57,10 @@ func (s *scope) awaitServiceBus() {
 	}
 }
 
-func serviceBusEndpoint(b *v1alpha1.MessageBroker) string {
-	if b.Status.Endpoints == nil {
-		return ""
-	}
-	return b.Status.Endpoints.ServiceBus
+// takesKeys reports whether a MessageBroker has clients with keys, and all its pods can store those.
+func takesKeys(b *v1alpha1.MessageBroker) bool {
+	e := b.Status.Endpoints
+	return e != nil && resource.StoresKeys(b) && (e.ServiceBus != "" || e.Devices != "")
 }
 
 // loadAccessKey determines the keys of a user from its binding, which may be nil. A key that an existing binding is to get follows from
@@ -98,13 +98,17 @@ func keyRevisionText(u *v1alpha1.User) string {
 	return strconv.Itoa(int(u.Spec.AccessKey.Revision))
 }
 
-// addTo adds the key to a user's binding. The address of an external broker's sb listener is not known, so it has no connection string.
+// addTo adds the key to a user's binding. The listeners of an external broker are not known, so its users get the key alone.
 func (k accessKey) addTo(binding *corev1.Secret, broker *v1alpha1.MessageBroker, u *v1alpha1.User) {
 	if k.current == "" {
 		return
 	}
 	binding.Data[resource.KeyAccessKey] = []byte(k.current)
-	if _, external := connection.SecretOf(broker.Name); !external {
+	if _, external := connection.SecretOf(broker.Name); external {
+		return
+	}
+	if broker.Spec.ServiceBus != nil {
 		binding.Data[resource.KeyConnectionString] = []byte(resource.ConnectionString(broker, u.NameInBroker(), k.current))
 	}
+	maps.Copy(binding.Data, resource.AWSVariables(broker, u.NameInBroker(), k.current))
 }

@@ -155,12 +155,12 @@ func orElse[T comparable](v, otherwise T) T {
 func matters(e event.UpdateEvent) bool {
 	was, is := e.ObjectOld.(*v1alpha1.MessageBroker), e.ObjectNew.(*v1alpha1.MessageBroker)
 	return was.Generation != is.Generation || was.Paused() != is.Paused() || was.DeletionTimestamp.IsZero() != is.DeletionTimestamp.IsZero() ||
-		condition.IsReady(was.Status.Conditions) != condition.IsReady(is.Status.Conditions) || serviceBusEndpoint(was) != serviceBusEndpoint(is)
+		condition.IsReady(was.Status.Conditions) != condition.IsReady(is.Status.Conditions) || takesKeys(was) != takesKeys(is)
 }
 
 // fingerprint returns a value that differs when a change of a broker may let it answer again.
 func fingerprint(b *v1alpha1.MessageBroker) string {
-	return fmt.Sprint(b.UID, b.Generation, b.Paused(), condition.IsReady(b.Status.Conditions), serviceBusEndpoint(b))
+	return fmt.Sprint(b.UID, b.Generation, b.Paused(), condition.IsReady(b.Status.Conditions), takesKeys(b))
 }
 
 func requestFor(key types.NamespacedName) reconcile.Request {
@@ -180,7 +180,7 @@ var steps = []step{
 	(*Reconciler).rejectForbidden,
 	(*Reconciler).protectOperatorAccount,
 	decide((*scope).awaitLoginSource),
-	decide((*scope).awaitServiceBus),
+	decide((*scope).awaitKeyStorage),
 	decide((*scope).translateObjects),
 	(*Reconciler).loadPasswords,
 	(*Reconciler).loadLinkSecrets,

@@ -26,6 +26,7 @@ var embedded = []string{
 	"allowedNamespaces.selector",
 	"configuration.limits.rates.user",
 	"credentials.defaultUser",
+	"deviceService",
 	"loginSources.[].http.emqx.authorization",
 	"loginSources.[].http.tls",
 	"loginSources.[].ldap.tls",

@@ -1240,6 +1240,76 @@ spec:
                     - name
                     type: object
                 type: object
+              deviceService:
+                description: DeviceService exposes BROKER-devices, with the fields of the same names as in service.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    type: object
+                  externalTrafficPolicy:
+                    enum:
+                    - Cluster
+                    - Local
+                    type: string
+                  loadBalancerSourceRanges:
+                    items:
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a network such as 10.0.0.0/8 or fd00::/8
+                        rule: isCIDR(self)
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                  type:
+                    default: ClusterIP
+                    enum:
+                    - ClusterIP
+                    - NodePort
+                    - LoadBalancer
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: loadBalancerSourceRanges needs type LoadBalancer
+                  rule: self.type == 'LoadBalancer' || !has(self.loadBalancerSourceRanges)
+              fleets:
+                description: Fleets of devices, which connect to the Service BROKER-devices on port 8883, 8443 or 443. Changing them restarts the pods.
+                items:
+                  description: Fleet is a virtual host with a registry of devices, their documents and their jobs.
+                  properties:
+                    account:
+                      description: Account in ARNs; unset, 000000000000.
+                      type: string
+                    dialect:
+                      description: Dialect aws-iot serves the SDKs of AWS IoT Core; unset, Turnstone's own.
+                      enum:
+                      - aws-iot
+                      type: string
+                    endpoint:
+                      description: Endpoint that clients are told; unset, the address that they used.
+                      type: string
+                    hostNames:
+                      description: HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.
+                      items:
+                        type: string
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: set
+                    region:
+                      description: Region in ARNs; unset, us-east-1.
+                      type: string
+                    vhost:
+                      default: /
+                      description: VHost of the fleet.
+                      maxLength: 255
+                      type: string
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-map-keys:
+                - vhost
+                x-kubernetes-list-type: map
               image:
                 description: Image of the broker; unset, the operator's default when the broker is created, and afterwards according to upgrades.
                 maxLength: 512
@@ -1831,7 +1901,7 @@ spec:
                     description: 'Enabled false creates no NetworkPolicy: only your own apply.'
                     type: boolean
                   from:
-                    description: From are the peers, as in a NetworkPolicy, that may connect to the ports of MQTT, AMQP and WebSocket; empty allows all.
+                    description: From are the peers, as in a NetworkPolicy, that may connect to the ports of clients and devices; empty allows all.
                     items:
                       properties:
                         ipBlock:
@@ -2159,7 +2229,7 @@ spec:
                 - s3
                 type: object
               routes:
-                description: Routes lead from Gateways to listeners of MQTT and AMQP.
+                description: Routes lead from Gateways to listeners of MQTT, AMQP and devices.
                 items:
                   description: ListenerRoute passes traffic from Gateways through to a listener.
                   properties:
@@ -2179,6 +2249,7 @@ spec:
                       - mqtts
                       - amqp
                       - amqps
+                      - iots
                       type: string
                     parentRefs:
                       description: ParentRefs are the Gateways to attach to.
@@ -2206,9 +2277,9 @@ spec:
                   - parentRefs
                   type: object
                   x-kubernetes-validations:
-                  - message: 'hostnames require TLS: only mqtts and amqps have them'
-                    rule: '!has(self.hostnames) || self.listener in [''mqtts'', ''amqps'']'
-                maxItems: 4
+                  - message: 'hostnames require TLS: only mqtts, amqps and iots have them'
+                    rule: '!has(self.hostnames) || self.listener in [''mqtts'', ''amqps'', ''iots'']'
+                maxItems: 5
                 type: array
                 x-kubernetes-list-map-keys:
                 - listener
@@ -2506,12 +2577,13 @@ spec:
                       description: ListenerCertificate is the certificate of one listener.
                       properties:
                         listener:
-                          description: Listener; https is that of the admin API.
+                          description: Listener; https is that of the admin API, iots that of fleets.
                           enum:
                           - mqtts
                           - amqps
                           - wss
                           - https
+                          - iots
                           type: string
                         secretRef:
                           description: SecretRef names its Secret, as spec.tls.secretRef does; unset, the broker's own authority issues the certificate.
@@ -2526,7 +2598,7 @@ spec:
                       required:
                       - listener
                       type: object
-                    maxItems: 4
+                    maxItems: 5
                     type: array
                     x-kubernetes-list-map-keys:
                     - listener
@@ -2846,6 +2918,9 @@ spec:
                   amqp:
                     type: string
                   amqps:
+                    type: string
+                  devices:
+                    description: Devices is set once all pods serve spec.fleets.
                     type: string
                   external:
                     description: External are the known URLs of the load balancer and of Ingresses. Those of node ports begin with any node's address.

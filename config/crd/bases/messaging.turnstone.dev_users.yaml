@@ -62,7 +62,7 @@ spec:
             description: UserSpec is the wanted state of a User.
             properties:
               accessKey:
-                description: AccessKey generates a shared access key for clients of Azure Service Bus. The binding then has sharedAccessKey and connectionString. A MessageBroker needs spec.serviceBus for it.
+                description: AccessKey generates a shared access key for clients of Azure Service Bus and AWS IoT Core. The binding then has sharedAccessKey, and connectionString or variables such as AWS_ACCESS_KEY_ID. A MessageBroker needs spec.serviceBus or spec.fleets for it.
                 properties:
                   revision:
                     description: 'Revision of the key: another number generates a new key. The previous key stays valid until the revision after that.'

@@ -1,0 +1,39 @@
+package v1alpha1
+
+import corev1 "k8s.io/api/core/v1"
+
+// Fleet is a virtual host with a registry of devices, their documents and their jobs.
+type Fleet struct {
+	// VHost of the fleet.
+	// +kubebuilder:default="/"
+	// +kubebuilder:validation:MaxLength=255
+	// +optional
+	VHost string `json:"vhost,omitempty"`
+	// Dialect aws-iot serves the SDKs of AWS IoT Core; unset, Turnstone's own.
+	// +kubebuilder:validation:Enum=aws-iot
+	// +optional
+	Dialect string `json:"dialect,omitempty"`
+	// HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.
+	// +kubebuilder:validation:MaxItems=16
+	// +listType=set
+	// +optional
+	HostNames []string `json:"hostNames,omitempty"`
+	// Endpoint that clients are told; unset, the address that they used.
+	// +optional
+	Endpoint string `json:"endpoint,omitempty"`
+	// Region in ARNs; unset, us-east-1.
+	// +optional
+	Region string `json:"region,omitempty"`
+	// Account in ARNs; unset, 000000000000.
+	// +optional
+	Account string `json:"account,omitempty"`
+}
+
+// DeviceService describes the Service of the fleets.
+type DeviceService struct {
+	AdminService `json:",inline"`
+	// ExternalTrafficPolicy Local keeps the addresses of devices.
+	// +kubebuilder:validation:Enum=Cluster;Local
+	// +optional
+	ExternalTrafficPolicy corev1.ServiceExternalTrafficPolicy `json:"externalTrafficPolicy,omitempty"`
+}
