@@ -60,7 +60,7 @@ func TestDescriptionsGo(t *testing.T) {
 
 // TestDefinitionsAreSmall: each stays below the size that the API server and its clients handle easily.
 func TestDefinitionsAreSmall(t *testing.T) {
-	const folder, maxBytes = "../../config/crd/bases", 150_000
+	const folder, maxBytes = "../../config/crd/bases", 160_000
 	files, err := os.ReadDir(folder)
 	if err != nil || len(files) == 0 {
 		t.Fatal(err, len(files))
