@@ -133,10 +133,13 @@ func (r *round) startMQTT() error {
 		return err
 	}
 	r.clients.StartChurn(r.ctx)
-	return r.clients.StartJobs(r.ctx)
+	if err := r.clients.StartJobs(r.ctx); err != nil {
+		return err
+	}
+	return r.clients.StartFleet(r.ctx)
 }
 
-// stopClients stops the clients, and counts the work of the churn and the jobs. In a round of ordinary length they must have done some.
+// stopClients stops the clients, and counts the work of the churn, the jobs and the fleet. In a round of ordinary length they must have done some.
 func (r *round) stopClients() error {
 	ordinary := r.history.Now()-r.churnFrom >= churnTime
 	if err := r.clients.Stop(r.ctx); err != nil {
@@ -152,7 +155,12 @@ func (r *round) stopClients() error {
 	for name, n := range done {
 		r.counts["jobs: "+name] = n
 	}
-	if err := errors.Join(replaced.Check(), done.Check()); err != nil && ordinary && r.injectedBug == "" {
+	devices := r.clients.Fleet()
+	fmt.Fprintf(r.output, "  fleet: %v\n", devices)
+	for name, n := range devices {
+		r.counts["fleet: "+name] = n
+	}
+	if err := errors.Join(replaced.Check(), done.Check(), devices.Check()); err != nil && ordinary && r.injectedBug == "" {
 		r.history.Violate(history.ExpectationFailed, err.Error())
 	}
 	return nil

@@ -68,7 +68,7 @@ func (b *broker) configure(shards int) error {
 	}
 	config := map[string]any{
 		"dataDir":    b.data(),
-		"listeners":  []string{"mqtt://127.0.0.1:0", "mqtts://127.0.0.1:0", "ws://127.0.0.1:0", "wss://127.0.0.1:0", "amqp://127.0.0.1:0", "amqps://127.0.0.1:0", "sb://127.0.0.1:0", "http://127.0.0.1:0"},
+		"listeners":  []string{"mqtt://127.0.0.1:0", "mqtts://127.0.0.1:0", "ws://127.0.0.1:0", "wss://127.0.0.1:0", "amqp://127.0.0.1:0", "amqps://127.0.0.1:0", "sb://127.0.0.1:0", "iot://127.0.0.1:0", "http://127.0.0.1:0"},
 		"tls":        map[string]any{"certFile": cert, "keyFile": key},
 		"auth":       map[string]any{"anonymous": "always"}, // also when there are users
 		"log":        map[string]any{"format": "json", "level": "debug"},
@@ -76,6 +76,7 @@ func (b *broker) configure(shards int) error {
 		"limits":     map[string]any{"messageBytes": 256 << 10},
 		"mqtt":       map[string]any{"sysIntervalSeconds": -1},
 		"serviceBus": map[string]any{"emulatorKey": "loopback"},
+		"fleets":     []any{map[string]any{"virtualHost": "/", "dialect": "aws-iot"}},
 	}
 	text, err := json.MarshalIndent(config, "", "  ")
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/test/churn"
+	"github.com/turnstone-mq/turnstone/test/fleet"
 	"github.com/turnstone-mq/turnstone/test/jobs"
 )
 
@@ -45,7 +46,8 @@ type soak struct {
 	rng             *rand.Rand
 	random          func() *rand.Rand // makes one for a workload
 	churn           []*churn.Client
-	jobs            *jobs.Ledger // nil without that workload
+	jobs            *jobs.Ledger  // nil without that workload
+	fleet           *fleet.Ledger // the same
 	hasGuest        bool
 	broker          *broker
 	faults          *faults
@@ -87,9 +89,9 @@ func TestSoak(t *testing.T) {
 		first = uint64(time.Now().Unix())
 	}
 	until := time.Now().Add(*duration)
-	replaced, done := churn.Counts{}, jobs.Counts{}
+	replaced, done, devices := churn.Counts{}, jobs.Counts{}, fleet.Counts{}
 	for n := first; time.Now().Before(until) && !t.Failed(); n++ {
-		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done) })
+		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done, devices) })
 	}
 	t.Logf("replacements: %v", replaced)
 	if err := replaced.Check(); err != nil && *duration >= ordinaryRun && !t.Failed() {
@@ -99,10 +101,14 @@ func TestSoak(t *testing.T) {
 	if err := done.Check(); err != nil && wanted("jobs") && *duration >= ordinaryRun && !t.Failed() {
 		t.Error(err)
 	}
+	t.Logf("fleet: %v", devices)
+	if err := devices.Check(); err != nil && wanted("fleet") && *duration >= ordinaryRun && !t.Failed() {
+		t.Error(err)
+	}
 }
 
-// run works with one seed for so long, and adds the replacements of its churn and the operations of its jobs to the counts.
-func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts) {
+// run works with one seed for so long, and adds the replacements of its churn and the operations of its jobs and its fleet to the counts.
+func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts) {
 	s := newSoak(t, seed)
 	workloads := s.workloads()
 	for until := time.Now().Add(long); time.Now().Before(until) && !s.faults.any(); {
@@ -114,6 +120,9 @@ func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, d
 	replaced.Add(s.churn...)
 	if s.jobs != nil {
 		done.Add(s.jobs)
+	}
+	if s.fleet != nil {
+		devices.Add(s.fleet)
 	}
 	for _, n := range s.faults.notes {
 		t.Log(n)
@@ -186,6 +195,9 @@ func (s *soak) workloads() (all []workload) {
 	}
 	if wanted("jobs") {
 		all = append(all, newWorkers(s))
+	}
+	if wanted("fleet") {
+		all = append(all, newDevices(s))
 	}
 	return all
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
+	"github.com/turnstone-mq/turnstone/test/fleet"
 )
 
 // WaitTimeout bounds each wait for a cluster without faults. It is far more than a slow machine needs.
@@ -46,6 +47,7 @@ type Cluster struct {
 	Nodes   []*Node
 
 	options   Options
+	fleet     string // see fleet.Configure
 	digests   shardDigests
 	disturbed map[string]func(history.Time) // ends the disturbance of a node
 	failed    map[*Node]bool                // since the last recovery
@@ -68,7 +70,10 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 	return c, nil
 }
 
-func (c *Cluster) prepare(ctx context.Context) error {
+func (c *Cluster) prepare(ctx context.Context) (err error) {
+	if c.fleet, err = fleet.Configure(c.options.Dir); err != nil {
+		return err
+	}
 	for i, host := range c.Network.Hosts() {
 		n, err := newNode(c, string(rune('a'+i)), host)
 		if err != nil {

@@ -23,6 +23,7 @@ import (
 const (
 	AMQPPort       = 5672
 	ServiceBusPort = 5300
+	FleetPort      = 8443
 	MQTTPort       = 1883
 	adminPort      = 15672
 	peerPort       = 25671
@@ -39,7 +40,6 @@ dataDir: %q
 listeners: ["peer://%s", "amqp://127.0.0.1:%d", "mqtt://127.0.0.1:%d", "http://127.0.0.1:%d"%s]
 cluster: {name: %q, certificates: %q, maxLagBytes: 4194304}
 storage: {segmentBytes: 1048576, shards: %d}
-auth: {anonymous: always}
 limits: {messageBytes: 262144}
 log: {format: json, level: debug}
 `
@@ -76,13 +76,13 @@ func newNode(c *Cluster, name string, host *network.Host) (*Node, error) {
 	return n, err
 }
 
-// configure writes the configuration for the node's version. The program of an earlier release may not know Service Bus.
+// configure writes the configuration for the node's version. The program of an earlier release may not know Service Bus and fleets.
 func (n *Node) configure() error {
-	var listener, settings string
+	c, listener, settings := n.cluster, "", "auth:\n"
 	if n.version.Binary == "" {
-		listener, settings = fmt.Sprintf(`, "sb://127.0.0.1:%d"`, ServiceBusPort), "serviceBus: {emulatorKey: loopback}\n"
+		listener, settings = fmt.Sprintf(`, "sb://127.0.0.1:%d", "iot://127.0.0.1:%d"`, ServiceBusPort, FleetPort), "serviceBus: {emulatorKey: loopback}\n"+c.fleet
 	}
-	c := n.cluster
+	settings += "  anonymous: always\n"
 	text := fmt.Appendf(nil, configuration, n.dataDir(), n.peerAddress(), AMQPPort, MQTTPort, adminPort, listener, n.Name, c.path("certificates"), c.options.Shards)
 	return os.WriteFile(n.configPath(), append(text, settings...), 0o600)
 }

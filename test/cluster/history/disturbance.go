@@ -63,6 +63,14 @@ func (h *History) survived(c *Connection, seen, until Time) bool {
 // calm reports whether no node was disturbed within a period.
 func (h *History) calm(from, to Time) bool { return !overlaps(h.disturbances, from, to) }
 
+// CalmFor reports whether no node was disturbed and no disk was full for so long.
+func (h *History) CalmFor(d time.Duration) bool {
+	now := h.Now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.calm(now-d, now) && !overlaps(h.shortages, now-d, now)
+}
+
 func overlaps(periods []*Disturbance, from, to Time) bool {
 	return slices.ContainsFunc(periods, func(d *Disturbance) bool { return d.From <= to && from <= d.To })
 }

@@ -114,6 +114,7 @@ const (
 	WillOfConnected     Kind = "the will of a connected client"
 	WillAfterDisconnect Kind = "a will after DISCONNECT"
 	WrongJob            Kind = "a work queue differs from its ledger"
+	WrongFleet          Kind = "a fleet differs from its ledger"
 	SurvivorFailed      Kind = "error on a surviving node"
 	EndlessWait         Kind = "a wait does not end"
 	Unanswered          Kind = "a request has no answer"

@@ -145,6 +145,9 @@ func (w *Workload) Drain(ctx context.Context) error {
 	if err := w.inspectJobs(ctx); err != nil {
 		return err
 	}
+	if err := w.inspectFleet(ctx); err != nil {
+		return err
+	}
 	return w.once(ctx, amqpClient("claim each exclusive name", with091(w.claimAll)))
 }
 
