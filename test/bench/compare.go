@@ -8,10 +8,10 @@ import (
 
 // The figures that a comparison with the baseline judges. Latencies under full load follow from the rates, and are left out.
 var (
-	higherIsBetter = []figure{rate, cycles, declared, filled, drained, connected, subscribes, unsubscribes, stored, replayed, examined}
+	higherIsBetter = []figure{rate, cycles, registered, declared, filled, drained, connected, subscribes, unsubscribes, stored, replayed, examined}
 	lowerIsBetter  = []figure{
 		cpu, examinedCPU, fillCPU, drainCPU, routedNowhere, routedAmong, peak, perQueue, perLink, perConnection, perSubscription, perRetained,
-		restarted, medianPause,
+		perDevice, restarted, medianPause,
 	}
 )
 

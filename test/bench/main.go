@@ -7,6 +7,7 @@
 //	hack/bench -peers turnstone -baseline /tmp/turnstone-before
 //	hack/bench -address amqp://guest:guest@broker:5672 -only transient
 //	hack/bench -growth -only bindings -nodes 3
+//	hack/bench -fleet -targets -rounds 1
 //
 // A closed loop gives each publisher a window of 1,000 messages between publish and receive, so that nothing is dropped by
 // overload and the throughput is the broker's maximum; workloads with a rate send when a message is due, and count its
@@ -50,7 +51,7 @@ type options struct {
 	rounds, nodes                   int
 	scale                           scale
 	length, warmUp                  time.Duration
-	list, growth, targets           bool
+	list, growth, targets, fleet    bool
 }
 
 func main() {
@@ -73,11 +74,15 @@ func main() {
 	flag.IntVar(&o.scale.connections, "connections", 100_000, "connections that say nothing; fewer where the limit of open files has no room for them")
 	flag.IntVar(&o.scale.subscriptions, "subscriptions", 1_000_000, "subscriptions")
 	flag.IntVar(&o.scale.retained, "retained", 1_000_000, "retained messages")
+	flag.IntVar(&o.scale.devices, "devices", 1_000_000, "with -fleet: registered devices")
+	flag.IntVar(&o.scale.updaters, "updaters", 600, "with -fleet: devices that update their shadows")
+	flag.IntVar(&o.scale.reconnects, "reconnects", 15_000, "with -fleet: devices that connect again")
 	flag.IntVar(&o.scale.trials, "trials", 5, "failures of a leader, for each kind of failure")
 	flag.DurationVar(&o.length, "length", 3*time.Second, "length of one measurement")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "time before it")
 	flag.BoolVar(&o.list, "list", false, "list the works")
 	flag.BoolVar(&o.growth, "growth", false, "run the works that measure how Turnstone's cost grows with their size, beside a bystander")
+	flag.BoolVar(&o.fleet, "fleet", false, "run the works of a fleet of devices on three nodes of Turnstone, instead of the others")
 	flag.BoolVar(&o.targets, "targets", false, "measure only what the project's targets need, until each is clearly met or -rounds end (15 for clusters of three and other brokers), and fail if one is missed")
 	flag.IntVar(&o.nodes, "nodes", 1, "with -growth: 1 or 3 nodes")
 	flag.Parse()
@@ -110,6 +115,10 @@ func run(ctx context.Context, o options) error {
 		return errors.New("-manual needs all works and peers of one run: leave out -growth, -targets, -only, -address, -peers and -modes")
 	case o.targets && (o.growth || o.address != "" || o.tolerance > 0):
 		return errors.New("-targets chooses its own peers and rounds: leave out -growth, -address and -tolerance")
+	case o.fleet && (o.growth || o.address != "" || o.manual != ""):
+		return errors.New("-fleet has its own works and starts its own brokers: leave out -growth, -address and -manual")
+	case o.fleet && min(o.scale.devices, o.scale.updaters, o.scale.reconnects) < 1:
+		return errors.New("-devices, -updaters and -reconnects must be at least 1")
 	case o.from != "":
 		return writeManualFrom(o.from, o.manual)
 	case o.growth:
@@ -118,7 +127,11 @@ func run(ctx context.Context, o options) error {
 	if o.scale.trials < 1 {
 		return fmt.Errorf("-trials is %d; want at least 1", o.scale.trials)
 	}
-	chosen := slices.DeleteFunc(works(o.scale), func(w work) bool { return !only.MatchString(w.name) })
+	all := works(o.scale)
+	if o.fleet {
+		all, o.peers = fleetWorks(o.scale), ours
+	}
+	chosen := slices.DeleteFunc(all, func(w work) bool { return !only.MatchString(w.name) })
 	if o.list {
 		for _, w := range chosen {
 			fmt.Printf("%-27s %s\n", w.name, w.what)
@@ -296,6 +309,7 @@ func (b *bench) measure(s *site, w work, p peer.Peer) (f figures, err error) {
 }
 
 func (b *bench) measureCluster(s *site, w work, p peer.ClusterPeer) (f figures, err error) {
+	p.Fleet = w.fleet
 	cluster, err := p.Start(b.ctx)
 	if err != nil {
 		return nil, err

@@ -57,10 +57,15 @@ const (
 	replayed        figure = "retained messages/s to a new subscriber"
 	examined        figure = "messages examined/s"
 	examinedCPU     figure = "CPU s per million examined"
+
+	registered    figure = "devices/s registered"
+	perDevice     figure = "resident bytes per device and node"
+	heapPerDevice figure = "bytes of live heap per device and node"
+	reconnected   figure = "s until all have their shadows"
 )
 
 // order is that of the table.
-var order = []figure{rate, cycles, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perLink, perConnection, perSubscription, perRetained, written, restarted, medianPause, longestPause, clientCPU}
+var order = []figure{rate, cycles, registered, reconnected, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perLink, perConnection, perSubscription, perRetained, perDevice, heapPerDevice, written, restarted, medianPause, longestPause, clientCPU}
 
 type figures map[figure]float64
 

@@ -32,6 +32,7 @@ type work struct {
 	placement placement // of the clients on the nodes of a cluster; nil for a work on a single node
 	beside    []string  // clusters that are measured beside Turnstone's
 	trials    int       // failures of a leader
+	fleet     bool      // the cluster serves devices
 	once      bool      // it runs in the first round only: it compares no rates, and a cluster takes long to form
 }
 
@@ -53,9 +54,12 @@ const (
 )
 
 // scale is how large the works are that are about size.
-type scale struct{ backlog, connections, subscriptions, retained, trials int }
+type scale struct {
+	backlog, connections, subscriptions, retained, trials int
+	devices, updaters, reconnects                         int // of fleets
+}
 
-// works returns all that there are.
+// works returns all but those of fleetWorks.
 func works(of scale) []work {
 	amqp := func(name, what string, size int, w work) work {
 		w.name, w.what, w.protocol, w.size, w.measure = name, what, "amqp", size, throughput

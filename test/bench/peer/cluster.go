@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/turnstone-mq/turnstone/test/fleet"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
 
@@ -22,6 +23,7 @@ const ClusterSize = 3
 type ClusterPeer struct {
 	Name     string
 	Protocol string // "amqp" or "nats"
+	Fleet    bool   // nodes of Turnstone have an iot listener with the dialect aws-iot
 	// start adds nodes to the cluster, and functions to its cleanups, also when it fails.
 	start func(ctx context.Context, c *Cluster) error
 }
@@ -69,10 +71,13 @@ func TurnstoneNodes(name, program string, size int) ClusterPeer {
 			return err
 		}
 		c.cleanups = append(c.cleanups, func() error { return os.RemoveAll(dir) })
-		c.Turnstone, err = loopback.Start(ctx, loopback.Options{
-			Program: program, Dir: dir, Size: size, Standalone: size == 1, Schemes: []string{"amqp", "mqtt"},
-		})
-		if err != nil {
+		o := loopback.Options{Program: program, Dir: dir, Size: size, Standalone: size == 1, Schemes: []string{"amqp", "mqtt"}}
+		if c.Fleet {
+			if err := addFleet(&o); err != nil {
+				return err
+			}
+		}
+		if c.Turnstone, err = loopback.Start(ctx, o); err != nil {
 			return err
 		}
 		c.cleanups = append(c.cleanups, func() error { c.Turnstone.Close(); return nil })
@@ -84,6 +89,17 @@ func TurnstoneNodes(name, program string, size int) ClusterPeer {
 		}
 		return c.Turnstone.AwaitBalanced(ctx)
 	}}
+}
+
+// addFleet configures a fleet. It makes guest a real user, since the user of an access key ends the default access.
+func addFleet(o *loopback.Options) error {
+	text, err := fleet.Configure(o.Dir)
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(o.Dir, "turnstone.yaml")
+	o.Schemes, o.Args = append(o.Schemes, "iot"), []string{"--config", file, "--user", "guest:guest"}
+	return os.WriteFile(file, []byte(text), 0o600)
 }
 
 // Start starts the cluster and waits until every node accepts connections.
