@@ -62,7 +62,7 @@ func (l *Ledger) newClientID() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.connections++
-	return fmt.Sprint("device-", l.connections)
+	return fmt.Sprint("fleet-", l.connections)
 }
 
 // inspected is how many of the latest jobs and revocations an inspection covers.

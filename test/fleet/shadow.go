@@ -20,7 +20,7 @@ import (
 const (
 	shadowPath  = "/things/thing-0/shadow"
 	shadowTopic = "$aws" + shadowPath
-	observerID  = "observer"
+	observerID  = "fleet-observer"
 )
 
 // An update sets a client's key.
