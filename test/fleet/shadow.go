@@ -44,11 +44,12 @@ type shadow struct {
 	versions map[update]int
 	states   []map[string]int // by version, as far as the observer has come
 	reads    []document       // that are not compared yet
+	skipped  map[int]bool     // versions that the observer has missed; false once they have come
 	received int              // messages of the observer, with repetitions
 }
 
 func newShadow() shadow {
-	return shadow{updates: map[int]update{}, versions: map[update]int{}, states: []map[string]int{{}}}
+	return shadow{updates: map[int]update{}, versions: map[update]int{}, states: []map[string]int{{}}, skipped: map[int]bool{}}
 }
 
 func (l *Ledger) highestVersion() int {
@@ -215,6 +216,13 @@ func (l *Ledger) observe(payload []byte) error {
 	if d.Version > len(s.states) {
 		l.fault("the persistent session gets version %d of the shadow after version %d", d.Version, len(s.states)-1)
 	}
+	if s.skipped[d.Version] {
+		s.skipped[d.Version] = false
+		l.fault("the persistent session gets version %d of the shadow late, after version %d", d.Version, len(s.states)-1)
+	}
+	for v := len(s.states); v < d.Version; v++ {
+		s.skipped[v] = true
+	}
 	for len(s.states) <= d.Version {
 		state := maps.Clone(s.states[len(s.states)-1])
 		if u, ok := s.updates[len(s.states)]; ok {
@@ -254,8 +262,8 @@ func (l *Ledger) compareReads() {
 		l.fault("the persistent session gets nothing after version %d of the shadow, which has version %d", len(s.states)-1, s.highest)
 		return
 	}
-	for _, d := range s.reads {
-		if want := s.states[d.Version]; !maps.Equal(d.State.Reported, want) {
+	for _, d := range s.reads { // after a missed version, which is a fault already, the states are wrong
+		if want := s.states[d.Version]; len(s.skipped) == 0 && !maps.Equal(d.State.Reported, want) {
 			l.fault("version %d of the shadow was read as %v, but its updates make it %v", d.Version, d.State.Reported, want)
 			break
 		}

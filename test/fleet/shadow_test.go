@@ -25,14 +25,15 @@ func TestLedgerFindsWrongShadows(t *testing.T) {
 		}
 	}
 	for want, play := range map[string]func(*Ledger){
-		"":                     func(l *Ledger) { accept(l, 3, 2); notify(l, 1, 1); notify(l, 3, 2); notify(l, 2, 3); read(l, 2, 3) },
-		"goes back: update":    func(l *Ledger) { accept(l, 2, 1) },
-		"goes back: a read":    func(l *Ledger) { accept(l, 2, 2); read(l, 1, 1) },
-		"update is lost":       func(l *Ledger) { accept(l, 2, 2); notify(l, 3, 2) },
-		"effect twice":         func(l *Ledger) { notify(l, 1, 2) },
-		"gets version 3":       func(l *Ledger) { notify(l, 3, 3) },
-		"gets nothing after":   func(l *Ledger) { accept(l, 2, 2) },
-		"was read as map[a:1]": func(l *Ledger) { notify(l, 2, 2); read(l, 1, 2) },
+		"":                             func(l *Ledger) { accept(l, 3, 2); notify(l, 1, 1); notify(l, 3, 2); notify(l, 2, 3); read(l, 2, 3) },
+		"goes back: update":            func(l *Ledger) { accept(l, 2, 1) },
+		"goes back: a read":            func(l *Ledger) { accept(l, 2, 2); read(l, 1, 1) },
+		"update is lost":               func(l *Ledger) { accept(l, 2, 2); notify(l, 3, 2) },
+		"effect twice":                 func(l *Ledger) { notify(l, 1, 2) },
+		"gets version 3":               func(l *Ledger) { notify(l, 3, 3) },
+		"version 2 of the shadow late": func(l *Ledger) { notify(l, 3, 3); notify(l, 2, 2) },
+		"gets nothing after":           func(l *Ledger) { accept(l, 2, 2) },
+		"was read as map[a:1]":         func(l *Ledger) { notify(l, 2, 2); read(l, 1, 2) },
 	} {
 		var faults []string
 		l, err := NewLedger(Options{OnFault: func(text string) { faults = append(faults, text) }})
