@@ -39,7 +39,7 @@ var _ = It("Service Bus: a User gets a key once the pods can store it, replaces 
 	patch(`{"accessKey": {}}`)
 	Eventually(ctx, userCondition).WithArguments(u).Should(waits("add serviceBus"))
 	change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) {
-		s.ServiceBus, s.Listeners = &v1alpha1.ServiceBus{}, []string{"amqps"}
+		s.ServiceBus, s.Listeners = &v1alpha1.ServiceBus{}, []string{"amqp", "amqps"}
 	})
 	Eventually(ctx, userCondition).WithArguments(u).Should(waits("not all pods"))
 	Eventually(ctx, template).WithArguments(b).Should(HaveField("Spec.Volumes", ContainElement(HaveField("Name", "encryption"))))
@@ -47,6 +47,7 @@ var _ = It("Service Bus: a User gets a key once the pods can store it, replaces 
 
 	By("restarting the pod")
 	p = first.pods.restart(ctx, b, p)
+	Expect(p.listen).To(HaveKey("sb"))
 	settled(ctx, u)
 	Eventually(key).ShouldNot(BeEmpty())
 	old := key()
