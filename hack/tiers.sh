@@ -24,7 +24,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   beside topology operator-replicas manifests lint-new api web-page docs
   run unit layers injected-bugs race
   await
-  beside cluster-clients health kills   # these and the clients mostly wait, and need about one core each
+  beside cluster-clients health kills awsiot   # these and the clients mostly wait, and need about one core each
   run clients
   await
   run soak cluster
@@ -39,7 +39,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus image kills-long soak-long exhaustion cluster-long cluster-random; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot image kills-long soak-long exhaustion cluster-long cluster-random; }
 tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -87,6 +87,10 @@ client_libraries() {
   [ -x "$tools/rabbitmqadmin-3/rabbitmqadmin" ] || hack/prebuilt rabbitmqadmin "$tools/rabbitmqadmin-3/rabbitmqadmin"
   PATH=$tools/rabbitmqadmin-3:$PATH
 }
+aws_clients() {
+  packages /usr/bin/aws=awscli openssl=openssl
+  node_modules test/conformance/awsiot/js --ignore-scripts
+}
 
 # Steps that prepare
 
@@ -97,6 +101,7 @@ step_downloads() { ## Go modules, client libraries, Helm, the linter and the pac
   go mod download -C hack/localcluster/etcd
   go mod download -C hack/tools/controller-gen
   client_libraries
+  aws_clients
   hack/localcluster/localcluster packages
   for name in $(hack/localcluster/programs --list); do [ -z "$(hack/prebuilt "$name")" ] || hack/localcluster/programs "$name"; done
   hack/tool -path helm
@@ -196,7 +201,7 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server
   hack/rabbitmq
   hack/tool -path versitygw
-  in_test -skip '^Test(Go|JavaScript)SDK' ./conformance/...   # those are the step servicebus
+  in_test -skip '^Test(Go|JavaScript)SDK' ./conformance/...   # those are the steps servicebus and awsiot
 }
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
@@ -211,6 +216,10 @@ step_servicebus() { ## the live tests of the Go SDK for Service Bus and scenario
   node_modules test/conformance/servicebus/js --ignore-scripts
   in_test -p 1 -timeout 1h ./conformance/servicebus/...
   in_test -p 1 -timeout 1h ./conformance/servicebus/... -args -conformance.cluster
+}
+step_awsiot() { ## the SDKs of AWS IoT Core on one node and on three, and the AWS CLI
+  aws_clients
+  in_test -parallel 3 ./conformance/awsiot
 }
 step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
   in_test ./health

@@ -1,0 +1,142 @@
+package awsiot_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"encoding/pem"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/test/conformance/process"
+)
+
+const (
+	administrator, password = "admin", "password-of-the-test"
+
+	configuration = `fleets: [{virtualHost: /, dialect: aws-iot}]
+tls: {certFile: DIR/tls.crt, keyFile: DIR/tls.key}
+auth: {encryptionKeyFile: DIR/secret}
+`
+)
+
+// A fleet is the files of a broker that is configured as in production, with a certificate for localhost.
+type fleet struct {
+	t   *testing.T
+	dir string
+}
+
+func newFleet(t *testing.T) *fleet {
+	f := &fleet{t, t.TempDir()}
+	key := process.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	c := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "localhost"}, DNSNames: []string{"localhost"}, IsCA: true, BasicConstraintsValid: true,
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
+	}
+	for name, content := range map[string][]byte{
+		"tls.crt":        pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: process.Must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))}),
+		"tls.key":        pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: process.Must(x509.MarshalPKCS8PrivateKey(key))}),
+		"secret":         []byte(object.NewAccessKey()),
+		"turnstone.yaml": []byte(strings.ReplaceAll(configuration, "DIR", f.dir)),
+	} {
+		process.Check(t, os.WriteFile(f.path(name), content, 0o600))
+	}
+	return f
+}
+
+func (f *fleet) path(name string) string { return filepath.Join(f.dir, name) }
+
+// args returns the arguments of turnstone serve.
+func (f *fleet) args() []string {
+	return []string{"--config", f.path("turnstone.yaml"), "--user", administrator + ":" + password}
+}
+
+var everything = object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
+
+// users have the access keys of the scenarios.
+var users = map[string]struct {
+	tags       []string
+	permission object.PermissionSpec
+}{
+	"backend":  {[]string{"administrator"}, everything},
+	"operator": {[]string{"policymaker"}, everything},
+	"observer": {[]string{"monitoring"}, object.PermissionSpec{Read: ".*"}},
+	"mistyped": {nil, everything}, // wrong signatures delay later logins, so they have a user of their own
+	"app": {nil, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*", Topics: []object.TopicRule{
+		{Filter: "app/#", Publish: true, Subscribe: true},
+		{Filter: "$aws/things/app-thing/#", Publish: true, Subscribe: true},
+	}}},
+}
+
+// addUsers creates the users through the admin API at an address, and returns the variables with their keys.
+func (f *fleet) addUsers(address string) (environment []string) {
+	var objects []object.Object
+	for name, u := range users {
+		key := object.NewAccessKey()
+		objects = append(objects,
+			process.Must(object.New(object.KindUser, "", name, object.UserSpec{PrimaryKey: key, Tags: u.tags})),
+			process.Must(object.New(object.KindPermission, "/", name, u.permission)))
+		environment = append(environment, "SECRET_OF_"+strings.ToUpper(name)+"="+key)
+		if name == "backend" {
+			environment = append(environment, "AWS_ACCESS_KEY_ID="+name, "AWS_SECRET_ACCESS_KEY="+key)
+		}
+	}
+	ctx, cancel := context.WithTimeout(f.t.Context(), process.WaitTimeout)
+	defer cancel()
+	changes := process.Must(json.Marshal(map[string]any{"changes": objects}))
+	r := process.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v1/apply", bytes.NewReader(changes)))
+	r.SetBasicAuth(administrator, password)
+	r.Header.Set("Content-Type", "application/json")
+	r.Close = true
+	response, err := http.DefaultClient.Do(r)
+	process.Check(f.t, err)
+	defer response.Body.Close()
+	if body := process.Must(io.ReadAll(response.Body)); response.StatusCode != http.StatusOK || bytes.Contains(body, []byte(`"reason"`)) {
+		f.t.Fatalf("create the users: %s: %s", response.Status, body)
+	}
+	return environment
+}
+
+// relay returns an address on 127.0.0.1 that leads to one node until the test ends. A node's own address is not in the certificate.
+func relay(t *testing.T, node string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	process.Check(t, err)
+	context.AfterFunc(t.Context(), func() { l.Close() })
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait) // the test's context is cancelled by then
+	running.Go(func() {     // ends with the listener
+		for {
+			client, err := l.Accept()
+			if err != nil {
+				return
+			}
+			running.Go(func() { // ends when the node closes the connection, or with the test
+				defer client.Close()
+				server, err := new(net.Dialer).DialContext(t.Context(), "tcp", node)
+				if err != nil {
+					return // the client sees a closed connection
+				}
+				context.AfterFunc(t.Context(), func() { server.Close() })
+				running.Go(func() { // ends with the client's connection
+					io.Copy(server, client)            //nolint:errcheck // any end of the stream is passed on
+					server.(*net.TCPConn).CloseWrite() //nolint:errcheck // the broker may have closed it
+				})
+				io.Copy(client, server) //nolint:errcheck // any end of the stream is passed on
+			})
+		}
+	})
+	return l.Addr().String()
+}
