@@ -3,12 +3,14 @@
 package awsiot_test
 
 import (
+	"context"
 	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
@@ -17,6 +19,11 @@ var only = flag.String("awsiot.run", "", "run only the scenarios whose names mat
 
 // cli is the program of Debian's package awscli. The PATH may lead to another version.
 const cli = "/usr/bin/aws"
+
+// node runs a script with tests. The second device SDK's native code would keep the process alive after them.
+const node = "node --no-warnings --test-reporter=spec --test-force-exit"
+
+const scriptTimeout = 5 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }
 
@@ -52,7 +59,7 @@ func TestJavaScriptSDKsAndCLIAfterOneCommand(t *testing.T) {
 	runTrial := func(phase string) {
 		// The script stops before its first request unless the file names a loopback endpoint.
 		environment := []string{"HOME=" + home, "AWS_CLI=" + cli}
-		run(t, environment, "sh", "-ec", `. "$0"; exec node trial.js "$1"`, filepath.Join(data, "client.env"), phase)
+		run(t, environment, `. "$0"; exec `+node+` trial.js "$1"`, filepath.Join(data, "client.env"), phase)
 	}
 	runTrial("first")
 	p.Restart()
@@ -70,12 +77,14 @@ func runScenarios(t *testing.T, f *fleet, admin string, nodes ...string) {
 	environment := append(f.addUsers(admin),
 		"AWS_IOT_ENDPOINT=localhost", "AWS_REGION=us-east-1", "NODE_EXTRA_CA_CERTS="+f.path("tls.crt"),
 		"NODE_PORTS="+strings.ReplaceAll(strings.Join(nodes, " "), "127.0.0.1:", ""))
-	run(t, environment, "node", "scenarios.js", *only)
+	run(t, environment, `exec `+node+` scenarios.js "$0"`, *only)
 }
 
-// run runs a program in the folder js. It inherits only the PATH, so that no client finds other keys, endpoints or proxies.
-func run(t *testing.T, environment []string, program string, args ...string) {
-	cmd := exec.CommandContext(t.Context(), program, args...)
+// run runs a shell's command in the folder js. It inherits only the PATH, so that no client finds other keys, endpoints or proxies.
+func run(t *testing.T, environment []string, command string, args ...string) {
+	ctx, cancel := context.WithTimeout(t.Context(), scriptTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", append([]string{"-ec", command}, args...)...)
 	cmd.Dir = "js"
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true"}, environment...)
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()

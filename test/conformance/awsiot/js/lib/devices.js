@@ -21,7 +21,7 @@ class Connection {
   }
 
   onMessage(topic, payload, more) {
-    const bytes = Buffer.from(payload ?? "");
+    const bytes = Buffer.from(payload?.byteLength ? payload : ""); // the second SDK detaches an empty buffer
     this.messages.put(Object.defineProperty({ topic, text: bytes.toString(), ...more }, "bytes", { value: bytes }));
   }
 
@@ -104,13 +104,17 @@ export async function connect311(t, who, options) {
   const builders = iot.AwsIotMqttConnectionConfigBuilder;
   const builder = who.cert ? builders.new_mtls_builder(who.cert, who.key) : builders.new_with_websockets(signing(who, signedAt));
   builder.with_certificate_authority(authority).with_endpoint(host).with_port(port).with_client_id(clientId).with_clean_session(true);
-  const client = new mqtt.MqttClient().new_connection(builder.with_reconnect_min_sec(never).build());
+  const client = new mqtt.MqttClient().new_connection(builder.build());
   const c = new Connection(client, {
     subscribe: async (filter) => (await client.subscribe(filter, 1)).qos,
     publish: (topic, payload, retain) => client.publish(topic, payload, 1, retain),
   });
   client.on("message", (topic, payload, _, qos, retain) => c.onMessage(topic, payload, { qos, retain })).on("interrupt", c.onEnd);
-  client.on("connect", () => t.after(() => client.disconnect())); // the client holds its events back until this one has a listener
+  // After an interruption, disconnect waits out the delay before the reconnection. So this client keeps its delay of a second.
+  let disconnected;
+  const disconnect = () => (disconnected ??= client.disconnect());
+  client.on("interrupt", disconnect);
+  client.on("connect", () => t.after(disconnect)); // the client holds its events back until this one has a listener
   await soon(client.connect(), () => "CONNACK").catch((error) => {
     client.close();
     throw error;
