@@ -46,7 +46,11 @@ scenario("jobs: notify and notify-next follow the guide's example", async (t) =>
   const { thing, prefix, c } = await withDevice(t);
   await c.subscribe(`${prefix}/notify`, `${prefix}/notify-next`);
   const listed = async (expected) => is(await c.json(`${prefix}/notify`), { jobs: expected, ...stamp });
-  const next = async (summary, status) => is(await c.json(`${prefix}/notify-next`), { execution: { ...summary, status, jobDocument }, ...stamp });
+  const next = async (summary, status) => {
+    const event = await c.json(`${prefix}/notify-next`);
+    // The guide's examples have no thingName, and the second SDK's model has one.
+    is({ ...event, execution: { thingName: thing, ...event.execution } }, { execution: { ...summary, thingName: thing, status, jobDocument }, ...stamp });
+  };
   const update = (jobId, status) => c.accepted(`${prefix}/${jobId}/update`, { status });
 
   const [one, two, three] = ["z", "m", "a"].map(unique); // the order is by age, not by name

@@ -88,12 +88,11 @@ export const is = (actual, expected) => assert.deepEqual(actual, resolved(actual
 export const has = (actual, expected) => is(Object.fromEntries(Object.keys(expected).map((key) => [key, actual[key]])), expected);
 
 // Checks that a request of an HTTP client fails with a status, and perhaps with an exception's name and a part of its message.
-export const fails = (request, status, name = anything, message = text) =>
-  assert.rejects(request, (error) => {
-    if (!error.$metadata?.httpStatusCode) throw error;
-    is({ status: error.$metadata.httpStatusCode, name: error.name, message: error.message }, { status, name, message });
-    return true;
-  });
+export async function fails(request, status, name = anything, message = text) {
+  const error = await request.then((response) => assert.fail(`expected status ${status}, got ${JSON.stringify(response)}`), (e) => e);
+  if (!error.$metadata?.httpStatusCode) throw error;
+  is({ status: error.$metadata.httpStatusCode, name: error.name, message: error.message }, { status, name, message });
+}
 
 export const invalid = (request, message) => fails(request, 400, "InvalidRequestException", message);
 export const forbidden = (request) => fails(request, 403, "ForbiddenException");
