@@ -31,8 +31,8 @@ func TestJavaScriptSDKsOnOneNode(t *testing.T) {
 	needSDKs(t)
 	t.Parallel()
 	f := newFleet(t)
-	p := process.StartAlone(t, []string{"iots", "http"}, f.args()...)
-	runScenarios(t, f, p.Address("http"), p.Address("iots"))
+	p := process.StartAlone(t, []string{"iot", "http"}, f.args()...)
+	runScenarios(t, f, p.Address("http"), "iot", p.Address("iot"))
 }
 
 func TestJavaScriptSDKsOnThreeNodes(t *testing.T) {
@@ -44,7 +44,7 @@ func TestJavaScriptSDKsOnThreeNodes(t *testing.T) {
 	for _, n := range c.Nodes {
 		nodes = append(nodes, relay(t, n.Address("iots")))
 	}
-	runScenarios(t, f, c.Address("http"), nodes...)
+	runScenarios(t, f, c.Address("http"), "iots", nodes...)
 }
 
 // The clients know nothing but client.env. After a kill they find everything again, with the first start's keys and authority.
@@ -73,10 +73,10 @@ func needSDKs(t *testing.T) {
 }
 
 // runScenarios creates the users through the admin API, and runs the scenarios against the nodes' listeners on 127.0.0.1.
-func runScenarios(t *testing.T, f *fleet, admin string, nodes ...string) {
+func runScenarios(t *testing.T, f *fleet, admin, scheme string, nodes ...string) {
 	environment := append(f.addUsers(admin),
 		"AWS_IOT_ENDPOINT=localhost", "AWS_REGION=us-east-1", "NODE_EXTRA_CA_CERTS="+f.path("tls.crt"),
-		"NODE_PORTS="+strings.ReplaceAll(strings.Join(nodes, " "), "127.0.0.1:", ""))
+		"NODE_SCHEME="+scheme, "NODE_PORTS="+strings.ReplaceAll(strings.Join(nodes, " "), "127.0.0.1:", ""))
 	run(t, environment, `exec `+node+` scenarios.js "$0"`, *only)
 }
 

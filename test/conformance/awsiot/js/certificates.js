@@ -1,7 +1,7 @@
 // The three ways to get a certificate into the registry, its states, and what it is attached to.
 import assert from "node:assert/strict";
 import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
-import { arn, fingerprint, foreignCertificate, https, iot, newDevice, newThing, openPolicy, ports, signingRequest } from "./lib/backend.js";
+import { allow, arn, fingerprint, foreignCertificate, https, iot, newDevice, newPolicy, newThing, openPolicy, ports, signingRequest } from "./lib/backend.js";
 import { bothSDKs, connect } from "./lib/devices.js";
 import { date, exists, fails, has, invalid, is, missing, paged, refused, scenario, unique } from "./lib/scenario.js";
 
@@ -63,6 +63,19 @@ scenario("certificates: a foreign certificate is admitted by its fingerprint alo
   has(found[0], { ...identifiers(known.cert), status: "ACTIVE", creationDate: date });
 });
 
+scenario("certificates: RegisterCertificate, and the older operations for policies", async (t) => {
+  const [device, policyName] = [await foreignCertificate(), await newPolicy(allow("Connect", "*"))];
+  const registered = await iot.registerCertificate({ certificatePem: device.cert, status: "ACTIVE" });
+  has(registered, identifiers(device.cert));
+  const principal = registered.certificateArn;
+  await iot.attachPrincipalPolicy({ policyName, principal });
+  has(await iot.listPrincipalPolicies({ principal }), { policies: [{ policyName, policyArn: arn(`policy/${policyName}`) }] });
+  has(await iot.listPolicyPrincipals({ policyName }), { principals: [principal] });
+  await connect(t, device);
+  await iot.detachPrincipalPolicy({ policyName, principal });
+  await refused(connect(t, device));
+});
+
 for (const newStatus of ["INACTIVE", "REVOKED"]) {
   scenario(`certificates: every node ends and refuses the connections of a certificate that is ${newStatus}`, async (t) => {
     const [device, bystander, topic] = [await newDevice(), await newDevice(), unique("topic")];
@@ -97,6 +110,8 @@ scenario("certificates: attachments are read back, and must go before the certif
   has(await iot.listThingPrincipals({ thingName: second }), { principals: [principal] });
   has(await iot.listThingPrincipalsV2({ thingName }), { thingPrincipalObjects: [{ principal, thingPrincipalType: "NON_EXCLUSIVE_THING" }] });
   assert.deepEqual((await iot.listPrincipalThings({ principal })).things.sort(), [thingName, second]);
+  const { principalThingObjects } = await iot.listPrincipalThingsV2({ principal });
+  assert.deepEqual(principalThingObjects.map((item) => item.thingName).sort(), [thingName, second]);
   is((await iot.listAttachedPolicies({ target: principal })).policies, [{ policyName, policyArn: arn(`policy/${policyName}`) }]);
 
   await invalid(iot.deleteThing({ thingName }));

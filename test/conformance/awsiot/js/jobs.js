@@ -241,6 +241,36 @@ scenario("jobs: a continuous job follows its group", async (t) => {
   await iot.removeThingFromThingGroup({ thingGroupName, thingName });
   is(await c.json(), stamp);
   await jobIs(jobId, "IN_PROGRESS", { Succeeded: 1, Removed: 1 });
+  await iot.addThingToThingGroup({ thingGroupName, thingName });
+  has((await c.json()).execution, { jobId, status: "QUEUED", executionNumber: 2 });
+});
+
+scenario("jobs: a continuous job gets another target, description and timeout", async () => {
+  const [a, b] = [await newThing(), await newThing()];
+  const jobId = await newJob([a], { targetSelection: "CONTINUOUS" });
+  has(await iot.associateTargetsWithJob({ jobId, targets: [thingArn(b)] }), { jobId, jobArn: arn(`job/${jobId}`) });
+  const change = { description: "for both", timeoutConfig: { inProgressTimeoutInMinutes: 5 } };
+  await iot.updateJob({ jobId, ...change });
+  has(await jobIs(jobId, "IN_PROGRESS", { Queued: 2 }), { ...change, targets: [a, b].map(thingArn) });
+  await invalid(iot.associateTargetsWithJob({ jobId: await newJob([a]), targets: [thingArn(b)] }));
+});
+
+scenario("jobs: a job reaches all things of a group and its children, whose results arrive at once", async () => {
+  const [parentGroupName, jobId] = [await newGroup(), unique("job")];
+  const groups = [parentGroupName, await newGroup({ parentGroupName })];
+  const things = await Promise.all(Array.from({ length: 30 }, () => newThing()));
+  await Promise.all(things.map((thingName, i) => iot.addThingToThingGroup({ thingGroupName: groups[i % 2], thingName })));
+  await iot.createJob({ jobId, targets: [arn(`thinggroup/${parentGroupName}`)], document });
+  await jobIs(jobId, "IN_PROGRESS", { Queued: 30 });
+  await Promise.all(things.map((thingName) => jobs.updateJobExecution({ jobId, thingName, status: "SUCCEEDED" })));
+  await jobIs(jobId, "COMPLETED", { Succeeded: 30 });
+});
+
+scenario("jobs: a document keeps its numbers exactly", async (t) => {
+  const { thing, prefix, c } = await withDevice(t);
+  await c.subscribe(`${prefix}/notify-next`);
+  await newJob([thing], { document: '{"checksum":18446744073709551617}' });
+  for (const message of [await c.next(), await c.request(`${prefix}/start-next`, {}, "accepted")]) is(message.text, containing(":18446744073709551617}"));
 });
 
 scenario("jobs: a cancellation spares running executions unless it is forced", async (t) => {

@@ -285,3 +285,63 @@ scenario("policies: a new default version and a detachment end the connections o
   for (const c of after) await c.ended();
   for (const port of ports) await refused(connect(t, device, { port }));
 });
+
+scenario("policies: a change of the thing ends the connections that depend on it", async (t) => {
+  const r = unique("topic");
+  const statements = [mayConnect, allow("Publish", `topic/${r}/\${iot:Connection.Thing.Attributes[site]}`)];
+  const device = await newDevice(statements, { attributePayload: { attributes: { site: "north" } } });
+  const { thingName, certificateArn: principal } = device;
+  const inNorth = await connect5(t, device);
+  await publishes(inNorth, { [`${r}/north`]: true });
+  await iot.updateThing({ thingName, attributePayload: { attributes: { site: "south" } } });
+  await inNorth.ended();
+  const inSouth = await connect5(t, device);
+  await publishes(inSouth, { [`${r}/north`]: false, [`${r}/south`]: true });
+  await iot.detachThingPrincipal({ thingName, principal });
+  await inSouth.ended();
+  await publishes(await connect5(t, device), { [`${r}/south`]: false });
+});
+
+scenario("policies: a Deny that is attached to a parent group ends the connections of its things", async (t) => {
+  const [device, parentGroupName] = [await newDevice(), await newGroup()];
+  await iot.addThingToThingGroup({ thingGroupName: await newGroup({ parentGroupName }), thingName: device.thingName });
+  const c = await connect(t, device);
+  await iot.attachPolicy({ policyName: await newPolicy(deny("Connect", "*")), target: arn(`thinggroup/${parentGroupName}`) });
+  await c.ended();
+  await refused(connect(t, device));
+});
+
+scenario("policies: a client id does not give access to the messages in another certificate's session", async (t) => {
+  const r = unique("topic");
+  const [owner, other] = [await newDevice(), await newDevice([mayConnect, allow("Subscribe Receive", [`topicfilter/${r}/marker`, `topic/${r}/marker`])])];
+  const session = { clientId: owner.thingName, clean: false };
+  const before = await (await connect(t, owner, session)).subscribe(`${r}/secret`);
+  before.client.end();
+  await before.ended();
+  const publisher = await watch(t);
+  await publisher.publish(`${r}/secret`, "stored");
+
+  // The broker may refuse the connection, or hold the messages back.
+  const c = await connect(t, other, session).catch((error) => has(error, { code: (code) => code === 2 || code === 5 }));
+  if (!c) return;
+  await c.subscribe(`${r}/marker`);
+  await publisher.publish(`${r}/secret`, "live");
+  await publisher.publish(`${r}/marker`, "marker");
+  has(await c.next(), { text: "marker" });
+});
+
+scenario("policies: Receive applies to shared subscriptions and to responses", async (t) => {
+  const r = unique("topic");
+  const device = await newDevice([mayConnect, allow("Subscribe Publish", "*"), allow("Receive", [`topic/${r}/marker`, "topic/$aws/*/rejected"])]);
+  const publisher = await watch(t);
+  const c = await (await connect5(t, device)).subscribe(`$share/${r}/${r}/#`);
+  for (const rest of ["secret", "marker"]) await publisher.publish(`${r}/${rest}`, rest);
+  has(await c.next(), { text: "marker" });
+
+  for (const prefix of [`$aws/things/${device.thingName}/shadow/update`, `$aws/things/${device.thingName}/jobs/start-next`]) {
+    await c.subscribe(`${prefix}/+`);
+    await c.publish(prefix, { state: { reported: { a: 1 } } });
+    await c.rejected(prefix, "{");
+  }
+  assert.deepEqual(c.messages.items, []);
+});

@@ -75,6 +75,34 @@ scenario("provisioning: a template in the control API", async () => {
   await invalid(iot.createProvisioningTemplate({ ...template, preProvisioningHook: { targetArn: "arn:aws:lambda:us-east-1:123456789012:function:f" } }));
 });
 
+scenario("provisioning: devices get the default version of a template", async (t) => {
+  const parts = (version) => ({ DeviceConfiguration: { version } });
+  const templateName = await newTemplate(parts("1"));
+  const c = await connectClaim(t, templateName);
+  const defaultIs = async (version) => {
+    const { certificateOwnershipToken } = await pendingCertificate(c);
+    has(await c.accepted(provision(templateName), { certificateOwnershipToken, parameters: { Serial: unique("thing") } }), { deviceConfiguration: { version } });
+  };
+  const body = await templateBody(parts("2"));
+  has(await iot.createProvisioningTemplateVersion({ templateName, templateBody: body }), { templateName, versionId: 2, isDefaultVersion: false });
+  has(await iot.describeProvisioningTemplateVersion({ templateName, versionId: 2 }), { templateBody: body, isDefaultVersion: false, creationDate: date });
+  await defaultIs("1");
+  await iot.updateProvisioningTemplate({ templateName, defaultVersionId: 2 });
+  await defaultIs("2");
+  await iot.deleteProvisioningTemplateVersion({ templateName, versionId: 1 });
+  has(await iot.listProvisioningTemplateVersions({ templateName }), { versions: [{ versionId: 2, isDefaultVersion: true, creationDate: date }] });
+});
+
+scenario("provisioning: a back end registers a thing with a template and a signing request", async (t) => {
+  const [{ key, csr }, thingName, policyName] = [await signingRequest("/CN=new device"), unique("thing"), await openPolicy()];
+  const template = JSON.parse(await templateBody());
+  template.Parameters = { Serial: { Type: "String" }, CSR: { Type: "String" } };
+  template.Resources.certificate.Properties = { CertificateSigningRequest: { Ref: "CSR" }, Status: "ACTIVE" };
+  const { certificatePem: cert, resourceArns } = await iot.registerThing({ templateBody: JSON.stringify(template), parameters: { Serial: thingName, CSR: csr } });
+  is(resourceArns, { thing: arn(`thing/${thingName}`), certificate: arn(`cert/${fingerprint(cert)}`), policy: arn(`policy/${policyName}`) });
+  await connect(t, { thingName, cert, key });
+});
+
 for (const [sdk, connectSecond] of Object.entries(secondSDK)) {
   for (const method of ["createKeysAndCertificate", "createCertificateFromCsr"]) {
     scenario(`provisioning: ${method} with IotIdentityClientv2 of ${sdk}`, async (t) => {

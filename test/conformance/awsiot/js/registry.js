@@ -1,5 +1,6 @@
 // Things, their types and groups, and tags. The source is the service model of the control API.
 import assert from "node:assert/strict";
+import * as control from "@aws-sdk/client-iot";
 import { allow, arn, backendKey, clients, iot, newGroup, newThing, policyDocument, ports } from "./lib/backend.js";
 import { containing, date, exists, fails, has, invalid, is, missing, paged, scenario, text, unique } from "./lib/scenario.js";
 
@@ -157,5 +158,21 @@ scenario("registry: other operations are refused by name", async () => {
     TransferCertificate: { certificateId: "0".repeat(64), targetAwsAccount: "123456789012" },
   })) {
     await fails(iot[operation[0].toLowerCase() + operation.slice(1)](request), 400, text, containing(operation));
+  }
+});
+
+scenario("registry: every operation survives a request with nothing but its path, and none is taken for another", async () => {
+  const operations = Object.keys(control).flatMap((name) => name.match(/^([A-Z].+)Command$/)?.[1] ?? []);
+  for (const operation of operations) {
+    const request = {};
+    let error, label;
+    do {
+      if (label) request[label] = unique("nothing");
+      error = await iot.send(new control[`${operation}Command`](request)).then(() => undefined, (e) => e);
+      label = error?.message.match(/HTTP label: (\w+)/)?.[1];
+    } while (label);
+    if (!error) continue;
+    const others = error.message.split(/\W/).filter((word) => word !== operation && operations.includes(word));
+    is({ operation, status: error.$metadata?.httpStatusCode, others }, { operation, status: (status) => status === 400 || status === 404, others: [] });
   }
 });

@@ -266,3 +266,11 @@ scenario("shadows: IotShadowClient of the second SDK", async (t) => {
     has(await responses.take(), { outcome: "Accepted", error: undefined, clientToken: operation, version: 1, ...expected });
   }
 });
+
+scenario("shadows: updates that a device does not wait for keep their order", async (t) => {
+  const { thing, prefix, c } = await withShadow(t);
+  const counts = [1, 2, 3, 4, 5, 6, 7, 8];
+  for (const count of counts) c.client.publish(`${prefix}/update`, JSON.stringify({ state: { reported: { count } } }), { qos: 0 });
+  for (const count of counts) has(await c.json(`${prefix}/update/accepted`), { state: { reported: { count } }, version: count });
+  has(await getShadow(thing), { state: { reported: { count: 8 } } });
+});

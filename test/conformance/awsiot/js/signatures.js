@@ -1,6 +1,6 @@
 // Signature Version 4 over HTTP and WebSocket, and what the user behind an access key may do.
 import assert from "node:assert/strict";
-import { backendKey, clients, getShadow, https, iot, keyOf, newDevice, newThing, ports, updateShadow } from "./lib/backend.js";
+import { backendKey, clients, getShadow, host, https, iot, keyOf, newDevice, newThing, ports, updateShadow } from "./lib/backend.js";
 import { bothSDKs, connect, connect311, refusedSubscription, watch } from "./lib/devices.js";
 import { fails, forbidden, has, is, missing, refused, scenario, text, unique } from "./lib/scenario.js";
 
@@ -117,4 +117,13 @@ scenario("signatures: a user's permission decides about topics, shadows and job 
   assert.equal(await c.trySubscribe(`$aws/things/${foreign}/shadow/get/accepted`), refusedSubscription);
   await c.cannotPublish(`$aws/things/${foreign}/shadow/delete`);
   has(await getShadow(foreign), { version: 1 });
+});
+
+scenario("signatures: a WebSocket without a signature is refused", async (t) => {
+  await refused(connect(t, backendKey, { protocol: "wss-custom-auth", customAuthHeaders: {} }));
+});
+
+scenario("signatures: only an iot listener serves requests without TLS", async () => {
+  const request = clients(backendKey, { endpoint: `http://${host}:${ports[0]}` }).data.publish({ topic: unique("topic") });
+  await (process.env.NODE_SCHEME === "iot" ? request : assert.rejects(request));
 });
