@@ -66,10 +66,9 @@ scenario("messages: retained messages over HTTP", async (t) => {
 
   has(await device.subscribe(a).then(() => device.next()), { topic: a, text: "one", retain: true });
   const list = async () => (await paged((nextToken) => data.listRetainedMessages({ maxResults: 2, nextToken }), "retainedTopics", 2))
-    .filter((m) => m.topic.startsWith(root)).sort((x, y) => x.topic.localeCompare(y.topic));
-  const summary = (topic, payloadSize, qos) => ({ topic, payloadSize, qos, lastModifiedTime: milliseconds });
-  await eventually(async () => is(await list(), [summary(a, 3, 1), summary(b, 2, 0), summary(c, 5, 1)]));
-  has(await data.getRetainedMessage({ topic: b }), { topic: b, payload: new Uint8Array([0, 255]), qos: 0, lastModifiedTime: milliseconds });
+    .filter((m) => m.topic.startsWith(root)).map((m) => [m.topic, m.payloadSize, m.qos]).sort();
+  await eventually(async () => is(await list(), [[a, 3, 1], [b, 2, 0], [c, 5, 1]]));
+  has(await data.getRetainedMessage({ topic: b }), { topic: b, payload: new Uint8Array([0, 255]), qos: 0 });
 
   const app = clients(keyOf("app")).data;
   await forbidden(app.getRetainedMessage({ topic: a }));
@@ -78,7 +77,14 @@ scenario("messages: retained messages over HTTP", async (t) => {
 
   await data.publish({ topic: a, qos: 1, retain: true });
   await missing(data.getRetainedMessage({ topic: a }));
-  assert.deepEqual((await list()).map((m) => m.topic), [b, c]);
+  assert.deepEqual((await list()).map(([topic]) => topic), [b, c]);
+});
+
+scenario("messages: a retained message has the time of its last change", async () => {
+  const topic = unique("topic");
+  await data.publish({ topic, qos: 1, retain: true, payload: "one" });
+  has(await data.getRetainedMessage({ topic }), { lastModifiedTime: milliseconds });
+  has((await data.listRetainedMessages({ maxResults: 200 })).retainedTopics.find((m) => m.topic === topic), { lastModifiedTime: milliseconds });
 });
 
 scenario("messages: no client publishes on the topics of responses and events", async (t) => {

@@ -19,17 +19,25 @@ scenario("presence: the events of one connection", async (t) => {
   is(connected, { ...common, eventType: "connected", sessionIdentifier: text, ipAddress: "127.0.0.1", versionNumber: Number.isSafeInteger });
   common.sessionIdentifier = connected.sessionIdentifier;
 
-  const topics = [`${device.thingName}/a`, `${device.thingName}/+/b`];
+  const topics = [`${device.thingName}/+/b`];
   c.client.subscribe(topics);
   is(await next("subscribed"), { ...common, eventType: "subscribed", topics });
-  c.client.unsubscribe(topics[1]);
-  is(await next("unsubscribed"), { ...common, eventType: "unsubscribed", topics: [topics[1]] });
+  c.client.unsubscribe(topics);
+  is(await next("unsubscribed"), { ...common, eventType: "unsubscribed", topics });
 
   c.client.end();
   is(await next("disconnected"), {
     ...common, eventType: "disconnected", versionNumber: connected.versionNumber,
     clientInitiatedDisconnect: true, disconnectReason: "CLIENT_INITIATED_DISCONNECT",
   });
+});
+
+scenario("presence: one event has all filters of a SUBSCRIBE", async (t) => {
+  const device = await newDevice();
+  const next = await eventsOf(t, device.thingName);
+  const topics = [`${device.thingName}/a`, `${device.thingName}/+/b`];
+  (await connect(t, device)).client.subscribe(topics);
+  has(await next("subscribed"), { topics });
 });
 
 scenario("presence: each connection has a higher version, and its end has a reason", async (t) => {
