@@ -880,6 +880,14 @@ spec:
                         format: int64
                         minimum: 1
                         type: integer
+                      documentBytes:
+                        description: DocumentBytes of the devices, documents and jobs of one virtual host; unset, 8 GiB.
+                        minimum: 1
+                        pattern: ^(\d{1,18}|\d{1,6}(\.\d{1,3})?([kMGT]|[KMGT]i))$
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be whole bytes, written like 4096, 64Ki or 1Gi, at least 1
+                          rule: type(self) == int || self.matches('^[0-9]+$|[ikMGT]$') && [quantity(self)].all(v, !v.isLessThan(quantity('1')))
                       inFlight:
                         description: InFlight messages of one MQTT session that wait for their acknowledgement, in each direction.
                         format: int64

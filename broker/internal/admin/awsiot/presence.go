@@ -53,7 +53,9 @@ func (*Dialect) Event(e *events.Event) (topic string, payload []byte) {
 		out.Version, out.ClientInitiated = began, new(e.Reason == events.ByClient)
 		out.Reason = cmp.Or(disconnectReasons[e.Reason], "SERVER_ERROR")
 	default:
-		family, out.Topics = "subscriptions", []string{e.Filter}
+		if family, out.Topics = "subscriptions", e.Together; out.Topics == nil {
+			return "", nil
+		}
 	}
 	return reservedPrefix + "events/" + family + "/" + out.Type + "/" + e.ClientID, deviceapi.Marshal(out)
 }

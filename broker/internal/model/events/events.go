@@ -71,6 +71,8 @@ const (
 type Subscribed struct {
 	Filter string `json:"filter"`
 	QoS    *uint8 `json:"qos,omitempty"`
+	// Together has the filters of all events of a packet, in the first of them. Only dialects publish it.
+	Together []string `json:"-"`
 }
 
 // Mask returns a set of kinds of events, by their place in object.EventKinds.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -43,19 +44,24 @@ func (c *connection) emitDisconnected(err error) {
 	c.emit(object.EventDisconnected, func(e *events.Event) { e.Disconnected = c.disconnected(err) })
 }
 
-// emitSubscription publishes the event that the client has subscribed with a QoS, or unsubscribed.
-func (c *connection) emitSubscription(kind object.EventKind, filter string, qos uint8) {
+// emitSubscriptions publishes the events that the client has subscribed, or unsubscribed, with one packet.
+func (c *connection) emitSubscriptions(kind object.EventKind, subs []hub.Subscription) {
 	c.presence.mu.Lock()
 	defer c.presence.mu.Unlock()
 	if !c.presence.connected {
 		return
 	}
-	c.emit(kind, func(e *events.Event) {
-		e.Subscribed = &events.Subscribed{Filter: filter}
-		if kind == object.EventSubscribed {
-			e.Subscribed.QoS = new(qos)
-		}
-	})
+	for i, s := range subs {
+		c.emit(kind, func(e *events.Event) {
+			e.Subscribed = &events.Subscribed{Filter: s.Filter}
+			if i == 0 {
+				e.Together = filtersOf(subs)
+			}
+			if kind == object.EventSubscribed {
+				e.QoS = new(s.QoS)
+			}
+		})
+	}
 }
 
 // emit publishes an event if the virtual host has that kind enabled, and returns its version; presence is locked.

@@ -195,8 +195,8 @@ func (sub subscriber) subscribe(granted []grantedSubscription) (replayed []hub.S
 		}
 		return nil, err
 	}
+	sub.conn.emitSubscriptions(object.EventSubscribed, subs)
 	for i, w := range granted {
-		sub.conn.emitSubscription(object.EventSubscribed, w.Filter, w.QoS)
 		wanted := w.retainHandling == 0 || w.retainHandling == 1 && !existed[i] // [MQTT5-3.3.1-9 to 11]
 		if kind, rest, _ := topic.Parse(w.Filter); wanted && (kind == topic.Plain || kind == topic.Exclusive) {
 			w.Filter = rest
@@ -267,12 +267,14 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 		return fmt.Errorf("unsubscribe: %w", err)
 	}
 	sub.conn.replay.drop(p.Filters)
+	var ended []hub.Subscription
 	for i, f := range p.Filters {
 		sub.conn.queues.leave(f, queue.Release)
 		if existed[i] {
-			sub.conn.emitSubscription(object.EventUnsubscribed, f, 0)
+			ended = append(ended, hub.Subscription{Filter: f})
 		}
 	}
+	sub.conn.emitSubscriptions(object.EventUnsubscribed, ended)
 	ack := packet.Unsuback{PacketID: p.PacketID} // [MQTT-2.3.1-7]
 	if sub.conn.version == packet.V5 {
 		sub.conn.outgoing.leave(p.Filters)

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { allow, backendKey, clients, data, https, keyOf, newDevice, updateShadow } from "./lib/backend.js";
 import { connect, connect5, watch } from "./lib/devices.js";
-import { eventually, fails, forbidden, has, invalid, is, milliseconds, missing, paged, scenario, unique } from "./lib/scenario.js";
+import { eventually, fails, forbidden, has, invalid, is, missing, paged, scenario, unique } from "./lib/scenario.js";
 
 const notAuthorized = 0x87;
 
@@ -80,11 +80,12 @@ scenario("messages: retained messages over HTTP", async (t) => {
   assert.deepEqual((await list()).map(([topic]) => topic), [b, c]);
 });
 
-scenario("messages: a retained message has the time of its last change", async () => {
+// AWS has this time. The manual lists the difference: no time is stored with a retained message, and none may be made up.
+scenario("messages: a retained message has no time of its last change", async () => {
   const topic = unique("topic");
   await data.publish({ topic, qos: 1, retain: true, payload: "one" });
-  has(await data.getRetainedMessage({ topic }), { lastModifiedTime: milliseconds });
-  has((await data.listRetainedMessages({ maxResults: 200 })).retainedTopics.find((m) => m.topic === topic), { lastModifiedTime: milliseconds });
+  assert.equal((await data.getRetainedMessage({ topic })).lastModifiedTime, undefined);
+  assert.equal((await data.listRetainedMessages({ maxResults: 200 })).retainedTopics.find((m) => m.topic === topic).lastModifiedTime, undefined);
 });
 
 scenario("messages: no client publishes on the topics of responses and events", async (t) => {
