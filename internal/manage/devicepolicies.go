@@ -85,6 +85,9 @@ func setDevicePolicy() verb {
 			}
 			var spec client.DevicePolicySpec
 			if err := yaml.UnmarshalStrict(text, &spec); err != nil {
+				if strings.Contains(string(text), `"Statement"`) {
+					return Usagef(`this is a policy in the language of AWS: give it to "aws iot create-policy"`)
+				}
 				return Usagef(`SPEC must have the form {"statements": [{"actions": […], "resources": […]}]}: %w`, err)
 			}
 			d, err := c.Client.PutDevicePolicy(ctx, c.vhost(), args[0], spec)
@@ -106,7 +109,7 @@ func (c *call) provideOwnTopics(ctx context.Context) error {
 	}
 	_, err := c.Client.PutDevicePolicy(ctx, c.vhost(), ownTopics, client.DevicePolicySpec{Statements: []client.Statement{
 		{Actions: []string{"connect"}, Resources: []string{"${device}"}},
-		{Actions: []string{"publish", "retain", "subscribe", "receive"}, Resources: []string{"devices/${device}/*", "$devices/${device}/*"}},
+		{Actions: []string{"publish", "retain", "subscribe", "receive"}, Resources: []string{"devices/${device}/*", "$devices/${device}/*", "$aws/things/${device}/*"}},
 		{Actions: []string{"get-document", "update-document", "delete-document", "list-documents"}, Resources: []string{"${device}", "${device}/*"}},
 		{Actions: []string{"list-jobs", "get-job", "start-job", "update-job"}, Resources: []string{"${device}"}},
 	}})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -172,7 +173,7 @@ func TestDocumentsFailOver(t *testing.T) {
 		seed := *failoverSeed + uint64(i)
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCounting(newFailover(t, seed, func(text string) { t.Error(text) }))
+				c := newTallying(newFailover(t, seed, func(text string) { t.Error(text) }))
 				for step := 0; step < *failoverSteps && !t.Failed(); step++ {
 					if f := c.failover; f.rng.IntN(10) == 0 {
 						f.any(f.handOver, f.handOver, f.gather, f.cut, f.starve, f.outage, f.heal, f.heal, f.crash, f.hang)
@@ -186,8 +187,8 @@ func TestDocumentsFailOver(t *testing.T) {
 	}
 }
 
-// counting has what the clients of counters were told. The ledger's mutex guards the maps.
-type counting struct {
+// tallying has what the clients of counters were told. The ledger's mutex guards the maps.
+type tallying struct {
 	*failover
 	highest   map[string]uint64 // by owner
 	confirmed map[string]bool   // OWNER VERSION
@@ -195,19 +196,14 @@ type counting struct {
 
 var counterOwners = []string{"a", "b", "c", "d"}
 
-func newCounting(f *failover) *counting {
-	n := f.leaderOf(0)
-	if _, err := count(f.Context(), n.host, "early", 0); errcode.CodeOf(err) != errcode.Unavailable {
-		f.violate("a cluster below the feature level answers a write with %v", err)
-	}
-	check(f.T, n.hub.Catalog().RaiseFeatureLevel(f.Context(), feature.Documents))
-	n.collectCounts()
+func newTallying(f *failover) *tallying {
+	f.leaderOf(0).collectCounts()
 	time.Sleep(time.Second)
-	return &counting{failover: f, highest: map[string]uint64{}, confirmed: map[string]bool{}}
+	return &tallying{failover: f, highest: map[string]uint64{}, confirmed: map[string]bool{}}
 }
 
 // request makes a request about a counter on some node, and checks that its version is at least above all that were known before it.
-func (c *counting) request(above uint64, call func(*hub.VirtualHost, string) (uint64, error)) {
+func (c *tallying) request(above uint64, call func(*hub.VirtualHost, string) (uint64, error)) {
 	owner := c.one(counterOwners)
 	n := c.nodeFor(owner)
 	c.alone(fmt.Sprint("counter ", owner, n.number), func() {
@@ -228,19 +224,19 @@ func (c *counting) request(above uint64, call func(*hub.VirtualHost, string) (ui
 	})
 }
 
-func (c *counting) write() {
+func (c *tallying) write() {
 	c.request(1, func(v *hub.VirtualHost, owner string) (uint64, error) {
 		return count(context.Background(), v, owner, 2000)
 	})
 }
 
-func (c *counting) read() {
+func (c *tallying) read() {
 	c.request(0, func(v *hub.VirtualHost, owner string) (uint64, error) {
 		return versionOf(context.Background(), v, owner)
 	})
 }
 
-func (c *counting) finish() {
+func (c *tallying) finish() {
 	c.failover.finish()
 	n, notified := c.anyNode(), map[string]uint64{}
 	for _, body := range n.bodies("counts") {
@@ -313,4 +309,34 @@ func TestOnlyTheirOwnLimitRefusesDocuments(t *testing.T) {
 	b.count("a", 6000)
 	b.count("a", 0)
 	b.count("b", 6000)
+}
+
+func TestDocumentsWaitForTheirFeatureLevel(t *testing.T) {
+	feature.Readable = feature.Documents - 1
+	defer func() { feature.Readable = feature.Supported }()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailover(t, 1, func(text string) { t.Error(text) })
+		if _, err := count(t.Context(), f.anyNode().host, "early", 0); err == nil || !strings.Contains(err.Error(), "upgrade all members") {
+			t.Errorf("a write is answered with %v", err)
+		}
+		f.finish()
+	})
+}
+
+func TestLargeTransactionsTakeTurnsAndHappenOnce(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	b.collectCounts()
+	const owners = 100
+	var writers sync.WaitGroup
+	for i := range owners {
+		writers.Go(func() {
+			if version, err := count(t.Context(), b.host, strconv.Itoa(i), 20<<10); version != 1 || err != nil {
+				t.Errorf("owner %d gets version %d: %v", i, version, err)
+			}
+		})
+	}
+	writers.Wait()
+	if n := b.host.Documents().Len(); n != owners {
+		t.Errorf("%d documents are stored", n)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
@@ -62,6 +63,8 @@ func createJob(r *call) (_ any, err error) {
 		return nil, err
 	case in.Source != "":
 		return nil, invalid("documentSource is not supported: send the document itself")
+	case strings.Contains(in.Document, "${aws:iot:"):
+		return nil, invalid("placeholders such as ${aws:iot:s3-presigned-url:…} are not supported: put the URL itself into the document")
 	case !slices.Contains([]string{"", snapshot, continuous}, in.Selection):
 		return nil, invalid("targetSelection must be %s or %s", snapshot, continuous)
 	}

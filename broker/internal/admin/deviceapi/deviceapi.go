@@ -87,6 +87,8 @@ func (h *Handler) Metrics() metrics.Group {
 const (
 	// MaxContent bounds the body of a request.
 	MaxContent = 256 << 10
+	// maxDiscarded is how much of a larger body is read. A client that is still sending gets a reset in place of the refusal.
+	maxDiscarded = 4 * MaxContent
 	// A request is counted with contentFactor times its body, for its decoded forms, and with responseBytes.
 	contentFactor = 8
 	responseBytes = 512 << 10
@@ -173,6 +175,7 @@ func (r *Request) serve(w http.ResponseWriter) (err error) {
 func (r *Request) readAndLogIn(w http.ResponseWriter) (err error) {
 	size := r.ContentLength
 	if size > MaxContent {
+		io.CopyN(io.Discard, r.Body, maxDiscarded) //nolint:errcheck // the refusal follows anyway
 		return ErrTooLarge
 	} else if size < 0 {
 		size = 2 * MaxContent // a buffer that grows

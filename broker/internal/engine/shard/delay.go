@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -112,7 +113,16 @@ var ErrNotMoving = errcode.Errorf(errcode.Unavailable, "delayed messages were ta
 func (s mover) run() {
 	for {
 		var batch []DueMessage
-		if !s.Ask(func(*Shard) { batch = s.take(s.store.Now()) }) || len(batch) == 0 {
+		var held bool
+		runs := s.Ask(func(*Shard) {
+			if held = s.holdsNotices(); !held {
+				batch = s.take(s.store.Now())
+			}
+		})
+		if held && syncs.Sleep(holdInterval, s.store.Done()) {
+			continue
+		}
+		if !runs || len(batch) == 0 {
 			return
 		}
 		deliverDue(s.Shard, batch)

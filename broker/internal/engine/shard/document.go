@@ -17,16 +17,13 @@ import (
 // Documents are changed optimistically. A node reads them from its own replica, computes their next values, and asks the leader to write
 // those unless a document that it has read has changed. So a shard never parses a document, and a repeated request needs no stored result.
 // The alternative, to run the change at the leader, would keep the shard's queues waiting for JSON.
-//
-// The notices of an edit are delayed messages that are due at once. They are thus in the log with the change, and reach their queues once
-// whichever node leads. Their due time is the index of the newest applied entry. As a time that is in 1970, and it keeps the order of a
-// document's versions whatever the clocks of successive leaders say.
 
 // documents is the leader's state for the changes of documents.
 type documents struct {
 	pending map[documentKey]struct{} // on their way to the log
 	turns   map[documentKey]turn
-	sweep   *time.Timer // nil unless it runs
+	holds   map[record.TransactionID]struct{} // see HoldNotices
+	sweep   *time.Timer                       // nil unless it runs
 }
 
 type documentKey struct {
@@ -130,7 +127,7 @@ func (o *EditOp) write(s *Shard, now int64) {
 	}
 	for i, m := range o.Notices {
 		rec := &o.notices[i]
-		*rec = record.Delay{VirtualHost: o.In.Name(), Due: int64(s.Group().Applied()), Message: m}
+		*rec = record.Delay{VirtualHost: o.In.Name(), Due: s.NoticeTime(), Message: m}
 		rec.Offset = s.WriteRecord(now, journal.Always, rec)
 	}
 	if !o.Essential {

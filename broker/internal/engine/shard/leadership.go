@@ -88,6 +88,7 @@ func (s leadership) takeOver(now int64) {
 	}
 	s.expireOverdue(now)
 	s.planSweep()
+	s.holdForFormerLeaders()
 	mover(s).announce()
 	s.Replica.Clients.ReportLeadership()
 }

@@ -69,7 +69,7 @@ type Shard struct {
 
 func newShard(st *Store) *Shard {
 	s := &Shard{store: st, reported: make(map[uint64]shardrpc.Counts)}
-	s.documents = documents{pending: make(map[documentKey]struct{}), turns: make(map[documentKey]turn)}
+	s.documents = documents{pending: make(map[documentKey]struct{}), turns: make(map[documentKey]turn), holds: make(map[record.TransactionID]struct{})}
 	s.Replica = st.replicas.AddReplica(replicaOwner{s})
 	s.Pipeline = commit.New(s, st.Now, func() int64 { return st.Limits().ShardInboxBytes })
 	s.bodies = body.NewReader(s.Group, &st.outlines)

@@ -123,16 +123,20 @@ const keysPerRead = 1024
 // Keys yields the keys of a collection whose owners are above one, in their order. It sees all that was committed before the call, and
 // perhaps later changes. An error ends it.
 func (s *Store) Keys(ctx context.Context, collection, after string) iter.Seq2[Key, error] {
+	prefix := collection + separator
+	if after == "" {
+		return s.keys(ctx, prefix, prefix)
+	}
+	return s.keys(ctx, prefix, prefix+after+"\x01")
+}
+
+func (s *Store) keys(ctx context.Context, prefix, first string) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
 		if err := s.CatchUp(ctx); err != nil {
 			yield(Key{}, err)
 			return
 		}
-		prefix := collection + separator
-		from := prefix
-		if after != "" {
-			from += after + "\x01"
-		}
+		from := first
 		for limit := keysPerRead / 16; ; limit = keysPerRead { // most callers want few
 			keys, isLast, err := s.readKeys(prefix, from, limit)
 			if err = errors.Join(err, ctx.Err()); err != nil {
@@ -182,15 +186,16 @@ func (s *Store) Owners(ctx context.Context, collection, after string) iter.Seq2[
 	}
 }
 
-// Count returns the number of documents in a collection. It reads all their keys.
-func (s *Store) Count(ctx context.Context, collection string) (n int, _ error) {
-	for _, err := range s.Keys(ctx, collection, "") {
+// Count returns the number of documents in each collection that begins with a prefix. It reads all their keys.
+func (s *Store) Count(ctx context.Context, prefix string) (map[string]int, error) {
+	counts := make(map[string]int)
+	for key, err := range s.keys(ctx, prefix, prefix) {
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
-		n++
+		counts[key.Collection]++
 	}
-	return n, nil
+	return counts, nil
 }
 
 // IsEmpty reports whether a collection has no document.

@@ -75,6 +75,9 @@ func (t Transaction) CommitBy(coordinator *client.Shard, decide Decision) error 
 	case err != nil && (resolved != nil || IsInDoubt(err)): // a part may stay, or come later
 		coordinator.GiveUp(id)
 	}
+	if resolved != nil {
+		coordinator.HoldNotices(id)
+	}
 	return err // if it is committed, the next start or the resolver finishes the remaining parts
 }
 

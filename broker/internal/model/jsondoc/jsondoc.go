@@ -32,9 +32,19 @@ func Parse(text []byte, maxDepth int) (Value, error) {
 	}
 	compact := bytes.NewBuffer(make([]byte, 0, len(text)))
 	if err := json.Compact(compact, text); err != nil {
-		return nil, fmt.Errorf("the text is not JSON: %w", err)
+		return nil, fmt.Errorf("the text is not JSON%s: %w", placeOfError(text), err)
 	}
 	return appendCanonical(make([]byte, 0, compact.Len()), compact.Bytes(), maxDepth)
+}
+
+// placeOfError says where a text stops being JSON. The error of json.Compact does not.
+func placeOfError(text []byte) string {
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
+	if !ok || syntax.Offset == 0 {
+		return ""
+	}
+	at := min(int(syntax.Offset), len(text)) - 1
+	return fmt.Sprintf(" at %.12q in line %d", text[at:], 1+bytes.Count(text[:at], []byte("\n")))
 }
 
 // appendCanonical takes any compact JSON.

@@ -10,6 +10,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -200,13 +201,17 @@ func (s *Service) LogIn(ctx context.Context, c auth.Credentials) (_ *auth.Access
 	c.User, _, _ = strings.Cut(c.User, "?") // SDKs append their name and version
 	switch isDevice := registry.IsToken(c.Password) || c.Password == "" && c.Unverified != nil; {
 	case isDevice:
-		return s.hub.Authority().AuthenticateDevice(ctx, c, func(ctx context.Context) (auth.Device, error) {
+		access, err := s.hub.Authority().AuthenticateDevice(ctx, c, func(ctx context.Context) (auth.Device, error) {
 			f, err := s.In(c.VirtualHost)
 			if err != nil {
 				return auth.Device{}, auth.Refusal("the fleet has no registry: %v", err)
 			}
 			return f.Registry.Admit(ctx, c)
 		})
+		if denied, ok := errors.AsType[*auth.Denied](err); ok && strings.HasPrefix(denied.User, auth.DevicePrefix+registry.Nameless) {
+			denied.Why += ", and its credential is not attached to a device with that name"
+		}
+		return access, err
 	case c.Password == "":
 		return nil, auth.OpenRefusal("a certificate, a token, a signature or a password is needed")
 	}

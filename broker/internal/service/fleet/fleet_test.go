@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -191,7 +192,10 @@ func TestVersionsContinueAfterADeletionForTwoDays(t *testing.T) {
 			s.Errorf("the next document is %s with version %d", d.Body, d.Version)
 		}
 		remove()
-		if time.Sleep(49 * time.Hour); s.Host.Documents().Len() != 0 || must(s.write("", `{}`, nil)).After.Version != 1 {
+		s.stop()
+		time.Sleep(48 * time.Hour)
+		s.start()
+		if time.Sleep(2 * time.Minute); s.Host.Documents().Len() != 0 || must(s.write("", `{}`, nil)).After.Version != 1 {
 			s.Error("a deleted document is remembered for ever")
 		}
 	})
@@ -288,6 +292,26 @@ func TestAContinuousJobFollowsItsGroupsAndLeavesNothing(t *testing.T) {
 		s.expectJob("j", job.Canceled, map[job.Status]int{job.Canceled: n})
 		if s.check(s.Jobs.Delete(s.Context(), "j", false)); s.Host.Documents().Len() != before {
 			s.Errorf("the job has left %d documents", s.Host.Documents().Len()-before)
+		}
+	})
+}
+
+func TestLargeJobsTakeTurns(t *testing.T) {
+	withSite(t, func(s *site) {
+		const devices, jobs = 300, 10
+		s.addGroup("all", "")
+		for i := range devices {
+			s.addDevice(fmt.Sprint("d", i), "all")
+		}
+		var creating sync.WaitGroup
+		for i := range jobs {
+			creating.Go(func() {
+				must(s.Jobs.Create(s.Context(), job.Job{ID: fmt.Sprint("j", i), Document: "{}", Groups: []string{"all"}}))
+			})
+		}
+		creating.Wait()
+		for i := range jobs {
+			s.expectJob(fmt.Sprint("j", i), job.InProgress, map[job.Status]int{job.Queued: devices})
 		}
 	})
 }

@@ -60,7 +60,7 @@ func (d Documents) Hold(conditions []shardrpc.Condition) (all bool, err error) {
 // HasNotices reports whether notices of earlier edits may still be on their way to their queues.
 func (d Documents) HasNotices() (some bool, err error) {
 	err = d.ask(func() error {
-		some = d.Shard.Replica.Delays.HasDue(int64(d.Shard.Group().Applied()))
+		some = d.Shard.Replica.Delays.HasDue(d.Shard.NoticeTime())
 		return nil
 	})
 	return some, err

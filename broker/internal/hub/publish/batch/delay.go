@@ -61,13 +61,13 @@ func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
 		return err
 	}
 	var t transaction.Transaction
+	own := t.Part(from) // the first part is the coordinator, which thus knows of its moves until all parts are resolved
+	own.IsMove, own.Due = true, run
 	for _, s := range b.shard {
 		part := t.Part(s.shard)
 		part.Items, part.IsMove = b.keep(s.items), true
 		s.items = s.items[:0]
 	}
-	own := t.Part(from)
-	own.IsMove, own.Due = true, run
 	if err := t.Commit(); err != nil {
 		return err
 	}

@@ -211,7 +211,7 @@ const (
 
 func (r *Report) check() error {
 	if !slices.Contains([]Status{InProgress, Succeeded, Failed, Rejected}, r.Status) {
-		return registry.Invalid("a device can report only that an execution is in progress, has succeeded, has failed or is rejected")
+		return registry.Invalid("the status of a report must be %s, %s, %s or %s", InProgress, Succeeded, Failed, Rejected)
 	}
 	return cmp.Or(checkDetails(r.Details), checkTimeout(max(r.StepMinutes, 0)))
 }

@@ -280,12 +280,14 @@ func (js *Jobs) awaitRunner(ctx context.Context, changed *Job) {
 }
 
 // Counts returns how many executions of a job have each status.
-func (js *Jobs) Counts(ctx context.Context, id string) (_ map[Status]int, err error) {
+func (js *Jobs) Counts(ctx context.Context, id string) (map[Status]int, error) {
+	byIndex, err := js.o.Store.Count(ctx, statusIndex(id, ""))
+	if err != nil {
+		return nil, err
+	}
 	counts := make(map[Status]int)
 	for _, s := range ExecutionStatuses {
-		if counts[s], err = js.o.Store.Count(ctx, statusIndex(id, s)); err != nil {
-			return nil, err
-		}
+		counts[s] = byIndex[statusIndex(id, s)]
 	}
 	return counts, nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
-// errSuperseded ends a pass whose job has changed, or has another leader.
+// errSuperseded ends a pass whose job has changed or has another leader, or that has to wait for other long passes.
 var errSuperseded = errors.New("the job has changed")
 
 // A pass brings the executions in line with one version of a job.
@@ -21,6 +21,7 @@ type pass struct {
 	*Job
 	ctx     context.Context
 	changes *document.Watch // of the job alone; the pass's goroutine owns it
+	devices int             // that it has come to
 }
 
 // pass runs a pass, and reports whether the job has changed since it began.
@@ -71,7 +72,7 @@ func (p *pass) run() (err error) {
 
 // checkCurrent returns errSuperseded if the pass must not go on.
 func (p *pass) checkCurrent() error {
-	if !p.jobs.o.Store.Leads(p.id) {
+	if !p.jobs.o.Store.Leads(p.id) || p.devices > shortPass && !p.takePlace() {
 		return errSuperseded
 	}
 	if !p.changes.Changed() {
@@ -92,7 +93,7 @@ func (p *pass) is(j *Job) bool { return j != nil && j.UID == p.UID && j.Wanted =
 func (p *pass) each(devices iter.Seq2[string, error], fn func(ledger, *Execution)) error {
 	checked := func(yield func(string, error) bool) {
 		for device, err := range devices {
-			if !yield(device, cmp.Or(err, p.checkCurrent())) {
+			if p.devices++; !yield(device, cmp.Or(err, p.checkCurrent())) {
 				return
 			}
 		}

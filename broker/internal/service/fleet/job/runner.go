@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -18,6 +20,9 @@ const (
 	runInterval = time.Second
 	// maxPasses is on how many jobs a node works at a time.
 	maxPasses = 8
+	// A pass is long if it changes more than shortPass executions. Only maxLong of those run at a time, so that small jobs do not wait.
+	shortPass = 256
+	maxLong   = maxPasses / 2
 )
 
 // A Runner brings executions in line with the jobs whose shards this node leads.
@@ -29,6 +34,7 @@ type Runner struct {
 
 	tasks   map[taskKey]*task
 	running atomic.Int32
+	long    *semaphore.Weighted // the places of long passes
 }
 
 type taskKey struct {
@@ -39,7 +45,10 @@ type taskKey struct {
 // A task is what a runner remembers of a job between its passes. The pass owns its fields while busy is set.
 type task struct {
 	taskKey
-	busy atomic.Bool
+	runner *Runner
+	busy   atomic.Bool
+
+	isLong, hasPlace bool // see takePlace
 
 	watch   *document.Watch // of the job and its executions; nil if a pass is due
 	members *document.Watch // of the groups of a continuous job, since its last rollout
@@ -52,12 +61,15 @@ func (r *Runner) Run(ctx context.Context) {
 	defer passes.Wait()
 	ticker := time.NewTicker(runInterval)
 	defer ticker.Stop()
-	r.tasks = make(map[taskKey]*task)
+	r.tasks, r.long = make(map[taskKey]*task), semaphore.NewWeighted(maxLong)
 	for {
 		changed := r.Changed.Next()
 		for _, t := range r.findDue(ctx) {
 			if r.running.Load() == maxPasses {
 				break
+			}
+			if t.isLong && !t.takePlace() {
+				continue
 			}
 			r.running.Add(1)
 			t.busy.Store(true)
@@ -79,7 +91,7 @@ func (r *Runner) findDue(ctx context.Context) (due []*task) {
 		for id, err := range js.o.Store.Owners(ctx, active, "") {
 			if key := (taskKey{js, id}); err == nil && js.o.Store.Leads(id) {
 				if led[key] = true; r.tasks[key] == nil {
-					r.tasks[key] = &task{taskKey: key}
+					r.tasks[key] = &task{taskKey: key, runner: r}
 				}
 			}
 		}
@@ -103,6 +115,12 @@ func (t *task) isDue(now time.Time) bool {
 	return t.watch.Changed() || t.members != nil && t.members.Changed()
 }
 
+// takePlace notes that the task's pass is long, and reports whether it may run now.
+func (t *task) takePlace() bool {
+	t.isLong, t.hasPlace = true, t.hasPlace || t.runner.long.TryAcquire(1)
+	return t.hasPlace
+}
+
 func (r *Runner) runPass(ctx context.Context, t *task) {
 	more, err := t.pass(ctx)
 	if err != nil {
@@ -113,8 +131,13 @@ func (r *Runner) runPass(ctx context.Context, t *task) {
 		}
 		r.Logger.Log(ctx, level, "cannot advance a job, retrying", "vhost", t.jobs.o.VirtualHost, "job", t.id, "error", err)
 	}
+	hadPlace := t.hasPlace
+	if hadPlace {
+		t.isLong, t.hasPlace = false, false
+		r.long.Release(1)
+	}
 	t.busy.Store(false)
-	if full := r.running.Add(-1) == maxPasses-1; more || full {
+	if full := r.running.Add(-1) == maxPasses-1; more || full || hadPlace {
 		r.Changed.Broadcast()
 	}
 }

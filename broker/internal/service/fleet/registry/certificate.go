@@ -52,6 +52,9 @@ func decodePEM(text string, kinds ...string) ([]byte, error) {
 			return block.Bytes, nil
 		}
 	}
+	if strings.Contains(text, "-----BEGIN "+kinds[0]+"-----") {
+		return nil, Invalid("the text in PEM form is damaged: it needs its end, real line breaks, and no indentation")
+	}
 	return nil, Invalid("the text has no block that begins with -----BEGIN %s-----", kinds[0])
 }
 

@@ -43,6 +43,9 @@ func (r *Registry) Admit(ctx context.Context, c auth.Credentials) (auth.Device, 
 	return d, err
 }
 
+// Nameless begins the name of a login whose credential stands for no device.
+const Nameless = "#"
+
 // A login is a peer as the registry has judged it.
 type login struct {
 	registry *Registry
@@ -79,13 +82,16 @@ func (l *login) judge() (auth.Device, error) {
 	if err != nil {
 		return auth.Device{}, err
 	}
-	name := "#" + ownerOfCredential(c.ID)
+	name := Nameless + ownerOfCredential(c.ID)
 	if d != nil {
 		name, values.Device, values.DeviceType, values.Attributes = d.Name, d.Name, d.Type, d.Attributes
 	}
 	names, err := r.policiesOf(c, orZero(d), w)
 	if err != nil {
 		return auth.Device{}, err
+	}
+	if len(names) == 0 {
+		return auth.Device{}, auth.Refusal("credential %s has no policy, and neither has a group of its device: attach one", c.ID)
 	}
 	var grants []devicepolicy.Grant
 	for _, policy := range names {
