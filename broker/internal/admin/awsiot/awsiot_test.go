@@ -90,3 +90,10 @@ func TestFunctionsOfTemplates(t *testing.T) {
 		}
 	}
 }
+
+func TestATemplateWithAnUnknownPropertyIsRefusedAtOnce(t *testing.T) {
+	_, err := parseTemplate(`{"Resources": {"c": {"Type": "AWS::IoT::Certificate"}, "t": {"Type": "AWS::IoT::Thing", "Properties": {"BillingGroup": "b"}}}}`)
+	if err == nil || !strings.Contains(err.Error(), "BillingGroup") {
+		t.Errorf("the error is %v", err)
+	}
+}

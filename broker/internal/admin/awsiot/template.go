@@ -60,10 +60,16 @@ func parseTemplate(body string) (*template, error) {
 	if err != nil {
 		return nil, invalid("cannot use the template: %v", err)
 	}
-	counts := make(map[string]int)
+	counts, p := make(map[string]int), new(plan)
+	properties := map[string]any{thingResource: &p.thing, certificateResource: &p.certificate, policyResource: new(plannedPolicy)}
 	for name, r := range t.Resources {
-		if counts[r.Type]++; !slices.Contains([]string{thingResource, certificateResource, policyResource}, r.Type) {
+		if counts[r.Type]++; properties[r.Type] == nil {
 			return nil, invalid("resource %q of the template has the type %.100q, which is not supported", name, r.Type)
+		}
+		for property := range r.Properties { // their values are known only with a device's parameters
+			if err := deviceapi.DecodeStrictly(fields{property: json.RawMessage("null")}.encode(), properties[r.Type]); err != nil {
+				return nil, invalid("cannot use resource %q of the template: %v", name, err)
+			}
 		}
 	}
 	if counts[certificateResource] != 1 || counts[thingResource] > 1 {

@@ -108,15 +108,25 @@ func (e FleetEditor) DeleteDevice(ctx context.Context, name string, how client.D
 	return nil
 }
 
-// takeCredential takes a credential from a device, and deletes it unless another device has it.
+// takeCredential takes a credential from a device, and deletes it unless another device has it. The device lists the credential until the
+// end, so that a request which was interrupted finds it again.
 func (e FleetEditor) takeCredential(ctx context.Context, device, id string) error {
-	c, err := e.fleet.Registry.Credentials.Get(ctx, id)
+	c, err := e.fleet.Registry.Credentials.Update(ctx, id, func(c *registry.Credential) error {
+		c.Devices = registry.Without(c.Devices, device)
+		c.Exclusive = c.Exclusive && len(c.Devices) > 0
+		if len(c.Devices) == 0 && c.Status == registry.Active {
+			c.Status = registry.Inactive
+		}
+		return nil
+	})
+	if err == nil && len(c.Devices) == 0 {
+		const force = false
+		if err = e.DeleteCredential(ctx, id, force); err == nil {
+			return e.fleet.Registry.Detach(ctx, device, id)
+		}
+	}
 	if err := registry.IgnoreAbsence(err); err != nil {
 		return err
-	}
-	if c != nil && len(c.Devices) == 1 && c.Devices[0] == device {
-		const force = true
-		return e.DeleteCredential(ctx, id, force)
 	}
 	return e.DetachCredential(ctx, id, device)
 }

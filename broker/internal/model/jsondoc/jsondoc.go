@@ -213,11 +213,7 @@ func length(text []byte) int {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case '"':
-			for i++; text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
+			i = endOfString(text, i)
 		case '{', '[':
 			depth++
 		case '}', ']':
@@ -231,6 +227,20 @@ func length(text []byte) int {
 		}
 	}
 	return len(text)
+}
+
+// endOfString returns the place of the quote that ends the string which begins at a place.
+func endOfString(text []byte, at int) int {
+	for {
+		at += 1 + bytes.IndexByte(text[at+1:], '"')
+		backslashes := 0
+		for text[at-1-backslashes] == '\\' {
+			backslashes++
+		}
+		if backslashes%2 == 0 {
+			return at
+		}
+	}
 }
 
 // separate appends a comma, unless an object or an array has just begun.

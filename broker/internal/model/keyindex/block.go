@@ -36,10 +36,14 @@ func appendItems(dst []byte, items []item) []byte {
 			common++
 		}
 		dst = codec.AppendText(codec.AppendNumbers(dst, uint64(common)), it.key[common:])
-		dst = codec.AppendNumbers(dst, it.Ref.Index, uint64(it.Ref.At), uint64(it.Ref.Share), uint64(it.Expires))
+		dst = appendEntry(dst, it.Entry)
 		before = it.key
 	}
 	return dst
+}
+
+func appendEntry(dst []byte, e Entry) []byte {
+	return codec.AppendNumbers(dst, e.Ref.Index, uint64(e.Ref.At), uint64(e.Ref.Share), uint64(e.Expires))
 }
 
 // A cursor reads the entries of a block. Unlike a codec.Reader it reads a string, which saves a copy of the block.
@@ -47,6 +51,7 @@ type cursor struct {
 	rest      string
 	key       []byte
 	entry     Entry
+	fromEntry int // the bytes of the block behind the key
 	malformed bool
 }
 
@@ -57,6 +62,7 @@ func (c *cursor) next() bool {
 	}
 	common := c.number(uint64(len(c.key)))
 	c.key = append(c.key[:common], c.text()...)
+	c.fromEntry = len(c.rest)
 	c.entry.Ref.Index = c.number(math.MaxUint64)
 	c.entry.Ref.At = uint32(c.number(math.MaxUint32))
 	c.entry.Ref.Share = uint32(c.number(math.MaxUint32))

@@ -85,20 +85,28 @@ func (x *Index) blockOf(key string) (found block) {
 
 // Get returns the entry of a key.
 func (x *Index) Get(key string) (_ Entry, found bool) {
-	c := cursor{rest: x.blockOf(key).data, key: x.keys[:0]}
-	for c.next() && string(c.key) <= key {
-		if found = string(c.key) == key; found {
-			break
-		}
-	}
-	if x.keys = c.key; !found {
+	c, found := x.seek(x.blockOf(key), key)
+	if !found {
 		return Entry{}, false
 	}
 	return c.entry, true
 }
 
+// seek returns a cursor that has just read a key, if the block has it.
+func (x *Index) seek(b block, key string) (c cursor, found bool) {
+	c = cursor{rest: b.data, key: x.keys[:0]}
+	for !found && c.next() && string(c.key) <= key {
+		found = string(c.key) == key
+	}
+	x.keys = c.key
+	return c, found
+}
+
 // Set sets the entry of a key, and returns the entry that it had.
 func (x *Index) Set(key string, e Entry) (old Entry, had bool) {
+	if old, had = x.replace(key, e); had {
+		return old, true
+	}
 	i, had := x.open(key)
 	if had {
 		old, x.items[i].Entry = x.items[i].Entry, e
@@ -107,6 +115,21 @@ func (x *Index) Set(key string, e Entry) (old Entry, had bool) {
 	}
 	x.pack(x.items)
 	return old, had
+}
+
+// replace is Set for the usual change: the key exists, and keeps its time. It copies the block without unpacking it.
+func (x *Index) replace(key string, e Entry) (old Entry, ok bool) {
+	b := x.blockOf(key)
+	c, found := x.seek(b, key)
+	if !found || c.entry.Expires != e.Expires {
+		return old, false
+	}
+	x.packed = append(appendEntry(append(x.packed[:0], b.data[:len(b.data)-c.fromEntry]...), e), c.rest...)
+	changed := newBlock(string(x.packed))
+	changed.expires = b.expires
+	x.blocks.Set(changed)
+	x.bytes += int64(len(changed.data) - len(b.data))
+	return c.entry, true
 }
 
 // Delete removes a key, and returns the entry that it had.

@@ -32,7 +32,8 @@ type site struct {
 	*fleet.Fleet
 	service *fleet.Service
 	disk    vfs.FS
-	stop    func()
+
+	stopRunner, stop func()
 }
 
 func withSite(t *testing.T, test func(*site)) {
@@ -56,9 +57,12 @@ func (s *site) start() {
 		s.service.Run(ctx)
 		close(ended)
 	}()
-	s.stop = func() {
+	s.stopRunner = func() {
 		cancel()
 		<-ended
+	}
+	s.stop = func() {
+		s.stopRunner()
 		s.check(h.Close(context.Background()))
 	}
 }
@@ -292,6 +296,23 @@ func TestAContinuousJobFollowsItsGroupsAndLeavesNothing(t *testing.T) {
 		s.expectJob("j", job.Canceled, map[job.Status]int{job.Canceled: n})
 		if s.check(s.Jobs.Delete(s.Context(), "j", false)); s.Host.Documents().Len() != before {
 			s.Errorf("the job has left %d documents", s.Host.Documents().Len()-before)
+		}
+	})
+}
+
+func TestNoDeviceStartsACanceledJob(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.addDevice("a")
+		for _, id := range []string{"j1", "j2"} {
+			must(s.Jobs.Create(s.Context(), job.Job{ID: id, Document: "{}", Devices: []string{"a"}}))
+		}
+		s.stopRunner() // as if it were busy with other devices
+		must(s.Jobs.Cancel(s.Context(), "j1", job.Cancellation{}))
+		if _, _, err := s.Jobs.Report(s.Context(), "a", "j1", job.Report{Status: job.InProgress}); !errors.Is(err, job.ErrEnded) {
+			s.Errorf("a report is answered with %v", err)
+		}
+		if e, _, err := s.Jobs.Start(s.Context(), "a", nil, 0); err != nil || e.Job != "j2" {
+			s.Errorf("the device starts %+v: %v", e, err)
 		}
 	})
 }

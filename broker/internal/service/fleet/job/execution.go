@@ -101,10 +101,30 @@ func (l ledger) get(id string) *Execution {
 func (l ledger) jobOf(e *Execution) *Job {
 	j, err := l.jobs.Table.Peek(e.Job)
 	if err == nil && (j == nil || j.UID != e.JobUID) { // this node's replica may be behind
-		j, err = l.jobs.Table.Get(l.ctx, e.Job)
+		return l.currentJobOf(e)
 	}
+	l.Fail(err)
+	return cmp.Or(j, new(Job))
+}
+
+// currentJobOf is jobOf with all changes of the job that were committed before the call.
+func (l ledger) currentJobOf(e *Execution) *Job {
+	j, err := l.jobs.Table.Get(l.ctx, e.Job)
 	if l.Fail(registry.IgnoreAbsence(err)); j == nil || j.UID != e.JobUID {
 		return &Job{ID: e.Job, Document: "{}", Idle: true}
+	}
+	return j
+}
+
+// follow returns the job of an execution. If that job was canceled or is being deleted, it cancels a queued execution, which the
+// job's pass may reach only minutes later. The caller stores the execution.
+func (l ledger) follow(e *Execution) *Job {
+	if e.Status != Queued {
+		return l.jobOf(e)
+	}
+	j := l.currentJobOf(e)
+	if j.Status == Canceled || j.Status == Deleting {
+		e.Status = Canceled
 	}
 	return j
 }
@@ -233,16 +253,22 @@ func (js *Jobs) Start(ctx context.Context, device string, details map[string]str
 	if err := r.check(); err != nil {
 		return nil, nil, err
 	}
-	err = js.update(ctx, device, func(l ledger) error {
+	start := func(l ledger) error {
 		if e, j = l.get(Next), nil; e == nil {
 			return nil
 		}
-		if j = l.jobOf(e); e.Status == Queued {
+		if j = l.follow(e); e.Status == Queued {
 			l.report(e, j, r)
+		} else if !e.Status.IsPending() {
+			l.put(e.Job, e)
 		}
 		return nil
-	})
-	return e, j, err
+	}
+	for {
+		if err := js.update(ctx, device, start); err != nil || e == nil || e.Status.IsPending() {
+			return e, j, err
+		}
+	}
 }
 
 // Report changes an execution as its device asks. After an error with registry.ErrVersion or ErrEnded it returns the execution as it is.
@@ -254,10 +280,10 @@ func (js *Jobs) Report(ctx context.Context, device, id string, r Report) (e *Exe
 		if e = l.get(id); e == nil || r.Number != nil && *r.Number != e.Number {
 			return errNoExecution(device, id)
 		}
+		j = l.follow(e)
 		if err := cmp.Or(e.checkPending(), registry.CheckVersion(r.Version, e.Version)); err != nil {
 			return err
 		}
-		j = l.jobOf(e)
 		l.report(e, j, r)
 		return nil
 	})
