@@ -1256,6 +1256,11 @@ func (in *Limits) DeepCopyInto(out *Limits) {
 		*out = new(int64)
 		**out = **in
 	}
+	if in.DocumentBytes != nil {
+		in, out := &in.DocumentBytes, &out.DocumentBytes
+		*out = new(int64)
+		**out = **in
+	}
 	if in.MemoryBudgetBytes != nil {
 		in, out := &in.MemoryBudgetBytes, &out.MemoryBudgetBytes
 		*out = new(int64)

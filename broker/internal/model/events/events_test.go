@@ -13,10 +13,10 @@ func TestVersionsOfEventsGrow(t *testing.T) {
 	e := NewQueue[int]()
 	var last int64
 	for _, now := range []int64{1000, 1000, 1001, 999, 5, 2000, 2000} { // a clock may stand still and go back
-		if !e.Put(now, Queued[int]{}) {
-			t.Fatal("no room")
+		v, ok := e.Put(now, Queued[int]{})
+		if !ok || v != e.list[len(e.list)-1].Event.Version {
+			t.Fatalf("Put returns version %d and %t", v, ok)
 		}
-		v := e.list[len(e.list)-1].Event.Version
 		if v <= last || now == 2000 && v < 2_000_000 {
 			t.Errorf("version %d at %d after %d", v, now, last)
 		}
@@ -27,21 +27,21 @@ func TestVersionsOfEventsGrow(t *testing.T) {
 func TestEventsAreBounded(t *testing.T) {
 	e := NewQueue[int]()
 	for i := range MaxWaiting {
-		if !e.Put(int64(i), Queued[int]{}) {
+		if _, ok := e.Put(int64(i), Queued[int]{}); !ok {
 			t.Fatalf("no room for event %d", i)
 		}
 	}
-	if e.Put(0, Queued[int]{}) {
+	if _, ok := e.Put(0, Queued[int]{}); ok {
 		t.Error("there is room for one more")
 	}
 	if n := len(e.Take(nil)); n != MaxWaiting {
 		t.Errorf("took %d events, want %d", n, MaxWaiting)
 	}
-	if !e.Put(0, Queued[int]{}) {
+	if _, ok := e.Put(0, Queued[int]{}); !ok {
 		t.Error("no room after they were taken")
 	}
 	e.closed = true
-	if e.Put(0, Queued[int]{}) {
+	if _, ok := e.Put(0, Queued[int]{}); ok {
 		t.Error("takes events after it was closed")
 	}
 	if n := len(e.Take(nil)); n != 1 || e.Take(nil) != nil {
