@@ -74,7 +74,7 @@ func (p *pump) post(user, path, body string) string {
 		r.SetBasicAuth(user, "pw")
 	}
 	response := must(http.DefaultClient.Do(r))
-	defer response.Body.Close() //nolint:errcheck // it is read
+	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		return response.Status
 	}

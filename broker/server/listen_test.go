@@ -72,7 +72,7 @@ func TestFailedStartCleansUp(t *testing.T) {
 func TestSchemesOfProtocolsAreConfigurable(t *testing.T) {
 	for _, p := range protocols {
 		for i, scheme := range p.Schemes {
-			if !slices.Contains(config.Schemes, scheme) || config.Secure(scheme) != (i > 0) {
+			if !slices.Contains(config.Schemes, scheme) || config.Secure(scheme) != (i%2 == 1) {
 				t.Errorf("%s: config.Schemes or config.Secure lacks %q", p.Name, scheme)
 			}
 		}

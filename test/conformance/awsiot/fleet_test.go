@@ -114,7 +114,7 @@ func (f *fleet) addUsers(address string) (environment []string) {
 func relay(t *testing.T, node string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	process.Check(t, err)
-	context.AfterFunc(t.Context(), func() { l.Close() })
+	context.AfterFunc(t.Context(), func() { l.Close() }) //nolint:errcheck // the test has ended
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait) // the test's context is cancelled by then
 	running.Go(func() {     // ends with the listener
@@ -124,13 +124,13 @@ func relay(t *testing.T, node string) string {
 				return
 			}
 			running.Go(func() { // ends when the node closes the connection, or with the test
-				defer client.Close()
+				defer client.Close() //nolint:errcheck // the other side has ended
 				server, err := new(net.Dialer).DialContext(t.Context(), "tcp", node)
 				if err != nil {
 					return // the client sees a closed connection
 				}
-				context.AfterFunc(t.Context(), func() { server.Close() })
-				running.Go(func() { // ends with the client's connection
+				context.AfterFunc(t.Context(), func() { server.Close() }) //nolint:errcheck // the test has ended
+				running.Go(func() {                                       // ends with the client's connection
 					io.Copy(server, client)            //nolint:errcheck // any end of the stream is passed on
 					server.(*net.TCPConn).CloseWrite() //nolint:errcheck // the broker may have closed it
 				})

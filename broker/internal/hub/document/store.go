@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -23,6 +24,9 @@ type Store struct {
 	writers syncs.KeyLocks      // by owner: the transactions of one node do not conflict with each other
 	large   *semaphore.Weighted // a small request can cause a large transaction, on each of many connections
 }
+
+// maxPause is the longest wait between two attempts that conflict. The second attempt does not wait, since it has its turn.
+const maxPause = 10 * time.Millisecond
 
 // maxLarge is how many large transactions of a virtual host a node has on their way.
 const maxLarge = 16
@@ -77,7 +81,7 @@ func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx
 			s.large.Release(1)
 		}
 	}()
-	for ; ctx.Err() == nil; current = true {
+	for pause := time.Duration(0); ctx.Err() == nil; current = true {
 		tx := &Tx{ctx: ctx, store: s, shard: s.host.State.DocumentsOf(owner), owner: owner, now: s.host.Node.Now()}
 		if current {
 			tx.catchUp()
@@ -98,6 +102,10 @@ func (s *Store) run(ctx context.Context, owner string, current bool, fn func(*Tx
 		}
 		if len(tx.edit.Writes) > 0 {
 			s.totals.Conflicts.Add(1)
+			if pause > 0 { // it may be the turn of a node that is gone, and each attempt costs an entry of the log
+				syncs.Sleep(pause, ctx.Done())
+			}
+			pause = min(pause+time.Millisecond, maxPause)
 		}
 	}
 	return errcode.Errorf(errcode.Unavailable, "the documents of %q are too busy, or their shard does not respond: try again", owner)

@@ -17,10 +17,13 @@ import (
 // connects again ends its former connection from another goroutine, and that event is published before the new one's: the
 // last event of a connected client is never that it disconnected.
 type presence struct {
-	mu        sync.Mutex
-	connected bool  // guarded by mu
-	began     int64 // guarded by mu; see events.Event.Began
+	mu sync.Mutex
+	// began, which mu guards, is zero unless the client is connected. Then it is events.Event.Began, or negative if that event was not
+	// published. A further field would put each connection into the allocator's next class.
+	began int64
 }
+
+func (p *presence) isConnected() bool { return p.began != 0 }
 
 // emitConnected publishes the event that the client is connected.
 func (c *connection) emitConnected(d events.Connected) {
@@ -29,26 +32,25 @@ func (c *connection) emitConnected(d events.Connected) {
 	if c.End.Begun() { // it was taken over, and no event may follow that of its end
 		return
 	}
-	c.presence.connected = true
-	c.presence.began = c.emit(object.EventConnected, func(e *events.Event) { e.Connected = new(d) })
+	c.presence.began = cmp.Or(c.emit(object.EventConnected, func(e *events.Event) { e.Connected = new(d) }), -1)
 }
 
 // emitDisconnected publishes the event that the client is disconnected, the first time it is called.
 func (c *connection) emitDisconnected(err error) {
 	c.presence.mu.Lock()
 	defer c.presence.mu.Unlock()
-	if !c.presence.connected {
+	if !c.presence.isConnected() {
 		return
 	}
-	c.presence.connected = false
 	c.emit(object.EventDisconnected, func(e *events.Event) { e.Disconnected = c.disconnected(err) })
+	c.presence.began = 0
 }
 
 // emitSubscriptions publishes the events that the client has subscribed, or unsubscribed, with one packet.
 func (c *connection) emitSubscriptions(kind object.EventKind, subs []hub.Subscription) {
 	c.presence.mu.Lock()
 	defer c.presence.mu.Unlock()
-	if !c.presence.connected {
+	if !c.presence.isConnected() {
 		return
 	}
 	for i, s := range subs {
@@ -71,7 +73,7 @@ func (c *connection) emit(kind object.EventKind, fill func(*events.Event)) (vers
 	}
 	e := events.Event{
 		Kind: kind, ClientID: c.clientID, User: c.Access.User(), Protocol: protocolNames[c.version], Address: c.Address(),
-		Connection: c.Origin, Began: c.presence.began, Credential: c.Access.Credential(),
+		Connection: c.Origin, Began: max(c.presence.began, 0), Credential: c.Access.Credential(),
 	}
 	fill(&e)
 	return c.Host.PublishSessionEvent(c.session, e)
