@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -78,6 +79,29 @@ func fillInTurn(t *testing.T, disk *meteredDisk, queues, messages, perEntry int)
 	b = b.reopen(disk)
 	disk.read.Store(0)
 	return b
+}
+
+func TestADocumentIsReadWithoutItsNeighbours(t *testing.T) {
+	const owners, perEntry = 20, 30
+	disk, c := &meteredDisk{FS: vfs.NewMemory()}, small()
+	c.Storage.Shards = 1
+	b := open(t, disk, c)
+	for owner := range owners {
+		check(t, b.host.Documents().Update(t.Context(), fmt.Sprint(owner), func(tx *document.Tx) error {
+			for i := range perEntry {
+				tx.Put(document.Document{Key: document.Key{Collection: counters, Name: fmt.Sprint(i)}, Body: []byte(padded(i))})
+			}
+			return nil
+		}))
+	}
+	disk.read.Store(0)
+	for i := range owners * perEntry {
+		d, _, err := b.host.Documents().Peek(document.Key{Collection: counters, Owner: fmt.Sprint(i % owners), Name: fmt.Sprint(i / owners)})
+		if string(d.Body) != padded(i/owners) {
+			t.Fatalf("%v is %q: %v", d.Key, d.Body, err)
+		}
+	}
+	disk.expectFewReads(t, owners*perEntry)
 }
 
 func TestInterleavedBacklogsAreReadAboutOnce(t *testing.T) {

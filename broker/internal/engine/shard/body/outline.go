@@ -36,7 +36,7 @@ type run struct {
 // maxRun is the largest number of bytes that are read for the sake of the next messages.
 const maxRun = 64 << 10
 
-// boundaries returns the offsets at which the records with messages begin and end in an entry.
+// boundaries returns the offsets at which the records with messages or documents begin and end in an entry.
 func boundaries(entry []byte) (offsets []uint32) {
 	var in record.Reader
 	err := in.Reset(entry)
@@ -45,7 +45,7 @@ func boundaries(entry []byte) (offsets []uint32) {
 		at := in.Offset()
 		rec, err = in.Next()
 		switch rec.(type) {
-		case *record.Enqueue, *record.Retain, *record.Delay, *record.KeepWill:
+		case *record.Enqueue, *record.Retain, *record.Delay, *record.KeepWill, *record.Document:
 			if len(offsets) == 0 || offsets[len(offsets)-1] != at {
 				offsets = append(offsets, at)
 			}
