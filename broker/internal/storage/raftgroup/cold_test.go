@@ -43,3 +43,17 @@ func TestColdBodiesOfASnapshotAreSpreadOverTicks(t *testing.T) {
 		t.Errorf("the member has caught up after %d ticks, or without a snapshot", ticks)
 	}
 }
+
+func TestAnIdleLogKeepsOnlyWhatAPeerMayNeed(t *testing.T) {
+	s := newStage(t, 3, raftgroup.Options{})
+	s.isolate(3)
+	s.commit("a", "b")
+	if s.tick(6); s.leader().RecentEntries() == 0 || s.member(2).RecentEntries() != 0 {
+		t.Errorf("the leader keeps %d entries, and the follower %d", s.leader().RecentEntries(), s.member(2).RecentEntries())
+	}
+	s.heal()
+	s.awaitCopy(3)
+	if s.tick(1); s.leader().RecentEntries() != 0 {
+		t.Errorf("the leader keeps %d entries that all peers have", s.leader().RecentEntries())
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -169,6 +170,18 @@ func (g *Group) Tick() {
 	g.retention.tickRelief()
 	g.verification.tick()
 	g.retention.compact()
+	g.trimIdleLog()
+}
+
+// idleTicks is how long a log must have got no entry to count as idle.
+const idleTicks = 5
+
+// trimIdleLog frees the entries that an idle log keeps for peers, unless this replica leads a peer that lacks some.
+func (g *Group) trimIdleLog() {
+	if g.log.idleTicks++; g.log.idleTicks < idleTicks || len(g.log.recent) == 0 {
+		return
+	}
+	g.log.trimRecent(slices.ContainsFunc(g.Status().Lags, func(l Lag) bool { return l.Bytes > 0 }))
 }
 
 // Advance does all pending work: it hands appends to the journal, applies committed entries, and sends messages.

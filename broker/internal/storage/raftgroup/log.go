@@ -34,6 +34,7 @@ type log struct {
 
 	recent      []*raftpb.Entry // the newest entries without a gap, up to last: those that are not applied, and more for peers
 	recentBytes int
+	idleTicks   int // since the last append
 	coldReads   int // in this tick; see cold.go
 
 	wanted     uint64 // the index that a checkpoint must reach before a snapshot can be sent
@@ -154,7 +155,7 @@ func (l *log) append(entries []*raftpb.Entry, at []journal.Position) {
 		l.place(e.GetIndex(), e.GetTerm(), newPlace(at[i], false))
 		l.recentBytes += memoryOf(e)
 	}
-	l.recent = append(l.recent, entries...)
+	l.recent, l.idleTicks = append(l.recent, entries...), 0
 }
 
 // cut removes the entries from an index on: another leader never had them.
@@ -203,8 +204,8 @@ func (l *log) locate(index uint64, p place) {
 const maxRecent = 4 << 20
 
 // trimRecent drops applied entries from memory.
-func (l *log) trimRecent(hasPeers bool) {
-	for len(l.recent) > 0 && l.recent[0].GetIndex() <= l.applied && (!hasPeers || l.recentBytes > maxRecent) {
+func (l *log) trimRecent(forPeers bool) {
+	for len(l.recent) > 0 && l.recent[0].GetIndex() <= l.applied && (!forPeers || l.recentBytes > maxRecent) {
 		l.recentBytes -= memoryOf(l.recent[0])
 		l.recent[0] = nil
 		l.recent = l.recent[1:]
