@@ -82,7 +82,8 @@ func TestFunctionsOfTemplates(t *testing.T) {
 	}
 	given["Site"] = strings.Repeat("x", 100_000)
 	for thing, want := range map[string]string{
-		`{"Ref": "Undeclared"}`: "has no value", `{"Fn::Base64": "x"}`: "Fn::Base64", `{"Fn::Select": [2, ["a"]]}`: "no such element", `{"Fn::Join": []}`: "wrong arguments",
+		`{"Ref": "Undeclared"}`: "not among its Parameters", `{"Fn::Sub": "${Undeclared}"}`: "has no value",
+		`{"Fn::Base64": "x"}`: "Fn::Base64", `{"Fn::Select": [2, ["a"]]}`: "no such element", `{"Fn::Join": []}`: "wrong arguments",
 		`"a/b"`: "name of a thing", `{"Fn::Join": [{"Ref": "Site"}, {"Fn::Split": ["", {"Ref": "Site"}]}]}`: "produces more than",
 	} {
 		if _, err := planOf(thing, given); err == nil || !strings.Contains(err.Error(), want) {

@@ -55,7 +55,7 @@ func parseTemplate(body string) (*template, error) {
 		err = deviceapi.DecodeStrictly(text, t)
 	}
 	if err == nil {
-		err = checkFunctions(text)
+		err = t.checkFunctions(text)
 	}
 	if err != nil {
 		return nil, invalid("cannot use the template: %v", err)
@@ -80,16 +80,21 @@ func parseTemplate(body string) (*template, error) {
 
 var functions = []string{"Ref", "Fn::Join", "Fn::Select", "Fn::Split", "Fn::Sub", "Fn::FindInMap"}
 
-// checkFunctions refuses an unknown function when the template is stored, and not when the first device uses it.
-func checkFunctions(v jsondoc.Value) (err error) {
+// checkFunctions refuses an unknown function or parameter when the template is stored, and not when the first device uses it.
+func (t *template) checkFunctions(v jsondoc.Value) (err error) {
+	if name, isText := v.Get("Ref").Text(); isText && !strings.HasPrefix(name, "AWS::") {
+		if _, declared := t.Parameters[name]; !declared {
+			return fmt.Errorf("it refers to %.200q, which is not among its Parameters", name)
+		}
+	}
 	for quoted, member := range v.Members() {
 		if name, _ := quoted.Text(); strings.HasPrefix(name, "Fn::") && !slices.Contains(functions, name) {
 			return fmt.Errorf("the function %.100s is not supported", name)
 		}
-		err = errors.Join(err, checkFunctions(member))
+		err = errors.Join(err, t.checkFunctions(member))
 	}
 	for element := range v.Elements() {
-		err = errors.Join(err, checkFunctions(element))
+		err = errors.Join(err, t.checkFunctions(element))
 	}
 	return err
 }
