@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -292,6 +294,24 @@ func TestAResponseStaysBehindEarlierNotices(t *testing.T) {
 	s := newSink()
 	b.consume("counts", s, hub.ConsumerOptions{NoAck: true})
 	s.expect(t, want...)
+}
+
+func TestNoticesWaitForAMoveThatIsLeftOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		b.collectCounts()
+		s, id := hub.StateOf(b.host).DocumentsOf("owner").Shard, record.TransactionID{1}
+		check(t, <-(&client.Part{Shard: s}).Prepare(id, s))
+		s.HoldNotices(id)
+		b.count("owner", 0)
+		if time.Sleep(time.Second); b.ready("counts") != 0 {
+			t.Error("the notice has overtaken the move")
+		}
+		check(t, <-s.Resolve(id, false))
+		if time.Sleep(time.Second); b.ready("counts") != 1 {
+			t.Error("the notice is not delivered after the move")
+		}
+	})
 }
 
 func TestOnlyTheirOwnLimitRefusesDocuments(t *testing.T) {

@@ -353,3 +353,18 @@ func TestADeletedDeviceTakesItsDocumentsAndExecutions(t *testing.T) {
 		}
 	})
 }
+
+func TestAnInterruptedDeletionKeepsTheDeviceForTheNextAttempt(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.addDevice("a")
+		must(s.write("settings", `{}`, nil))
+		interrupted := errors.New("interrupted")
+		failing := registry.New(registry.Options{Store: s.Host.Documents(), OnDelete: func(context.Context, string) error { return interrupted }})
+		if err := failing.DeleteDevice(s.Context(), "a", nil); !errors.Is(err, interrupted) {
+			s.Fatalf("the deletion ends with %v", err)
+		}
+		if s.check(s.Registry.DeleteDevice(s.Context(), "a", nil)); len(must(s.Documents.Names(s.Context(), "a"))) != 0 {
+			s.Error("the device's document is left")
+		}
+	})
+}
