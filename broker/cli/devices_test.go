@@ -122,3 +122,13 @@ func TestDeviceStateInACluster(t *testing.T) {
 		return err
 	})
 }
+
+func TestABackupHasTheDevices(t *testing.T) {
+	s := newScenario(t)
+	file := filepath.Join(s.dir, "backup")
+	s.run([]string{"devices", "add", "pump"})
+	runCommand(t, "backup", "--url", s.url, "--user", "guest:guest", file)
+	if out := runCommand(t, "restore", "--verify", "--data", s.dir, file); !strings.HasSuffix(out, "documents of fleets: 1\n") {
+		t.Error(out)
+	}
+}

@@ -16,6 +16,11 @@ func (s *Server) startFleets(ctx context.Context) error {
 	s.fleets = fleet.New(s.hub, s.logger, newDialect)
 	s.deviceAPI = &deviceapi.Handler{Fleets: s.fleets, Logger: s.logger, Audit: s.audit.Load()}
 	s.runBeforeHubStops(ctx, s.fleets.Run)
+	for _, f := range s.options.Config.AllFleets() {
+		if _, err := s.hub.VirtualHost(f.VirtualHost); err != nil {
+			s.logger.Warn("the devices of a fleet are refused until its virtual host is created", "vhost", f.VirtualHost)
+		}
+	}
 	return nil
 }
 
@@ -49,14 +54,16 @@ func (s *Server) listenFleets(ctx context.Context) error {
 	return nil
 }
 
+func (s *Server) documentCount() (n int) {
+	for _, v := range s.hub.VirtualHosts() {
+		n += v.Documents().Len()
+	}
+	return n
+}
+
 func (m *monitor) exposeFleets() {
 	totals := m.hub.DocumentTotals()
-	m.Gauge("turnstone_documents", "Stored documents of all kinds: devices, credentials, policies, states, jobs, executions and their indexes.", m.once(func() (n int) {
-		for _, v := range m.hub.VirtualHosts() {
-			n += v.Documents().Len()
-		}
-		return n
-	}))
+	m.Gauge("turnstone_documents", "Stored documents of all kinds: devices, credentials, policies, states, jobs, executions and their indexes.", m.once(m.server.documentCount))
 	m.Gauge("turnstone_document_bytes", "Bytes that those documents take on each node's disk.", m.once(func() (n int) {
 		for _, v := range m.hub.VirtualHosts() {
 			n += int(v.Documents().Bytes())

@@ -2,6 +2,7 @@ package server
 
 import (
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"regexp"
@@ -124,4 +125,15 @@ func TestDevicesAndUsersKeepToTheirRights(t *testing.T) {
 	equal(t, "an inactive token", p.post("", "/topics/pump/state", "on"), forbidden)
 	const notAuthorized = byte(0x87)
 	equal(t, "the end of the connection", receive(t, p.closed).ReasonCode, notAuthorized)
+}
+
+func TestAFleetWithoutItsVirtualHostIsLogged(t *testing.T) {
+	var log strings.Builder
+	s := withHub(t)
+	s.logger, s.options.Config.Fleets = slog.New(slog.NewTextHandler(&log, nil)), []config.Fleet{{}, {VirtualHost: "missing"}}
+	check(t, s.startFleets(t.Context()))
+	check(t, s.stop())
+	if strings.Count(log.String(), "are refused") != 1 || !strings.Contains(log.String(), "vhost=missing") {
+		t.Errorf("the log is %s", &log)
+	}
 }

@@ -18,6 +18,7 @@ type Contents struct {
 	VirtualHosts, Users, Exchanges, Queues int
 	Messages                               int // that wait in queues and sessions
 	Sessions, Retained                     int
+	Documents                              int // of fleets: devices, their credentials, states and jobs, and the entries of their indexes
 }
 
 // Verify restores a backup into a directory of its own below o.Dir, reads all of it as a broker does that starts, and removes it. Fatal
@@ -62,11 +63,11 @@ func (s *Server) contents() Contents {
 	t := s.hub.Totals()
 	return Contents{
 		VirtualHosts: count(object.KindVirtualHost), Users: count(object.KindUser), Exchanges: count(object.KindExchange), Queues: count(object.KindQueue),
-		Messages: t.Ready + t.Unacked + t.DeadLetters, Sessions: s.hub.SessionCount(), Retained: s.hub.RetainedCount(),
+		Messages: t.Ready + t.Unacked + t.DeadLetters, Sessions: s.hub.SessionCount(), Retained: s.hub.RetainedCount(), Documents: s.documentCount(),
 	}
 }
 
 func (c Contents) String() string {
-	return fmt.Sprintf("virtual hosts: %d, users: %d, exchanges: %d, queues: %d, sessions: %d, messages: %d, retained messages: %d",
-		c.VirtualHosts, c.Users, c.Exchanges, c.Queues, c.Sessions, c.Messages, c.Retained)
+	return fmt.Sprintf("virtual hosts: %d, users: %d, exchanges: %d, queues: %d, sessions: %d, messages: %d, retained messages: %d, documents of fleets: %d",
+		c.VirtualHosts, c.Users, c.Exchanges, c.Queues, c.Sessions, c.Messages, c.Retained, c.Documents)
 }

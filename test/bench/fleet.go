@@ -129,11 +129,10 @@ func registry(s *site, w work) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.register(w.many); err != nil {
-		return nil, err
-	}
-	result, err := span.end(uint64(w.many))
-	if err != nil {
+	profiles := s.profileNodes(&load{work: w, leaders: []int{0}})
+	err = f.register(w.many)
+	result, ended := span.end(uint64(w.many))
+	if err = errors.Join(err, ended, profiles.Wait()); err != nil {
 		return nil, err
 	}
 	result[registered] = result[rate]
