@@ -105,7 +105,7 @@ step_downloads() { ## Go modules, client libraries, Helm, the linter and the pac
   hack/localcluster/localcluster packages
   for name in $(hack/localcluster/programs --list); do [ -z "$(hack/prebuilt "$name")" ] || hack/localcluster/programs "$name"; done
   hack/tool -path helm
-  hack/tool -path golangci-lint
+  hack/lint downloads
 }
 step_programs() { ## the programs of the local Kubernetes that have no package
   with_more_memory hack/localcluster/programs
