@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -332,6 +333,44 @@ func TestChangedPropertiesNeedMemory(t *testing.T) {
 	if state := abandon(); state.Code != frame.CodeModified {
 		t.Errorf("with memory, the same settlement has the outcome %v", state.Code)
 	}
+}
+
+// TestStoredScheduleIsNotRefused leaves no room to read a large message, which the search for the number of a small one has to pass. The
+// SDKs would repeat a refused request, and so schedule its message twice.
+func TestStoredScheduleIsNotRefused(t *testing.T) {
+	const large, free = 120 << 10, 400 << 10
+	small := defaults()
+	small.Limits.MemoryBudgetBytes = 2 << 20
+	b := startBus(t, small)
+	c := &busClient{controller{peer: b.opened(&frame.Open{ContainerID: "test", MaxFrameSize: 2 * large})}}
+	c.send(0, &frame.Begin{IncomingWindow: 1000, OutgoingWindow: 1000, HandleMax: 100})
+	await[*frame.Begin](c)
+	c.attachNode(tokenLink, "$cbs")
+	c.putToken("", signature("", emulatorKey, time.Hour))
+	c.attachNode(managementLink, "in/$management")
+	c.sender(sendingLink, "in")
+	scheduled := func(size int) []byte {
+		due := frame.AppendTimestamp(frame.AppendSymbol(nil, mapping.AnnotationEnqueueTime), time.Now().Add(time.Hour).UnixMilli())
+		return frame.AppendData(frame.AppendMapSection(nil, frame.CodeMessageAnnotations, due), make([]byte, size))
+	}
+	expectStatus := func(operation string, body frame.Map, want int64) {
+		t.Helper()
+		if got := c.status(c.requestTo(managementLink, frame.AppendMap(nil, body), "operation", "com.microsoft:"+operation)); got != want {
+			t.Fatalf("%s has the status %d, want %d", operation, got, want)
+		}
+	}
+	one := frame.AppendList(frame.AppendString(nil, "messages"), frame.AppendMap(nil, frame.AppendBinary(frame.AppendString(nil, "message"), scheduled(1))))
+	expectStatus("schedule-message", one, http.StatusOK)
+	c.transfer(sendingLink, c.next, scheduled(large))
+	c.next++
+	c.accepted()
+
+	ballast := b.hub.Budget().Open(budget.Objects, "other")
+	defer ballast.Close()
+	ballast.Add(b.hub.Budget().Limit() - b.hub.Budget().Used() - free)
+	expectStatus("schedule-message", one, http.StatusOK)
+	peek := frame.AppendLong(frame.AppendString(nil, "from-sequence-number"), 2)
+	expectStatus("peek-message", frame.AppendInt(frame.AppendString(peek, "message-count"), 1), http.StatusServiceUnavailable)
 }
 
 func TestReceiversAreDetachedBeforeTheBrokerStops(t *testing.T) {

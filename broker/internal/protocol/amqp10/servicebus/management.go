@@ -1,6 +1,7 @@
 package servicebus
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -103,10 +104,10 @@ type room struct {
 // responseCopies is how often the content of a response is in memory while it is encoded.
 const responseCopies = 4
 
-// reserve counts the content of a response. The SDKs repeat a request that it refuses.
+// reserve counts the content of a response. The SDKs repeat a request that it refuses. Its error wraps budget.ErrExhausted.
 func (r *room) reserve(bytes int64) error {
 	if err := r.account.TakeUrgent(responseCopies*bytes, "a response"); err != nil {
-		return fault.Link(serverBusy, "%v", err)
+		return errors.Join(fault.Link(serverBusy, "%v", err), err)
 	}
 	r.held += responseCopies * bytes
 	return nil
