@@ -2,6 +2,7 @@ package state
 
 import (
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
@@ -99,5 +100,22 @@ func TestDroppedHostLeavesNoMessages(t *testing.T) {
 	r.Apply(0, 30, &record.DropVirtualHost{Name: "v"})
 	if len(live) > 0 || len(referenced(r)) > 0 || h.Delayed() != 0 || len(r.Clients.idsIn(h)) > 0 {
 		t.Errorf("counted %v, referenced %v, %d delayed messages, clients %v", live, referenced(r), h.Delayed(), r.Clients.idsIn(h))
+	}
+}
+
+// A restore that reports no progress for long is taken for a hung shard.
+func TestRetriesAreRestoredInSteps(t *testing.T) {
+	const id, retries = 1, 3*stepRetries + 1
+	r, _ := newCounted()
+	q := r.Queues.getOrMake(id)
+	saved := &checkpoint.State{Retries: []record.SetAside{{Queue: id}}}
+	for item := range uint64(retries) {
+		q.Items.Restore(queue.Item{ID: item + 1, Durable: true})
+		saved.Retries[0].Items = append(saved.Retries[0].Items, queue.Aside{ID: item + 1, Due: 50})
+	}
+	steps := 0
+	r.Queues.restoreWork(saved, func(*Queue) bool { return true }, func() { steps++ })
+	if got := q.Items.WorkSnapshot().Retries(); steps != 4 || !slices.Equal(got, saved.Retries[0].Items) {
+		t.Errorf("%d retries are restored in %d steps, want %d in 4", len(got), steps, retries)
 	}
 }
