@@ -1,7 +1,7 @@
 // Package keyindex maps keys, in their order, to positions in a log. Each shard has such an index of the documents of a virtual host.
 //
 // Neighbouring keys are packed into immutable blocks, in which a key has only the bytes that differ from the key before it. A B-tree holds
-// the blocks. A B-tree of single entries takes about three times the memory (BenchmarkMemory), and the garbage collector follows a pointer
+// the blocks. A B-tree of single entries takes about four times the memory (BenchmarkMemory), and the garbage collector follows a pointer
 // for each of its keys. The blocks are also the format of checkpoints, so an index is captured and restored without being rebuilt.
 package keyindex
 
