@@ -51,7 +51,7 @@ func checkLinkEnd(side string, e *object.LinkEnd) error {
 		}
 	}
 	if e.Speaks() == object.LinkHTTP {
-		if _, err := template.ParseWebhook(e); err != nil {
+		if _, err := template.ParseWebhook(e, template.Parse); err != nil {
 			return fmt.Errorf("%s.%w", side, err)
 		}
 	}

@@ -22,6 +22,8 @@ type Input struct {
 	Header func(m *message.Message, name string) []byte
 	// Time is the value of ${timestamp}, in milliseconds since 1970.
 	Time int64
+	// Source is what the fields of ParseWith read. They need nothing else.
+	Source any
 
 	checked, isJSON bool
 }
@@ -33,50 +35,75 @@ func (in *Input) payloadIsJSON() bool {
 	return in.isJSON
 }
 
-// A value is what a placeholder stands for. Its text is empty if it is missing.
-type value struct {
-	text []byte
-	kind kind
+// A Value is what a placeholder stands for.
+type Value struct {
+	Text []byte
+	Kind Kind
 }
 
-type kind uint8
+// A Kind says what the text of a value is.
+type Kind uint8
 
+// The kinds.
 const (
-	missing kind = iota
-	plain
-	encoded // the text is one JSON value
+	// Missing is null in place of a JSON value, and its text elsewhere.
+	Missing Kind = iota
+	// Plain is any text.
+	Plain
+	// Encoded is one JSON value.
+	Encoded
+	// OwnTopic is the message's topic, whose slashes may stand anywhere in a topic.
+	OwnTopic
 	secret
 )
 
-// A field is the meaning of a placeholder.
-type field func(*Input) value
+// A Field is the meaning of a placeholder.
+type Field func(*Input) (Value, error)
 
-func textOf(s string) value  { return value{[]byte(s), plain} }
-func numberOf(n int64) value { return value{strconv.AppendInt(nil, n, 10), encoded} }
+// A field is the meaning of a link's placeholder, which cannot fail.
+type field func(*Input) Value
+
+func textOf(s string) Value  { return Value{[]byte(s), Plain} }
+func numberOf(n int64) Value { return Value{strconv.AppendInt(nil, n, 10), Encoded} }
 
 // fields are the placeholders without an argument.
 var fields = map[string]field{
-	"topic":         func(in *Input) value { return textOf(in.Message.Topic()) },
-	"routingKey":    func(in *Input) value { return textOf(in.Message.RoutingKey()) },
-	"exchange":      func(in *Input) value { return textOf(in.Message.Exchange) },
-	"clientId":      func(in *Input) value { return textOf(in.Message.Publisher) },
-	"qos":           func(in *Input) value { return numberOf(int64(in.Message.QoS)) },
-	"retain":        func(in *Input) value { return value{strconv.AppendBool(nil, in.Message.Retain), encoded} },
-	"timestamp":     func(in *Input) value { return numberOf(in.Time) },
-	"payloadBase64": func(in *Input) value { return value{base64.StdEncoding.AppendEncode(nil, in.Payload), plain} },
-	"payload": func(in *Input) value {
+	"topic":         func(in *Input) Value { return Value{[]byte(in.Message.Topic()), OwnTopic} },
+	"routingKey":    func(in *Input) Value { return textOf(in.Message.RoutingKey()) },
+	"exchange":      func(in *Input) Value { return textOf(in.Message.Exchange) },
+	"clientId":      func(in *Input) Value { return textOf(in.Message.Publisher) },
+	"qos":           func(in *Input) Value { return numberOf(int64(in.Message.QoS)) },
+	"retain":        func(in *Input) Value { return Value{strconv.AppendBool(nil, in.Message.Retain), Encoded} },
+	"timestamp":     func(in *Input) Value { return numberOf(in.Time) },
+	"payloadBase64": func(in *Input) Value { return Value{base64.StdEncoding.AppendEncode(nil, in.Payload), Plain} },
+	"payload": func(in *Input) Value {
 		if in.payloadIsJSON() {
-			return value{in.Payload, encoded}
+			return Value{in.Payload, Encoded}
 		}
-		return value{in.Payload, plain}
+		return Value{in.Payload, Plain}
 	},
 }
 
 // maxPathSteps bounds a path into a payload, each of whose steps may read all of the payload.
 const maxPathSteps = 16
 
-// parseField returns the field of a name. Its error continues a sentence about the placeholder.
-func parseField(name string, secrets map[string]string) (field, error) {
+// linkField returns the meaning of a link's placeholder.
+func linkField(name string) (Field, error) {
+	read, err := parseField(name)
+	return func(in *Input) (Value, error) { return read(in), nil }, err
+}
+
+// secretField returns the meaning of ${secret.NAME}.
+func secretField(name string, secrets map[string]string) (Field, error) {
+	text, ok := secrets[name]
+	if !ok {
+		return nil, fmt.Errorf("names the secret %.64q, which is not among the secrets", name)
+	}
+	v := Value{[]byte(text), secret}
+	return func(*Input) (Value, error) { return v, nil }, nil
+}
+
+func parseField(name string) (field, error) {
 	if read := fields[name]; read != nil {
 		return read, nil
 	}
@@ -87,60 +114,54 @@ func parseField(name string, secrets map[string]string) (field, error) {
 		if err != nil || n == 0 {
 			return nil, errors.New("needs the number of a topic level, from 1")
 		}
-		return func(in *Input) value { return level(in.Message.Topic(), int(n)) }, nil
+		return func(in *Input) Value { return level(in.Message.Topic(), int(n)) }, nil
 	case family == "header":
-		return func(in *Input) value {
+		return func(in *Input) Value {
 			if text := in.Header(in.Message, argument); text != nil {
-				return value{text, plain}
+				return Value{text, Plain}
 			}
-			return value{}
+			return Value{}
 		}, nil
 	case family == "payload":
 		path := strings.Split(argument, ".")
 		if len(path) > maxPathSteps || slices.Contains(path, "") {
 			return nil, fmt.Errorf("needs a path of 1 to %d names or indexes between dots", maxPathSteps)
 		}
-		return func(in *Input) value { return in.lookUp(path) }, nil
-	case family == "secret":
-		text, ok := secrets[argument]
-		if !ok {
-			return nil, fmt.Errorf("names the secret %.64q, which is not among the secrets", argument)
-		}
-		return func(*Input) value { return value{[]byte(text), secret} }, nil
+		return func(in *Input) Value { return in.lookUp(path) }, nil
 	}
 	return nil, errors.New("is unknown; there are topic, topic.N, routingKey, exchange, clientId, qos, retain, timestamp, payload, " +
 		"payloadBase64, payload.PATH, header.NAME and secret.NAME")
 }
 
 // level returns the level of a topic with a number, from 1.
-func level(topic string, n int) value {
+func level(topic string, n int) Value {
 	for text := range strings.SplitSeq(topic, "/") {
 		if n--; n == 0 {
 			return textOf(text)
 		}
 	}
-	return value{}
+	return Value{}
 }
 
 // lookUp returns the value at a path in a payload that is JSON.
-func (in *Input) lookUp(path []string) value {
+func (in *Input) lookUp(path []string) Value {
 	if !in.payloadIsJSON() {
-		return value{}
+		return Value{}
 	}
 	raw := in.Payload
 	for _, step := range path {
 		if raw = child(raw, step); raw == nil {
-			return value{}
+			return Value{}
 		}
 	}
 	var text string
 	switch {
 	case string(raw) == "null":
-		return value{}
+		return Value{}
 	case raw[0] == '"' && json.Unmarshal(raw, &text) == nil:
 		return textOf(text)
 	}
-	return value{raw, encoded}
+	return Value{raw, Encoded}
 }
 
 // child returns the first member of an object with a name, or the element of an array with an index; nil if there is none. It builds

@@ -1,6 +1,7 @@
 package template
 
 import (
+	"bytes"
 	"errors"
 	"net/url"
 	"strings"
@@ -18,21 +19,46 @@ const (
 	inXML
 	inJSONString
 	asJSON
+	inLevel      // of a topic
+	inLastLevels // at the end of a topic
 )
 
 const hexDigits = "0123456789ABCDEF"
 
-func (p place) append(dst []byte, v value) []byte {
+// check refuses a value that no escaping makes harmless in the place.
+func (p place) check(v Value) error {
+	switch {
+	case p == inPath && len(v.Text) == 0:
+		return errors.New("a placeholder in the path has no value")
+	case (p == inLevel || p == inLastLevels) && !fitsTopic(v.Text):
+		return errors.New("a value in a topic must be UTF-8 without +, # and NUL")
+	case p == inLevel && v.Kind != OwnTopic && bytes.IndexByte(v.Text, '/') >= 0:
+		return errors.New("a value with a slash can only be at the end of a topic")
+	}
+	return nil
+}
+
+// fitsTopic reports whether a text may be part of a topic name. [MQTT-3.3.2-2], [MQTT-4.7.3-2]
+func fitsTopic(text []byte) bool {
+	for _, c := range text {
+		if c == '+' || c == '#' || c == 0 {
+			return false
+		}
+	}
+	return utf8.Valid(text)
+}
+
+func (p place) append(dst []byte, v Value) []byte {
 	switch p {
 	case inPath:
-		if v.kind == secret { // the operator's own text, which may be several segments
-			return appendPercent(dst, v.text, "/")
+		if v.Kind == secret { // the operator's own text, which may be several segments
+			return appendPercent(dst, v.Text, "/")
 		}
-		return appendPercent(dst, v.text, "")
+		return appendPercent(dst, v.Text, "")
 	case inQuery:
-		return appendPercent(dst, v.text, "")
+		return appendPercent(dst, v.Text, "")
 	case inHeader:
-		for _, c := range v.text {
+		for _, c := range v.Text {
 			if isControl(rune(c)) {
 				c = ' '
 			}
@@ -40,17 +66,17 @@ func (p place) append(dst []byte, v value) []byte {
 		}
 		return dst
 	case inXML:
-		return appendXML(dst, v.text)
+		return appendXML(dst, v.Text)
 	case inJSONString:
-		return appendInString(dst, v.text)
+		return appendInString(dst, v.Text)
 	case asJSON:
-		if v.kind == missing {
+		if v.Kind == Missing {
 			return append(dst, "null"...)
-		} else if v.kind != encoded {
-			return AppendJSONString(dst, v.text)
+		} else if v.Kind != Encoded {
+			return AppendJSONString(dst, v.Text)
 		}
 	}
-	return append(dst, v.text...)
+	return append(dst, v.Text...)
 }
 
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }

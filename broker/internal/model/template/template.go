@@ -1,5 +1,6 @@
 // Package template fills texts with the fields of a message, and escapes each value for its place: a publisher's text stays text in a
-// URL, a header or a JSON document. The catalogue calls it to check webhooks, and their end to make requests. It does no I/O.
+// topic, a URL, a header or a JSON document. The catalogue calls it to check webhooks, their end to make requests, and package rulesql
+// with placeholders of its own. It does no I/O.
 //
 // A placeholder has the form ${NAME}, and $$ is a dollar sign. No error repeats a template's text, which may have a token.
 package template
@@ -28,10 +29,14 @@ const (
 	Form
 	// XML is a document with placeholders in its text and its quoted attributes.
 	XML
+	// Topic is the name of an MQTT topic. A value cannot bring wildcards or a leading $, and levels only at the end.
+	Topic
 )
 
 // maxPlaceholders bounds the work for one message.
 const maxPlaceholders = 256
+
+var errNotClosed = errors.New("has no closing brace; write $$ for a dollar sign")
 
 // A Template is a parsed text. It is safe for concurrent use.
 type Template struct {
@@ -43,13 +48,75 @@ type Template struct {
 // A part is a placeholder and the text before it.
 type part struct {
 	before string
-	field  field
+	field  Field
 	place  place
 }
 
 // Parse parses a text. Secrets are the values of ${secret.NAME}.
 func Parse(text string, syntax Syntax, secrets map[string]string) (*Template, error) {
-	t := &Template{syntax: syntax}
+	return parse(text, syntax, secrets, func(rest string) int { return strings.IndexByte(rest, '}') }, linkField)
+}
+
+// ParseWith parses a text whose placeholders, apart from the secrets, mean what the caller says. They may contain quoted text and pairs
+// of braces. An error of meaning continues a sentence about the placeholder.
+func ParseWith(text string, syntax Syntax, secrets map[string]string, meaning func(placeholder string) (Field, error)) (*Template, error) {
+	return parse(text, syntax, secrets, closingBrace, meaning)
+}
+
+// SyntaxOf returns the syntax for a payload: JSON if the text is an object or an array apart from its placeholders, and otherwise Text.
+func SyntaxOf(text string) Syntax {
+	if start := strings.TrimLeft(text, " \t\r\n"); strings.HasPrefix(start, "{") || strings.HasPrefix(start, "[") {
+		if t, err := split(text, closingBrace, func(string) (Field, error) { return nil, nil }); err == nil && t.locateInJSON() == nil {
+			return JSON
+		}
+	}
+	return Text
+}
+
+// closingBrace returns the index of the first closing brace that is neither quoted nor one of a pair; -1 if there is none.
+func closingBrace(text string) int {
+	var quote byte
+	for i, depth := 0, 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case quote != 0 && c == '\\':
+			i++
+		case quote != 0:
+			if c == quote {
+				quote = 0
+			}
+		case c == '"' || c == '\'' || c == '`':
+			quote = c
+		case c == '{':
+			depth++
+		case c == '}':
+			if depth--; depth < 0 {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+func parse(text string, syntax Syntax, secrets map[string]string, end func(string) int, meaning func(string) (Field, error)) (*Template, error) {
+	t, err := split(text, end, func(placeholder string) (Field, error) {
+		if name, ok := strings.CutPrefix(placeholder, "secret."); ok && name != "" {
+			return secretField(name, secrets)
+		}
+		return meaning(placeholder)
+	})
+	if err != nil {
+		return nil, err
+	}
+	t.syntax = syntax
+	if err := t.locate(); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// split cuts a text into its parts. The function end finds the brace that closes a placeholder.
+func split(text string, end func(string) int, meaning func(string) (Field, error)) (*Template, error) {
+	t := new(Template)
 	var literal strings.Builder
 	for rest := text; rest != ""; {
 		switch {
@@ -57,10 +124,10 @@ func Parse(text string, syntax Syntax, secrets map[string]string) (*Template, er
 			literal.WriteByte('$')
 			rest = rest[2:]
 		case strings.HasPrefix(rest, "${"):
-			name, behind, closed := strings.Cut(rest[2:], "}")
-			f, err := parseField(name, secrets)
-			if !closed {
-				err = errors.New("has no closing brace; write $$ for a dollar sign")
+			var f Field
+			n, err := end(rest[2:]), errNotClosed
+			if n >= 0 {
+				f, err = meaning(rest[2 : 2+n])
 			}
 			if err != nil {
 				return nil, fmt.Errorf("the placeholder at byte %d %w", len(text)-len(rest)+1, err)
@@ -68,7 +135,7 @@ func Parse(text string, syntax Syntax, secrets map[string]string) (*Template, er
 			if len(t.parts) == maxPlaceholders {
 				return nil, fmt.Errorf("there are more than %d placeholders", maxPlaceholders)
 			}
-			t.parts, rest = append(t.parts, part{before: literal.String(), field: f}), behind
+			t.parts, rest = append(t.parts, part{before: literal.String(), field: f}), rest[2+n+1:]
 			literal.Reset()
 		default:
 			literal.WriteByte(rest[0])
@@ -76,9 +143,6 @@ func Parse(text string, syntax Syntax, secrets map[string]string) (*Template, er
 		}
 	}
 	t.tail = literal.String()
-	if err := t.locate(); err != nil {
-		return nil, err
-	}
 	return t, nil
 }
 
@@ -89,6 +153,8 @@ func (t *Template) locate() error {
 		return t.locateInURL()
 	case JSON:
 		return t.locateInJSON()
+	case Topic:
+		return t.locateInTopic()
 	}
 	for i := range t.parts {
 		t.parts[i].place = map[Syntax]place{Text: inText, Header: inHeader, Form: inQuery, XML: inXML}[t.syntax]
@@ -164,20 +230,36 @@ func (t *Template) locateInJSON() error {
 	return nil
 }
 
+func (t *Template) locateInTopic() error {
+	for i := range t.parts {
+		if t.parts[i].place = inLevel; i == len(t.parts)-1 && t.tail == "" {
+			t.parts[i].place = inLastLevels
+		}
+	}
+	if sample := t.sample(); sample == "" || !fitsTopic([]byte(sample)) {
+		return errors.New("a topic must be UTF-8, not empty, and without +, # and NUL")
+	}
+	return nil
+}
+
 // IsConstant reports whether the template has no placeholder.
 func (t *Template) IsConstant() bool { return len(t.parts) == 0 }
 
-// Append appends the text for a message. It fails if that has more than maxBytes, or if a value would change the path of a URL.
+// Append appends the text for a message. It fails if that has more than maxBytes, if a field fails, or if a value would change the path
+// of a URL or does not fit into a topic.
 func (t *Template) Append(dst []byte, in *Input, maxBytes int) ([]byte, error) {
 	start := len(dst)
 	for i := range t.parts {
 		p := &t.parts[i]
-		v := p.field(in)
-		if dst = append(dst, p.before...); len(dst)-start+len(v.text) > maxBytes {
-			return dst[:start], tooLong(maxBytes)
+		v, err := p.field(in)
+		if err == nil {
+			err = p.place.check(v)
 		}
-		if p.place == inPath && len(v.text) == 0 {
-			return dst[:start], errors.New("a placeholder in the path has no value")
+		if err != nil {
+			return dst[:start], err
+		}
+		if dst = append(dst, p.before...); len(dst)-start+len(v.Text) > maxBytes {
+			return dst[:start], tooLong(maxBytes)
 		}
 		dst = p.place.append(dst, v)
 	}
@@ -188,6 +270,9 @@ func (t *Template) Append(dst []byte, in *Input, maxBytes int) ([]byte, error) {
 		if err := checkPath(string(dst[start:])); err != nil {
 			return dst[:start], err
 		}
+	}
+	if t.syntax == Topic && !t.IsConstant() && t.parts[0].before == "" && (len(dst) == start || dst[start] == '$') {
+		return dst[:start], errors.New("a value must not leave the topic empty or make it begin with $")
 	}
 	return dst, nil
 }

@@ -67,7 +67,7 @@ func TestWebhookSettingsAreChecked(t *testing.T) {
 		"JSON array":    {BatchSize: 2, Headers: names{"content-type": "text/plain"}},
 		"must not have": {Body: "1", Headers: names{"Content-Type": "${header.t}"}},
 	} {
-		if _, err := ParseWebhook(&object.LinkEnd{HTTP: settings}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ParseWebhook(&object.LinkEnd{HTTP: settings}, Parse); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

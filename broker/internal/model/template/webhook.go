@@ -40,8 +40,11 @@ type NamedHeader struct {
 	Value *Template
 }
 
+// A Parser parses the texts of a webhook: Parse for a link, and its statement's method for a rule.
+type Parser = func(text string, syntax Syntax, secrets map[string]string) (*Template, error)
+
 // ParseWebhook parses the settings of an end. Its error begins with the name of a field.
-func ParseWebhook(e *object.LinkEnd) (*Webhook, error) {
+func ParseWebhook(e *object.LinkEnd, parse Parser) (*Webhook, error) {
 	w, secrets := new(Webhook), e.HTTP.Secrets
 	if len(e.HTTP.Headers) > maxHeaders || len(secrets) > maxSecrets {
 		return nil, fmt.Errorf("http: the maximum is %d headers and %d secrets", maxHeaders, maxSecrets)
@@ -52,18 +55,18 @@ func ParseWebhook(e *object.LinkEnd) (*Webhook, error) {
 		}
 	}
 	for i, text := range e.URLs {
-		t, err := Parse(text, URL, secrets)
+		t, err := parse(text, URL, secrets)
 		if err != nil {
 			return nil, fmt.Errorf("urls[%d]: %w", i, err)
 		}
 		w.URLs = append(w.URLs, t)
 	}
 	for _, name := range slices.Sorted(maps.Keys(e.HTTP.Headers)) {
-		if err := w.addHeader(e, name); err != nil {
+		if err := w.addHeader(e, name, parse); err != nil {
 			return nil, fmt.Errorf("http.headers: %.64q: %w", name, err)
 		}
 	}
-	if err := w.setBody(&e.HTTP); err != nil {
+	if err := w.setBody(&e.HTTP, parse); err != nil {
 		return nil, fmt.Errorf("http.body: %w", err)
 	}
 	if key, ok := strings.CutPrefix(e.HTTP.SigningKey, "whsec_"); ok {
@@ -96,7 +99,7 @@ func (w *Webhook) Header(name string) *Template {
 	return nil
 }
 
-func (w *Webhook) addHeader(e *object.LinkEnd, name string) error {
+func (w *Webhook) addHeader(e *object.LinkEnd, name string, parse Parser) error {
 	switch lower := strings.ToLower(name); {
 	case !isName(name, "!#$%&'*+-.^_`|~"): // RFC 9110 §5.6.2
 		return errors.New("this is not the name of a header")
@@ -107,7 +110,7 @@ func (w *Webhook) addHeader(e *object.LinkEnd, name string) error {
 	case lower == "authorization" && e.Username+e.Password != "":
 		return errors.New("username and password set this header: leave one or the other out")
 	}
-	value, err := Parse(e.HTTP.Headers[name], Header, e.HTTP.Secrets)
+	value, err := parse(e.HTTP.Headers[name], Header, e.HTTP.Secrets)
 	if err == nil {
 		w.Headers = append(w.Headers, NamedHeader{name, value})
 	}
@@ -115,7 +118,7 @@ func (w *Webhook) addHeader(e *object.LinkEnd, name string) error {
 }
 
 // setBody parses the body in the syntax of its content type.
-func (w *Webhook) setBody(settings *object.LinkWebhook) (err error) {
+func (w *Webhook) setBody(settings *object.LinkWebhook, parse Parser) (err error) {
 	if settings.Body == "" && settings.BatchSize == 0 {
 		return nil
 	}
@@ -124,7 +127,7 @@ func (w *Webhook) setBody(settings *object.LinkWebhook) (err error) {
 		if !contentType.IsConstant() {
 			return errors.New("the header Content-Type decides how values are escaped, and must not have placeholders")
 		}
-		if syntax, err = syntaxOf(contentType.tail); err != nil {
+		if syntax, err = syntaxOfMedia(contentType.tail); err != nil {
 			return err
 		}
 	}
@@ -132,7 +135,7 @@ func (w *Webhook) setBody(settings *object.LinkWebhook) (err error) {
 		return errors.New("a batch is a JSON array: the header Content-Type must be a type of JSON")
 	}
 	if settings.Body != "" {
-		w.Body, err = Parse(settings.Body, syntax, settings.Secrets)
+		w.Body, err = parse(settings.Body, syntax, settings.Secrets)
 	}
 	if err != nil && w.Header("Content-Type") == nil {
 		return fmt.Errorf("%w (a body is JSON unless the header Content-Type says otherwise)", err)
@@ -140,7 +143,7 @@ func (w *Webhook) setBody(settings *object.LinkWebhook) (err error) {
 	return err
 }
 
-func syntaxOf(contentType string) (Syntax, error) {
+func syntaxOfMedia(contentType string) (Syntax, error) {
 	media, _, _ := strings.Cut(strings.ToLower(contentType), ";")
 	switch media = strings.TrimSpace(media); {
 	case strings.HasSuffix(media, "json"):

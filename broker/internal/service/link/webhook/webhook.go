@@ -32,7 +32,7 @@ type service struct {
 
 // New returns the end at a web service.
 func New(o end.Options) (end.End, error) {
-	settings, err := template.ParseWebhook(o.End)
+	settings, err := template.ParseWebhook(o.End, template.Parse)
 	if err != nil {
 		return nil, err
 	}
