@@ -71,6 +71,9 @@ func Beyond(file []byte) ([]client.Skipped, error) {
 	for _, l := range r.Links {
 		say(fmt.Sprintf("link %q in %q", l.Name, l.VirtualHost), "no shovel or upstream has its settings, so it moves no messages there")
 	}
+	for _, o := range r.Rules {
+		say(fmt.Sprintf("rule %q in %q", o.Name, o.VirtualHost), "nothing handles its messages there")
+	}
 	for _, x := range r.Exchanges {
 		if plugin, ok := plugins[x.Type]; ok {
 			say(fmt.Sprintf("exchange %q in %q", x.Name, x.VirtualHost), "its type %s needs %s; without it the whole file is refused", x.Type, plugin)

@@ -88,6 +88,8 @@ func (r *reader) section(name string, value json.RawMessage) error {
 		return items(r, name, value, &r.TopicPolicies)
 	case "turnstone_links":
 		return items(r, name, value, &r.Links)
+	case "turnstone_rules":
+		return items(r, name, value, &r.Rules)
 	case "queues":
 		return items(r, name, value, &r.Queues)
 	case "exchanges":

@@ -52,6 +52,8 @@ type document struct {
 	Bindings      []binding   `json:"bindings,omitzero"`
 	// Links are those that no parameter expresses; RabbitMQ passes them over.
 	Links []ownObject `json:"turnstone_links,omitempty"`
+	// Rules are passed over by RabbitMQ too.
+	Rules []ownObject `json:"turnstone_rules,omitempty"`
 	// Events and Mapping are this broker's own, and of the virtual host if the file is of one.
 	Events  []object.EventKind  `json:"turnstone_events,omitempty"`
 	Mapping object.TopicMapping `json:"turnstone_topic_mapping,omitempty"`
@@ -152,7 +154,7 @@ type policy struct {
 	Own Pairs `json:"turnstone_definition,omitempty"`
 }
 
-// An ownObject is a role, a topic policy or a link in its virtual host.
+// An ownObject is a role, a topic policy, a link or a rule in its virtual host.
 type ownObject struct {
 	VirtualHost string          `json:"vhost,omitempty"`
 	Name        string          `json:"name"`

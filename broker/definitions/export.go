@@ -84,6 +84,8 @@ func (d *document) put(o object.Object, one bool) error {
 		})
 	case object.KindRole:
 		d.Roles = append(d.Roles, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
+	case object.KindRule:
+		d.Rules = append(d.Rules, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
 	case object.KindTopicPolicy:
 		d.TopicPolicies = append(d.TopicPolicies, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
 	case object.KindPolicy:

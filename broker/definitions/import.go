@@ -140,6 +140,9 @@ func (i *importer) document(d *document) {
 		i.binding(fmt.Sprintf("bindings[%d] of %q to %q in %q", n, b.Source, b.Destination, i.in(b.VirtualHost)), b)
 	}
 	i.links(d)
+	for n, r := range d.Rules {
+		i.add(fmt.Sprintf("turnstone_rules[%d] %q in %q", n, r.Name, i.in(r.VirtualHost)), object.KindRule, i.in(r.VirtualHost), r.Name, r.Spec)
+	}
 	i.reportSessions()
 }
 

@@ -160,6 +160,7 @@ func (d *document) deleteItems(in func(vhost string) bool) {
 	d.Policies = slices.DeleteFunc(d.Policies, func(p policy) bool { return in(p.VirtualHost) })
 	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameter) bool { return in(p.VirtualHost) })
 	d.Links = slices.DeleteFunc(d.Links, func(l ownObject) bool { return in(l.VirtualHost) })
+	d.Rules = slices.DeleteFunc(d.Rules, func(r ownObject) bool { return in(r.VirtualHost) })
 	d.Roles = slices.DeleteFunc(d.Roles, func(r ownObject) bool { return in(r.VirtualHost) })
 	d.TopicPolicies = slices.DeleteFunc(d.TopicPolicies, func(p ownObject) bool { return in(p.VirtualHost) })
 }

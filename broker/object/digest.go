@@ -30,6 +30,7 @@ var canonicalForms = map[Kind]func(Object) ([]byte, error){
 	KindQueue:           canonical[QueueSpec],
 	KindBinding:         canonical[BindingSpec],
 	KindLink:            canonical[LinkSpec],
+	KindRule:            canonical[RuleSpec],
 	KindGlobalParameter: canonical[GlobalParameterSpec],
 	KindBan:             canonical[BanSpec],
 }
@@ -43,7 +44,7 @@ func canonical[T any](o Object) ([]byte, error) {
 	case *UserSpec:
 		s.Password, s.PasswordHash, s.Scram, s.NoPassword, s.OverlapSeconds, s.Previous = "", "", nil, false, 0, nil
 		s.PrimaryKey, s.SecondaryKey, s.NoKeys, s.SealedKeys = "", "", false, SealedKeys{}
-	case *LinkSpec:
+	case interface{ HideSecrets() }:
 		s.HideSecrets()
 	}
 	return json.Marshal(spec)

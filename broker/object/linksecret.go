@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// HiddenSecret stands for a secret of a link wherever the link is shown. In a request it keeps the stored secret.
+// HiddenSecret stands for a secret of a link or a rule wherever that is shown. In a request it keeps the stored secret.
 const HiddenSecret = "********"
 
 // replaceSecrets replaces each secret that is set by the result of a function. It does not change the map that the end had.
@@ -34,34 +34,42 @@ func (e LinkEnd) Secrets() map[string]string {
 
 // HideSecrets replaces the link's secrets by HiddenSecret.
 func (s *LinkSpec) HideSecrets() {
-	hide := func(string, string) string { return HiddenSecret }
-	s.Source.replaceSecrets(hide)
-	s.Target.replaceSecrets(hide)
+	s.Source.hideSecrets()
+	s.Target.hideSecrets()
+}
+
+func (e *LinkEnd) hideSecrets() {
+	e.replaceSecrets(func(string, string) string { return HiddenSecret })
 }
 
 // RestoreSecrets replaces each HiddenSecret by the secret of the stored link. That needs the same user, URLs and trust: whoever may
 // change a link could otherwise have its secrets sent to a server of their own.
 func (s *LinkSpec) RestoreSecrets(stored LinkSpec) error {
-	restore := func(side string, e *LinkEnd, before LinkEnd) (err error) {
-		secrets := before.Secrets()
-		same := s.User == stored.User && slices.Equal(e.URLs, before.URLs) &&
-			e.TLS.CA == before.TLS.CA && e.TLS.ServerName == before.TLS.ServerName && e.TLS.Insecure == before.TLS.Insecure
-		e.replaceSecrets(func(field, value string) string {
-			secret, known := secrets[field]
-			switch {
-			case value != HiddenSecret:
-				return value
-			case !known:
-				err = fmt.Errorf("%s.%s is %s, which keeps a stored secret, and there is none: write the secret", side, field, HiddenSecret)
-			case !same:
-				err = fmt.Errorf("%s.%s: write the secret again, because the user, the urls or the trusted certificates change", side, field)
-			}
-			return secret
-		})
-		return err
+	if err := s.Source.restoreSecrets(&stored.Source, s.User == stored.User); err != nil {
+		return fmt.Errorf("source.%w", err)
 	}
-	if err := restore("source", &s.Source, stored.Source); err != nil {
-		return err
+	if err := s.Target.restoreSecrets(&stored.Target, s.User == stored.User); err != nil {
+		return fmt.Errorf("target.%w", err)
 	}
-	return restore("target", &s.Target, stored.Target)
+	return nil
+}
+
+// restoreSecrets returns an error that begins with the name of a field.
+func (e *LinkEnd) restoreSecrets(before *LinkEnd, sameUser bool) (err error) {
+	secrets := before.Secrets()
+	same := sameUser && slices.Equal(e.URLs, before.URLs) &&
+		e.TLS.CA == before.TLS.CA && e.TLS.ServerName == before.TLS.ServerName && e.TLS.Insecure == before.TLS.Insecure
+	e.replaceSecrets(func(field, value string) string {
+		secret, known := secrets[field]
+		switch {
+		case value != HiddenSecret:
+			return value
+		case !known:
+			err = fmt.Errorf("%s is %s, which keeps a stored secret, and there is none: write the secret", field, HiddenSecret)
+		case !same:
+			err = fmt.Errorf("%s: write the secret again, because the user, the urls or the trusted certificates change", field)
+		}
+		return secret
+	})
+	return err
 }

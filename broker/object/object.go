@@ -1,5 +1,5 @@
 // Package object holds the declarative objects of a broker: virtual hosts, exchanges, queues, bindings, users,
-// permissions, policies and links, as the admin API takes them, the catalogue stores them and the operator sends them.
+// permissions, policies, links and rules, as the admin API takes them, the catalogue stores them and the operator sends them.
 //
 // It is plain data with JSON tags, equality and digests. It knows nothing of how an object is served.
 package object
@@ -31,13 +31,14 @@ const (
 	KindQueue          Kind = "Queue"
 	KindBinding        Kind = "Binding"
 	KindLink           Kind = "Link"
+	KindRule           Kind = "Rule"
 
 	KindGlobalParameter Kind = "GlobalParameter"
 	KindBan             Kind = "Ban"
 )
 
 // Kinds lists the kinds that Kubernetes has too, in dependency order.
-var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding, KindLink}
+var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding, KindLink, KindRule}
 
 // AllKinds lists every kind in dependency order.
 var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter, KindBan})
@@ -46,6 +47,9 @@ var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter, KindBan})
 func (k Kind) InVirtualHost() bool {
 	return k != KindVirtualHost && k != KindUser && k != KindGlobalParameter && k != KindBan
 }
+
+// HasSecrets reports whether the specs of a kind have secrets that HiddenSecret stands for.
+func (k Kind) HasSecrets() bool { return k == KindLink || k == KindRule }
 
 // Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
 func (k Kind) Rank() int {

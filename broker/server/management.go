@@ -21,12 +21,12 @@ import (
 
 // startManagement makes the management service and starts its sampler.
 func (s *Server) startManagement(ctx context.Context) error {
-	s.links = link.New(link.Options{Hub: s.hub, Logger: s.logger, IsConsumed: func(ctx context.Context, queue object.Key) bool {
+	s.links = link.New(link.Options{Hub: s.hub, Fleets: s.fleets, Logger: s.logger, IsConsumed: func(ctx context.Context, queue object.Key) bool {
 		return s.management.Cluster.IsConsumed(ctx, queue)
 	}})
 	s.management = management.New(management.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.Node().NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
-		Connections: s.frontEnds.live, Links: s.links.Status, Fleets: s.fleets, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
+		Connections: s.frontEnds.live, Links: s.links.Status, Rules: s.links.Rules, Fleets: s.fleets, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})
 	s.runServices(ctx, s.management.Run, s.management.ServePeers)

@@ -81,6 +81,7 @@ func (m *monitor) expose() {
 	m.Group(m.byLoginSource())
 	m.Group(m.byAuditCategory())
 	m.Group(m.byLink())
+	m.Group(m.byRule())
 	m.Group(m.server.serviceBusRequests.Metrics())
 	for _, r := range m.server.frontEnds {
 		for _, c := range r.Counters() {

@@ -3,16 +3,12 @@ package manage
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -124,7 +120,7 @@ func putLink() verb {
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
-			spec, err := f.read(c, args[1:])
+			spec, err := readSpec[object.LinkSpec](c, object.KindLink, f.file, args[1:])
 			if err == nil {
 				err = f.change(&spec)
 			}
@@ -135,28 +131,6 @@ func putLink() verb {
 			return e.put(ctx, c, c.key(object.KindLink, args[0]), spec)
 		},
 	}
-}
-
-// read returns the spec in an argument or in the file; an empty one without either.
-func (f *linkFlags) read(c *call, args []string) (spec object.LinkSpec, err error) {
-	var text []byte
-	switch {
-	case len(args) > 0 && f.file != "":
-		err = errors.New("give SPEC or --file, not both")
-	case len(args) > 0:
-		text = []byte(args[0])
-	case f.file == "-":
-		text, err = io.ReadAll(c.cmd.InOrStdin())
-	case f.file != "":
-		text, err = os.ReadFile(f.file)
-	}
-	if err != nil || len(text) == 0 {
-		return spec, err
-	}
-	if text, err = yaml.YAMLToJSONStrict(text); err != nil {
-		return spec, fmt.Errorf("SPEC: %w", err)
-	}
-	return object.Decode[object.LinkSpec](object.Object{Key: object.Key{Kind: object.KindLink, Name: c.cmd.Flags().Arg(0)}, Spec: text})
 }
 
 func (f *linkFlags) change(s *object.LinkSpec) error {
@@ -180,19 +154,6 @@ func (f *linkFlags) change(s *object.LinkSpec) error {
 	return nil
 }
 
-// pauseLink sends the spec back with its hidden secrets, which keeps them.
 func pauseLink(name, short string, paused bool) verb {
-	var e edit
-	return verb{
-		use: name + " LINK", short: short, complete: []completer{objectNames(object.KindLink)}, flags: e.addFlags,
-		run: func(ctx context.Context, c *call, args []string) error {
-			k := c.key(object.KindLink, args[0])
-			spec, err := existing[object.LinkSpec](ctx, c, k)
-			if err != nil {
-				return err
-			}
-			spec.Paused = paused
-			return e.put(ctx, c, k, spec)
-		},
-	}
+	return changeSpec(object.KindLink, name+" LINK", short, func(s *object.LinkSpec) { s.Paused = paused })
 }

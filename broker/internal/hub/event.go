@@ -29,7 +29,7 @@ func (v *VirtualHost) EventEnabled(k object.EventKind) bool {
 
 // hasOwnEvent is EventEnabled for the topics below $events.
 func (v *VirtualHost) hasOwnEvent(k object.EventKind) bool {
-	enabled := v.enabledEvents.Load()
+	enabled := v.eventDemand.enabled.Load()
 	return enabled != 0 && enabled&events.Mask(k) != 0
 }
 

@@ -38,8 +38,8 @@ type VirtualHost struct {
 	policyChanges atomic.Uint64 // see Queues.makeInMemory
 	connections   atomic.Int64  // counted by Connect
 
-	enabledEvents atomic.Uint32 // the kinds of events that are published, see events.Mask
-	announcer     *Announcer    // of events; only publishEvents uses it
+	eventDemand eventDemand
+	announcer   *Announcer // of events; only publishEvents uses it
 }
 
 type (

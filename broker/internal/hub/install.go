@@ -10,7 +10,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
@@ -70,6 +69,8 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 		return v.Exchanges.installBinding(c, o)
 	case object.KindTopicPolicy, object.KindPolicy, object.KindOperatorPolicy:
 		policies[v] = append(policies[v], c)
+	case object.KindRule:
+		v.eventDemand.set(o.Key, eventsOfRule(c.After)...)
 	}
 	return nil
 }
@@ -89,7 +90,7 @@ func (r runtime) installHost(c catalog.Change) error {
 		v = r.newHost(c.After.Name, c.After.ID)
 		r.hosts[c.After.Name] = v
 	}
-	v.enabledEvents.Store(events.Mask(spec.Events...))
+	v.eventDemand.set(c.After.Key, spec.Events...)
 	v.publishers.SetKeepsDots(spec.TopicMapping == object.MappingRabbitMQ)
 	return nil
 }

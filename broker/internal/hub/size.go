@@ -21,6 +21,9 @@ const (
 	objectBytes = 512  // in the catalogue and its indexes
 	parentBytes = 512  // of an exchange or queue in the catalogue: the index of its bindings
 	queueBytes  = 1536 // in the virtual host and in its shard, without messages
+	// A rule that runs has goroutines, and the compiled form of its statement and templates.
+	ruleBytes      = 48 << 10
+	compiledFactor = 16
 )
 
 // objectsShare is the part of the budget that the objects of a virtual host may have however full it is. Messages must not keep
@@ -47,6 +50,8 @@ func storedSize(o *object.Object) int64 {
 	case object.KindTopicPolicy:
 		s := catalog.Stored[object.TopicPolicySpec](o)
 		size, expressions = size+s.QueueArguments.Size(), []string{s.QueuePattern}
+	case object.KindRule:
+		size += ruleBytes + compiledFactor*int64(len(o.Spec))
 	case object.KindRole:
 		s := catalog.Stored[object.RoleSpec](o)
 		expressions = []string{s.Configure, s.Write, s.Read}

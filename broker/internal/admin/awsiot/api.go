@@ -45,7 +45,7 @@ var handlers = map[string]map[string]func(*call) (any, error){
 		"GetPendingJobExecutions": serveExecution(devicepolicy.ListJobs), "StartNextPendingJobExecution": serveExecution(devicepolicy.StartJob),
 		"DescribeJobExecution": serveExecution(devicepolicy.GetJob), "UpdateJobExecution": serveExecution(devicepolicy.UpdateJob),
 	},
-	controlAPI: union(thingOperations, groupOperations, certificateOperations, policyOperations, jobOperations, templateOperations, tagOperations),
+	controlAPI: union(thingOperations, groupOperations, certificateOperations, policyOperations, jobOperations, templateOperations, ruleOperations, tagOperations),
 }
 
 type operations = map[string]func(*call) (any, error)

@@ -6,7 +6,7 @@
 //	provisioning.go, template.go     fleet provisioning
 //	api.go, page.go                  HTTP: signatures, operations, errors and lists
 //	message.go                       publishing and retained messages over HTTP
-//	thing.go, group.go, certificate.go, policy.go, job.go, tag.go, templates.go    the control API
+//	thing.go, group.go, certificate.go, policy.go, job.go, rule.go, tag.go, templates.go    the control API
 //	statement.go                     the language of policies
 package awsiot
 
@@ -64,7 +64,7 @@ type topicService func(context.Context, topicRequest) error
 // Resolve implements dialect.Dialect.
 func (d *Dialect) Resolve(topic string) (dialect.Service, error) {
 	rest, ok := strings.CutPrefix(topic, reservedPrefix)
-	if !ok {
+	if !ok || strings.HasPrefix(topic, ingestPrefix) {
 		return nil, nil
 	}
 	var serve topicService
@@ -77,7 +77,7 @@ func (d *Dialect) Resolve(topic string) (dialect.Service, error) {
 		serve = d.provisioningService(levels)
 	}
 	if serve == nil {
-		return nil, errcode.Errorf(errcode.Refused, "'%s' is reserved, and is no request about shadows, jobs or provisioning", topic)
+		return nil, errcode.Errorf(errcode.Refused, "'%s' is reserved, and is no request about shadows, jobs, provisioning or rules", topic)
 	}
 	return func(ctx context.Context, r *dialect.Request) error {
 		f, err := d.fleets.In(d.settings.VirtualHost)
@@ -96,6 +96,7 @@ const (
 	kindCertificate = "cert"
 	kindPolicy      = "policy"
 	kindJob         = "job"
+	kindRule        = "rule"
 	kindTemplate    = "provisioningtemplate"
 )
 

@@ -28,7 +28,7 @@ func TestOnlyRequestsAreOpenBelowTheReservedPrefix(t *testing.T) {
 		certificates/create/cbor provisioning-templates/p/provision/json`)
 	reserved := strings.Fields(`things/t/shadow/update/accepted things/t/shadow/update/delta things/t/shadow/name//get things/t/shadow/x/get
 		things/t/jobs/notify things/t/jobs/notify-next things/t/jobs/get/accepted things/t/jobs/j/update/rejected events/presence/connected/c
-		certificates/create/json/accepted certificates/create/xml rules/r json`)
+		certificates/create/json/accepted certificates/create/xml rules json`)
 	for _, topic := range slices.Concat(requests, reserved, []string{""}) {
 		if service, err := d.Resolve(reservedPrefix + topic); (service != nil) != slices.Contains(requests, topic) || (service == nil) == (err == nil) {
 			t.Errorf("%s is a request: %t, %v", topic, service != nil, err)

@@ -40,10 +40,12 @@ func (r *call) tagsOf(arn string, change func(*registry.Meta)) (map[string]strin
 		return tagsIn(r, &r.registry.Policies, name, func(p *registry.Policy) *registry.Meta { return &p.Meta }, change)
 	case kindJob:
 		return tagsIn(r, &r.Fleet.Jobs.Table, name, func(j *job.Job) *registry.Meta { return &j.Meta }, change)
+	case kindRule:
+		return r.tagsOfRule(name, change)
 	case kindTemplate:
 		return tagsIn(r, templatesOf(r.Fleet), name, func(t *storedTemplate) *registry.Meta { return &t.Meta }, change)
 	}
-	return nil, invalid("%.300q is no ARN of a group or type of things, a policy, a job or a provisioning template", arn)
+	return nil, invalid("%.300q is no ARN of a group or type of things, a policy, a job, a rule or a provisioning template", arn)
 }
 
 func tagsIn[T any](r *call, in *document.Table[T], name string, metaOf func(*T) *registry.Meta, change func(*registry.Meta)) (_ map[string]string, err error) {

@@ -43,6 +43,7 @@ func (s *Server) managementRoutes() []route {
 		listRoute("sessions", m.Sessions, "user"),
 		listRoute("retained", m.Retained, "filter", "truncate"),
 		listRoute("links", m.Links),
+		listRoute("rules", m.Rules),
 		listRoute("objects", h.listObjects, "kind"),
 
 		{get, "/v1/queue", anyTag, named, call(withName("name", m.Queue))},
@@ -68,6 +69,7 @@ func (s *Server) managementRoutes() []route {
 		{post, "/v1/route", anyTag, nil, withBody(ObjectBody, byTag, h.route)},
 		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish))},
 		{post, "/v1/policy/preview", policymaker, nil, withBody(ObjectBody, byTag, withCaller(m.PreviewPolicy))},
+		{post, "/v1/rule/test", anyTag, nil, withBody(ObjectBody, byTag, withCaller(m.TestRule))},
 		{get, "/v1/connection", anyTag, []string{"id"}, call(h.connection)},
 		{del, "/v1/connection", administrator, []string{"id", "reason"}, call(h.closeConnection)},
 		{del, "/v1/connections", administrator, []string{"id", "vhost", "user", "name", "all", "reason"}, call(h.closeConnections)},

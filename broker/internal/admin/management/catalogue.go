@@ -38,7 +38,7 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 			return c.sees(k.VirtualHost)
 		case object.KindGlobalParameter:
 			return policymaker
-		case object.KindPolicy, object.KindOperatorPolicy, object.KindLink:
+		case object.KindPolicy, object.KindOperatorPolicy, object.KindLink, object.KindRule:
 			return policymaker && c.sees(k.VirtualHost)
 		}
 		return false
@@ -67,9 +67,9 @@ func (c *Caller) shown(o object.Object) object.Object {
 	return o
 }
 
-// WithoutPasswords returns an object without the fields from which a password could be guessed, and with the secrets of a link hidden.
+// WithoutPasswords returns an object without the fields from which a password could be guessed, and with the secrets of a link or a rule hidden.
 func WithoutPasswords(o object.Object) object.Object {
-	if o.Kind != object.KindUser && o.Kind != object.KindLink {
+	if o.Kind != object.KindUser && !o.Kind.HasSecrets() {
 		return o
 	}
 	spec, err := o.Canonical()
@@ -80,7 +80,7 @@ func WithoutPasswords(o object.Object) object.Object {
 }
 
 // Objects lists the objects of the catalogue, or those of Query.Kind. A caller without the tag Monitoring sees its own
-// user and permissions, the topology of its virtual hosts, and as a policymaker their policies, their links and the global parameters.
+// user and permissions, the topology of its virtual hosts, and as a policymaker their policies, links and rules and the global parameters.
 func (s *Service) Objects(c *Caller, q Query) (List[object.Object], error) {
 	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
 		return List[object.Object]{}, err
@@ -131,8 +131,8 @@ func (s *Service) Object(c *Caller, k object.Key) (object.Object, error) {
 	return c.shown(o), nil
 }
 
-// Apply is hub.Hub.Apply for a caller. An administrator may make every change. A policymaker may change the policies and links of
-// its virtual hosts, with no owner or with AnyOwner; its links act as itself. If one change is not permitted, none is made.
+// Apply is hub.Hub.Apply for a caller. An administrator may make every change. A policymaker may change the policies, links and rules of
+// its virtual hosts, with no owner or with AnyOwner; its links and rules act as itself. If one change is not permitted, none is made.
 func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []object.Change, o hub.ApplyOptions) ([]object.Result, error) {
 	if err := s.mayApply(c, owner, changes); err != nil { // without enter: the operator applies all the time, and reads no rates
 		return nil, err
@@ -149,6 +149,7 @@ func ApplyAs(ctx context.Context, h *hub.Hub, by audit.Actor, owner string, chan
 	results, err := h.Apply(ctx, owner, changes, o)
 	if !o.DryRun {
 		by.Applied(changes, results, err)
+		prepareRules(ctx, h, results)
 	}
 	return results, err
 }
@@ -176,16 +177,16 @@ func (s *Service) mayApply(c *Caller, owner string, changes []object.Change) err
 		return err
 	}
 	for _, change := range changes {
-		if change.Kind != object.KindPolicy && change.Kind != object.KindLink || change.Adopt != "" || change.Ref != "" || owner != "" && owner != AnyOwner {
+		if change.Kind != object.KindPolicy && change.Kind != object.KindLink && change.Kind != object.KindRule || change.Adopt != "" || change.Ref != "" || owner != "" && owner != AnyOwner {
 			return c.Require(Administrator)
 		}
 		v, access, err := s.connect(c, change.VirtualHost)
 		switch {
 		case err != nil || change.Delete != "":
-		case change.Kind == object.KindLink:
-			err = c.mayApplyLink(change.Object)
-		default:
+		case change.Kind == object.KindPolicy:
 			err = v.MayApplyPolicy(access, change.Object)
+		default:
+			err = MayActAs(c.access, change.Object)
 		}
 		if err != nil {
 			return err

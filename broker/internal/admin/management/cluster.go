@@ -156,11 +156,12 @@ func (s *Service) report() report {
 	return r
 }
 
-// A peerRequest is a request to the other nodes, as JSON: for their reports, for their links, for their devices, or else to close connections.
+// A peerRequest is a request to the other nodes, as JSON: for their reports, links, rules or devices, or else to close connections.
 type peerRequest struct {
 	closeRequest
 	Report bool `json:"report,omitempty"`
 	Links  bool `json:"links,omitempty"`
+	Rules  bool `json:"rules,omitempty"`
 	// Consumed asks whether a queue has consumers that want messages from its upstreams.
 	Consumed object.Key `json:"consumed,omitzero"`
 	// Presence asks for the connections of some devices.
@@ -179,6 +180,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 			response, _ = json.Marshal(s.Cluster.presenceHere(r.Presence))
 		case r.Links:
 			response, _ = json.Marshal(s.options.Links())
+		case r.Rules:
+			response, _ = json.Marshal(s.options.Rules())
 		case r.Consumed.Name != "":
 			response, _ = json.Marshal(s.Cluster.isConsumedHere(r.Consumed))
 		default:

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -36,23 +38,26 @@ var linkTable = table[linkRow, client.Link]{
 
 // Links lists the links with their status, whichever node runs them. It needs the tag Monitoring, or Policymaker in their virtual host.
 func (s *Service) Links(c *Caller, q Query) (List[client.Link], error) {
-	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
+	rows, err := describeRunning(s, c, q, object.KindLink, s.Cluster.runningLinks, describeLink)
+	if err != nil {
 		return List[client.Link]{}, err
 	}
-	all, _ := s.hub.Catalog().List("", object.KindLink)
-	var rows []linkRow
-	var running map[object.Key]client.Link
-	sees := c.seesObjects()
-	for _, o := range all {
-		if !selects(q.VirtualHost, o.VirtualHost) || !sees(o.Key) {
-			continue
-		}
-		if running == nil {
-			running = s.Cluster.runningLinks()
-		}
-		rows = append(rows, new(describeLink(o, running[o.Key])))
-	}
 	return linkTable.list(c, rows, q)
+}
+
+// describeRunning joins the links or the rules that a caller sees with their status.
+func describeRunning[T any](s *Service, c *Caller, q Query, kind object.Kind, status func() map[object.Key]T, join func(object.Object, T) T) (rows []*T, err error) {
+	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
+		return nil, err
+	}
+	all, _ := s.hub.Catalog().List("", kind)
+	running, sees := sync.OnceValue(status), c.seesObjects()
+	for _, o := range all {
+		if selects(q.VirtualHost, o.VirtualHost) && sees(o.Key) {
+			rows = append(rows, new(join(o, running()[o.Key])))
+		}
+	}
+	return rows, nil
 }
 
 // describeLink joins a link with the status that a node has reported, unless that belongs to an earlier revision.
@@ -69,35 +74,41 @@ func describeLink(o object.Object, l client.Link) client.Link {
 	return l
 }
 
-// peerLinks has the links that the other nodes run. Requests share them for maxReportAge.
-type peerLinks struct {
+// peerRuns has the status of the links or the rules that the other nodes run. Requests share it for maxReportAge.
+type peerRuns[T any] struct {
 	mu     sync.Mutex // held while the nodes are asked; guards all fields
 	at     time.Time
-	latest []client.Link
+	latest []T
 }
 
-// runningLinks returns the status of the links on all nodes that respond.
-func (cl *Cluster) runningLinks() map[object.Key]client.Link {
-	p := &cl.links
+// with returns the status on all nodes that respond, beside this node's own.
+func (p *peerRuns[T]) with(cl *Cluster, question peerRequest, own []T, keyOf func(*T) object.Key) map[object.Key]T {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if time.Since(p.at) >= maxReportAge {
 		p.latest = nil
-		for _, response := range cl.askPeers(context.Background(), peerRequest{Links: true}) {
-			var links []client.Link
-			if json.Unmarshal(response, &links) == nil { // an older version responds with something else
-				p.latest = append(p.latest, links...)
+		for _, response := range cl.askPeers(context.Background(), question) {
+			var some []T
+			if json.Unmarshal(response, &some) == nil { // an older version responds with something else
+				p.latest = append(p.latest, some...)
 			}
 		}
 		p.at = time.Now()
 	}
-	running := make(map[object.Key]client.Link)
-	for _, links := range [][]client.Link{p.latest, cl.options.Links()} {
-		for _, l := range links {
-			running[object.Key{Kind: object.KindLink, VirtualHost: l.VirtualHost, Name: l.Name}] = l
+	running := make(map[object.Key]T)
+	for _, some := range [][]T{p.latest, own} {
+		for i := range some {
+			running[keyOf(&some[i])] = some[i]
 		}
 	}
 	return running
+}
+
+// runningLinks returns the status of the links on all nodes that respond.
+func (cl *Cluster) runningLinks() map[object.Key]client.Link {
+	return cl.links.with(cl, peerRequest{Links: true}, cl.options.Links(), func(l *client.Link) object.Key {
+		return object.Key{Kind: object.KindLink, VirtualHost: l.VirtualHost, Name: l.Name}
+	})
 }
 
 // IsConsumed reports whether a queue has a consumer on any node whose priority is not negative. The links of queue federation consume
@@ -116,12 +127,15 @@ func (cl *Cluster) isConsumedHere(queue object.Key) bool {
 	return q != nil && slices.ContainsFunc(q.Consumers(), func(c hub.ConsumerInfo) bool { return c.Priority >= 0 })
 }
 
-// mayApplyLink returns an error unless a link acts as the caller, who is no administrator. The name of a user from a login source
-// proves nothing about the internal user of that name.
-func (c *Caller) mayApplyLink(o object.Object) error {
-	spec, err := object.Decode[object.LinkSpec](o)
-	if err != nil || spec.User == c.User() && c.access.ExternalSource() == nil {
-		return nil // the catalogue refuses an invalid spec
+// MayActAs returns an error unless a link or a rule acts as the user who makes it. The name of a user from a login source proves nothing
+// about the internal user of that name.
+func MayActAs(by *auth.Access, o object.Object) error {
+	var spec struct {
+		User string `json:"user"`
 	}
-	return errcode.Errorf(errcode.Refused, "user %q cannot make a link that acts as %q: only an administrator can, or that internal user", c.User(), spec.User)
+	if json.Unmarshal(o.Spec, &spec) != nil || spec.User == by.User() && by.ExternalSource() == nil {
+		return nil //nolint:nilerr // the catalogue refuses an invalid spec
+	}
+	return errcode.Errorf(errcode.Refused, "user %q cannot make a %s that acts as %q: only an administrator can, or that internal user",
+		by.User(), strings.ToLower(string(o.Kind)), spec.User)
 }

@@ -25,8 +25,9 @@ type Options struct {
 	Name string
 	// Connections returns the authenticated connections of all protocols, in any order.
 	Connections func() []endpoint.Inspectable
-	// Links returns the status of the links that this node runs, without their specs.
+	// Links returns the status of the links that this node runs, without their specs. Rules does so for rules.
 	Links func() []client.Link
+	Rules func() []client.Rule
 	// Fleets has the devices of all virtual hosts; nil is none.
 	Fleets *fleet.Service
 	// Node returns the resources that the hub does not know: listeners, files, disk, and the limit of the process's memory.
@@ -63,6 +64,9 @@ func New(o Options) *Service {
 	}
 	if o.Links == nil {
 		o.Links = func() []client.Link { return nil }
+	}
+	if o.Rules == nil {
+		o.Rules = func() []client.Rule { return nil }
 	}
 	if o.Node == nil {
 		o.Node = func() client.Node { return client.Node{} }

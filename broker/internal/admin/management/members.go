@@ -20,7 +20,8 @@ type Cluster struct {
 	options *Options
 	hub     *hub.Hub
 	reports reports
-	links   peerLinks
+	links   peerRuns[client.Link]
+	rules   peerRuns[client.Rule]
 }
 
 var errSingleNode = errcode.Errorf(errcode.Precondition, "this node is not a member of a cluster: start it with a peer listener (--listen peer://HOST:PORT)")

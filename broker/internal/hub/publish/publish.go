@@ -23,7 +23,9 @@ type Publisher struct {
 	access   *auth.Access
 	origin   uint64
 	encoding message.Encoding
-	hasModes bool // see Options
+	hasModes bool     // see Options
+	peer     Peer     // nil for none
+	stamper  *stamper // nil until a message goes to a rule
 
 	routes   cache
 	leasedAt uint64 // the generation of the router when awaitLease last found a lease
@@ -48,6 +50,7 @@ type Options struct {
 	Access   *auth.Access
 	Origin   uint64 // of Hub.NewOrigin
 	Encoding message.Encoding
+	Peer     Peer // nil without a connection
 	// HasModes promises a call of Permit for each message. Without it, a topic must be allowed with every QoS and retain flag.
 	HasModes bool
 	// Confirmed is called with rising tokens, by the goroutine that calls Submit or by a shard's. It must not block and
@@ -63,6 +66,8 @@ type Options struct {
 	OnBlock func()
 	// ReportsUnretained sets batch.Batch.ReportsUnretained.
 	ReportsUnretained bool
+	// Drains sets batch.Batch.Drains.
+	Drains bool
 	// Account counts the publisher's routes and transaction until Close; it may be nil.
 	Account *budget.Account
 }
@@ -74,10 +79,10 @@ var internal = new(auth.Access)
 // NewPublisher makes a publisher in the virtual host.
 func (h *Host) NewPublisher(o Options) *Publisher {
 	p := &Publisher{
-		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, hasModes: o.HasModes, rateLimiter: o.RateLimiter,
+		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, hasModes: o.HasModes, peer: o.Peer, rateLimiter: o.RateLimiter,
 		batch: batch.New(h.State, o.Confirmed),
 	}
-	p.batch.Blockage, p.batch.Ended, p.batch.Account = o.Blockage, o.Ended, o.Account
+	p.batch.Blockage, p.batch.Ended, p.batch.Account, p.batch.Drains = o.Blockage, o.Ended, o.Account, o.Drains
 	p.batch.OnBlock, p.batch.ReportsUnretained, p.batch.Rerouter = o.OnBlock, o.ReportsUnretained, h
 	p.batch.OnLate = func(i int32, share *client.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
@@ -153,7 +158,9 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 			return 0, err
 		}
 	}
-	p.batch.SetToken(token)
+	if p.batch.SetToken(token); r.stamps {
+		p.stamp(p.batch.Message(i))
+	}
 	for k := range r.to { // [MQTT-4.5.0-1]
 		routed += p.add(i, &r.to[k], token)
 	}
@@ -295,7 +302,7 @@ func (p *Publisher) topicOf(r *Route) string {
 func (p *Publisher) isOwn(m *message.Message, q *client.Queue) bool {
 	if p.byClient { // its connection may have ended long ago
 		s := session.Of(q)
-		return m.Publisher != "" && s != nil && s.ClientID() == m.Publisher
+		return m.ClientID() != "" && s != nil && s.ClientID() == m.ClientID()
 	}
 	return p.origin != 0 && q.Origin() == p.origin
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -39,6 +40,7 @@ type Route struct {
 	meter      *throttle.Meter // rate of the topic policy; nil if it has none
 	perMessage bool            // matched again for each message, by attributes, by rules or at random
 	cached     bool
+	stamps     bool       // a destination is the queue of a rule
 	unproven   auth.Modes // in which the topic is not known to be allowed; see Permit
 	refused    auth.Modes // the last mode that was refused
 	refusal    error      // of that mode
@@ -273,6 +275,7 @@ func (p *Publisher) find(r *Route, m *message.Message, a router.Attributes) ([]*
 	if r.to = p.appendDestinations(r.to[:0], r, p.match); r.cached {
 		p.routes.bytes += (cap(r.to) - before) * destinationBytes
 	}
+	r.stamps = slices.ContainsFunc(r.to, goesToRule)
 	if len(effects.Copies) == 0 || m == nil {
 		return nil, nil
 	}

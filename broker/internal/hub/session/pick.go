@@ -96,7 +96,7 @@ func (p *Picker) each(ms []member, m *message.Message, try func(i int) standing)
 		eachByHash(ms, m.Key, try)
 		return
 	case config.ShareHashClient:
-		eachByHash(ms, m.Publisher, try)
+		eachByHash(ms, m.ClientID(), try)
 		return
 	default:
 		first = int(p.nextTurn() % uint32(len(ms)))

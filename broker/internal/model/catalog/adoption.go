@@ -24,7 +24,7 @@ func differences(before *object.Object, wanted object.Object) []object.Differenc
 	if wanted.Kind == object.KindUser && before != nil && Stored[object.UserSpec](before).SealedKeys != Stored[object.UserSpec](&wanted).SealedKeys {
 		out = append(out, object.Difference{Field: "keys", Old: `"(one)"`, New: `"(another)"`})
 	}
-	if wanted.Kind == object.KindLink && before != nil && len(out) == 0 && !bytes.Equal(before.Spec, wanted.Spec) {
+	if wanted.Kind.HasSecrets() && before != nil && len(out) == 0 && !bytes.Equal(before.Spec, wanted.Spec) {
 		out = append(out, object.Difference{Field: "secrets", Old: `"(one)"`, New: `"(another)"`})
 	}
 	return out

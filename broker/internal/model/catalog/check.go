@@ -112,6 +112,8 @@ func check(o object.Object, strict Strictness) (object.Object, error) {
 		err = checked(&o, checkBinding)
 	case object.KindLink:
 		err = checked(&o, checkLink)
+	case object.KindRule:
+		err = checked(&o, checkRule)
 	case object.KindBan:
 		err = checked(&o, checkBan)
 	case object.KindGlobalParameter:

@@ -15,6 +15,7 @@ func (d *Draft) remove(c object.Change) object.Result {
 	bindings := d.bindings(c.Key)
 	if c.Kind == object.KindUser {
 		d.pauseLinks(c.Name)
+		d.disableRules(c.Name)
 	}
 	d.cascade(c.Key)
 	return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision, Toll: object.Toll{Bindings: bindings}}
@@ -110,6 +111,8 @@ func (d *Draft) cascade(k object.Key) {
 		d.bans--
 	case object.KindLink:
 		d.links--
+	case object.KindRule:
+		d.rules--
 	}
 }
 

@@ -20,6 +20,8 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		return feature.Parameters, "a ban"
 	case object.KindLink:
 		return feature.Parameters, "a link"
+	case object.KindRule:
+		return feature.Rules, "a rule"
 	case object.KindExchange:
 		if bytes.Contains(o.Spec, []byte(`"`+object.ExchangeFederation+`"`)) {
 			return feature.Parameters, "an exchange of type " + object.ExchangeFederation

@@ -86,12 +86,16 @@ func (d *Draft) admitLink(o *object.Object) error {
 // pauseLinks pauses the links of a deleted user. A running link would act as the next user with the same name, and deleting the link
 // would delete its waiting messages.
 func (d *Draft) pauseLinks(user string) {
-	if d.links == 0 {
-		return
+	if d.links > 0 {
+		stopAllOf(d, object.KindLink, user, func(s *object.LinkSpec) (string, *bool) { return s.User, &s.Paused })
 	}
-	begin := append(append([]byte(`{"user":`), encode(user)...), ',') // of the stored form; it spares the decoding of all links
+}
+
+// stopAllOf sets a flag in the objects of a kind that act as a user. The user is the first field of their specs.
+func stopAllOf[S any](d *Draft, kind object.Kind, user string, fields func(*S) (user string, isStopped *bool)) {
+	begin := append(append([]byte(`{"user":`), encode(user)...), ',') // of the stored form; it spares the decoding of all objects
 	var keys []object.Key
-	for o := range d.byKind[object.KindLink] {
+	for o := range d.byKind[kind] {
 		if bytes.HasPrefix(o.Spec, begin) {
 			keys = append(keys, o.Key)
 		}
@@ -102,10 +106,11 @@ func (d *Draft) pauseLinks(user string) {
 		if now == nil {
 			continue
 		}
-		if s, paused := Stored[object.LinkSpec](now), *now; s.User == user && !s.Paused {
-			s.Paused = true
-			paused.Spec, paused.Revision, paused.ID = encode(s), 0, 0
-			d.put(paused, nil)
+		s, stopped := Stored[S](now), *now
+		if actsAs, isStopped := fields(&s); actsAs == user && !*isStopped {
+			*isStopped = true
+			stopped.Spec, stopped.Revision, stopped.ID = encode(s), 0, 0
+			d.put(stopped, nil)
 		}
 	}
 }

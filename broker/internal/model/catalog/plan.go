@@ -42,6 +42,7 @@ type Draft struct {
 	globals   int           // count of global parameters
 	bans      int           // count
 	links     int           // count
+	rules     int           // count
 	users     int           // count
 	allowed   feature.Level // see Allow
 	needed    feature.Level // see Level
@@ -79,6 +80,7 @@ func (s *State) Draft(with Passwords) *Draft {
 		globals:   s.Count(object.KindGlobalParameter),
 		bans:      s.Count(object.KindBan),
 		links:     s.Count(object.KindLink),
+		rules:     s.Count(object.KindRule),
 		users:     s.Count(object.KindUser),
 		allowed:   feature.Supported,
 		revision:  s.revision,
@@ -194,7 +196,7 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 			return refused(o.Key, object.ReasonMissing, "%s refers to %s, which does not exist: create it first, or in the same request", o.Key, p), nil
 		}
 	}
-	if err := cmp.Or(d.checkWeight(&wanted), d.admitBan(&wanted), d.admitLink(&wanted)); err != nil {
+	if err := cmp.Or(d.checkWeight(&wanted), d.admitBan(&wanted), d.admitLink(&wanted), d.admitRule(&wanted)); err != nil {
 		return refused(o.Key, object.ReasonInvalid, "%v", err), nil
 	}
 	if err := d.checkLevel(&wanted); err != nil {
@@ -410,6 +412,9 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	}
 	if o.Kind == object.KindLink && d.get(o.Key) == nil {
 		d.links++
+	}
+	if o.Kind == object.KindRule && d.get(o.Key) == nil {
+		d.rules++
 	}
 	if o.Kind == object.KindUser && d.get(o.Key) == nil {
 		d.users++

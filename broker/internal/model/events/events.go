@@ -93,6 +93,9 @@ func (e *Event) Topic() string {
 	return Prefix + "clients/" + topicLevel(e.ClientID) + "/" + string(e.Kind)
 }
 
+// Filter returns the topic filter for the events of a kind.
+func Filter(kind object.EventKind) string { return Prefix + "clients/+/" + string(kind) }
+
 // maxLevelBytes bounds the part of a topic that is made of a client id.
 const maxLevelBytes = 1024
 

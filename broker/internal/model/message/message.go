@@ -58,7 +58,7 @@ type Message struct {
 	Expiry int64
 	// Origin is the connection that published it, for no-local; it does not survive a restart.
 	Origin uint64
-	// Publisher is the MQTT client id, empty for AMQP.
+	// Publisher is the MQTT client id, empty for AMQP, or a stamp that begins with it. Read it with ClientID or Sender.
 	Publisher  string
 	Properties []byte
 	Payload    []byte

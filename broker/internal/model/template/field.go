@@ -71,7 +71,7 @@ var fields = map[string]field{
 	"topic":         func(in *Input) Value { return Value{[]byte(in.Message.Topic()), OwnTopic} },
 	"routingKey":    func(in *Input) Value { return textOf(in.Message.RoutingKey()) },
 	"exchange":      func(in *Input) Value { return textOf(in.Message.Exchange) },
-	"clientId":      func(in *Input) Value { return textOf(in.Message.Publisher) },
+	"clientId":      func(in *Input) Value { return textOf(in.Message.ClientID()) },
 	"qos":           func(in *Input) Value { return numberOf(int64(in.Message.QoS)) },
 	"retain":        func(in *Input) Value { return Value{strconv.AppendBool(nil, in.Message.Retain), Encoded} },
 	"timestamp":     func(in *Input) Value { return numberOf(in.Time) },

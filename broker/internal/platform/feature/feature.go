@@ -27,9 +27,11 @@ const (
 	Locks Level = 5
 	// Documents adds the record and the request for documents, in which devices and their jobs are kept too.
 	Documents Level = 6
+	// Rules adds rules, and the stamps in the messages on their way to one.
+	Rules Level = 7
 
 	// Supported is the highest level that this program reads.
-	Supported = Documents
+	Supported = Rules
 )
 
 // Readable is the highest level that this process opens and reports to its peers. Only a build with the tag faults lowers it,

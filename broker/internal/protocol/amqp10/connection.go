@@ -385,5 +385,5 @@ func (c *connection) endSessions() {
 
 // newPublisher returns a publisher for a session.
 func (c *connection) newPublisher(confirmed func(hub.Confirmation)) *hub.Publisher {
-	return c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP10, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
+	return c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP10, Peer: c, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
 }

@@ -68,8 +68,8 @@ func (e *toAMQP091) read(m *message.Message) {
 		e.headers = e.headers.With(headerRetain, true)
 	}
 	e.header(headerTopic, m.Key)
-	if m.Publisher != "" {
-		e.header(headerClientID, m.Publisher)
+	if id := m.ClientID(); id != "" {
+		e.header(headerClientID, id)
 	}
 	if len(m.Properties) > 0 {
 		e.properties(packet.Properties(m.Properties))

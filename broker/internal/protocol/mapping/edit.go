@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"bytes"
 	"strconv"
 	"time"
 
@@ -37,6 +38,16 @@ func AppendHop(dst []byte, m *message.Message) (_ []byte, before int) {
 	var room [256]byte
 	b.Headers = append(basic.Table(room[:0]), b.Headers...).With(HeaderHops, int32(before+1))
 	return b.Append(dst), before
+}
+
+// Hops returns how many links and rules a message has passed.
+func Hops(m *message.Message) int {
+	if !bytes.Contains(m.Properties, []byte(HeaderHops)) {
+		return 0
+	}
+	var room [256]byte
+	_, before := AppendHop(room[:0], m)
+	return before
 }
 
 func hopsOf(value any) int {

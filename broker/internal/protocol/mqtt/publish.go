@@ -96,7 +96,7 @@ func (c *connection) publishing() *incoming {
 func newIncoming(c *connection) *incoming {
 	in := &incoming{conn: c, exchange: []byte(c.endpoint.Hub.Configuration().MQTT.Exchange)}
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
-		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, HasModes: true,
+		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Peer: c,
 		Confirmed: in.confirmed, Ended: c.End.Done(), Blockage: &c.Blockage, Account: c.Account(),
 		ReportsUnretained: c.version == packet.V5, // older versions could only be disconnected, and would repeat the message
 		OnBlock:           c.releaseOutput,

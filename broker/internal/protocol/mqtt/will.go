@@ -193,7 +193,7 @@ func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) 
 func (c *connection) publishWill(w *will) {
 	in, stored := c.publishing(), make(chan struct{})
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
-		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Confirmed: func(hub.Confirmation) { close(stored) },
+		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Peer: c, Confirmed: func(hub.Confirmation) { close(stored) },
 	})
 	route, m, err := c.composeWill(w)
 	if err == nil {

@@ -21,10 +21,19 @@ type Pipeline struct {
 // NewPipeline returns a pipeline for keys in the form of an encoding. Alarms and the user's rates slow it down until ctx ends.
 // OnConfirm gets the outcomes of all messages in their order. It must not block or call the hub.
 func (c *Client) NewPipeline(ctx context.Context, keys message.Encoding, onConfirm func(hub.Confirmation)) *Pipeline {
-	limiter := c.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: func(*message.Message) bool { return false }})
-	return &Pipeline{publisher: c.host.NewPublisher(hub.PublisherOptions{
-		Access: c.access, Encoding: keys, Ended: ctx.Done(), ReportsUnretained: true, RateLimiter: limiter, Confirmed: onConfirm,
-	})}
+	return c.newPipeline(ctx, hub.PublisherOptions{Encoding: keys, Confirmed: onConfirm})
+}
+
+// NewDrainingPipeline is NewPipeline for a service that settles messages of the virtual host only when it has published. It does not wait
+// for their memory. Far over the virtual host's share, its messages are refused with budget.ErrExhausted.
+func (c *Client) NewDrainingPipeline(ctx context.Context, keys message.Encoding, onConfirm func(hub.Confirmation)) *Pipeline {
+	return c.newPipeline(ctx, hub.PublisherOptions{Encoding: keys, Confirmed: onConfirm, Drains: true})
+}
+
+func (c *Client) newPipeline(ctx context.Context, o hub.PublisherOptions) *Pipeline {
+	o.Access, o.Ended, o.ReportsUnretained = c.access, ctx.Done(), true
+	o.RateLimiter = c.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: func(*message.Message) bool { return false }})
+	return &Pipeline{publisher: c.host.NewPublisher(o)}
 }
 
 // Route returns the route of messages to an exchange, which is valid until the next call. An error refuses the next message.

@@ -40,6 +40,8 @@ type flow struct {
 	logger   *slog.Logger
 	progress progress
 	opposite *flow // may share its connection with this one; nil for none
+	// isPatient means that the target says itself why it keeps an answer.
+	isPatient bool
 
 	stop     context.CancelCauseFunc
 	running  sync.WaitGroup
@@ -64,7 +66,7 @@ func (r *run) newFlow(key flowKey, from, to end.End) *flow {
 	if r.spec.MaxMessages > 0 {
 		f.remaining = r.spec.MaxMessages
 	}
-	f.progress.begin(f.logger)
+	f.progress.begin(f.logger, r.own.noun)
 	return f
 }
 
@@ -76,7 +78,7 @@ func (f *flow) start(ctx context.Context) {
 	f.running.Go(func() {
 		defer crash.Contain(f)
 		defer abort()
-		for pause := (backoff{longest: f.spec.Retry()}); !f.pump(ctx, draining) && syncs.Sleep(pause.next(), ctx.Done()); {
+		for pause := (end.Backoff{Longest: f.spec.Retry()}); !f.pump(ctx, draining) && syncs.Sleep(pause.Next(), ctx.Done()); {
 		}
 	})
 	f.running.Go(func() {
@@ -131,7 +133,7 @@ func (f *flow) recheck() {
 func (f *flow) observe(ctx context.Context) {
 	queue, counts := f.from.(end.Queue)
 	for waiting := 1; syncs.Sleep(countInterval, ctx.Done()); {
-		if since := f.answered.Load(); since != 0 && time.Since(time.Unix(0, since)) >= silenceTimeout {
+		if since := f.answered.Load(); since != 0 && !f.isPatient && time.Since(time.Unix(0, since)) >= silenceTimeout {
 			f.answered.CompareAndSwap(since, time.Now().UnixNano())
 			f.progress.fail(fmt.Errorf("the target has confirmed nothing for %v: it may block its publishers", silenceTimeout))
 		}

@@ -1,4 +1,5 @@
-// Package link runs the links of the catalogue: shovels, bridges, federation and webhooks. Package server runs a Service on every node.
+// Package link runs the links of the catalogue: shovels, bridges, federation and webhooks, and the rules, which are links too. Package
+// server runs a Service on every node.
 //
 // A link runs on the one node that holds its claim. There it is a run, which has one flow for each direction, or for each federated
 // exchange and queue. A flow moves messages from an end.Source to an end.Target; pump.go has its invariants. The packages below this one
@@ -17,22 +18,34 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/rule"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-const (
-	// sweepInterval is how often buffers without a link are looked for, beside after each change of the links.
-	sweepInterval = time.Minute
-	// claimPrefix begins the names of the links' claims. No client id has a zero.
-	claimPrefix = "link\x00"
-)
+// sweepInterval is how often buffers without a link are looked for, beside after each change of the links.
+const sweepInterval = time.Minute
 
-// Options configure New. Hub, Logger and IsConsumed are needed.
+// kinds are the kinds of objects that run as links.
+var kinds = []object.Kind{object.KindLink, object.KindRule}
+
+func nounOf(k object.Key) string {
+	if k.Kind == object.KindRule {
+		return "rule"
+	}
+	return "link"
+}
+
+// claimOf returns the name of a link's claim. No client id has a zero.
+func claimOf(k object.Key) string { return nounOf(k) + "\x00" + k.Name }
+
+// Options configure New. Only Network is optional.
 type Options struct {
 	Hub    *hub.Hub
+	Fleets *fleet.Service
 	Logger *slog.Logger
 	// IsConsumed reports whether a queue has a consumer on any node that is no link of queue federation.
 	IsConsumed func(ctx context.Context, queue object.Key) bool
@@ -45,6 +58,7 @@ type Service struct {
 	options   Options
 	wake      end.Signal   // a run has ended
 	federated atomic.Int64 // flows of all runs
+	turns     rule.Turns
 
 	// These belong to the goroutine of Run.
 	wanted   map[object.Key]*object.Object
@@ -61,7 +75,7 @@ type Service struct {
 // New returns a service, which runs nothing until Run.
 func New(o Options) *Service {
 	return &Service{
-		options: o, wake: end.NewSignal(),
+		options: o, wake: end.NewSignal(), turns: rule.NewTurns(),
 		waiting: make(map[object.Key]time.Time), retired: make(map[object.Key]retired), runs: make(map[object.Key]*run),
 	}
 }
@@ -108,14 +122,23 @@ func (s *Service) watch(ctx context.Context, changed end.Signal) {
 		} else if len(changes) > 0 {
 			revision = changes[len(changes)-1].Revision
 		}
-		if err != nil || slices.ContainsFunc(changes, func(c catalog.Change) bool { return c.Object().Kind == object.KindLink }) {
+		if err != nil || slices.ContainsFunc(changes, func(c catalog.Change) bool { return slices.Contains(kinds, c.Object().Kind) }) {
 			changed.Raise()
 		}
 	}
 }
 
+// list returns the links and the rules of the catalogue.
+func (s *Service) list() (all []object.Object) {
+	for _, kind := range kinds {
+		some, _ := s.options.Hub.Catalog().List("", kind)
+		all = append(all, some...)
+	}
+	return all
+}
+
 func (s *Service) load() {
-	links, _ := s.options.Hub.Catalog().List("", object.KindLink)
+	links := s.list()
 	s.wanted = make(map[object.Key]*object.Object, len(links))
 	for i := range links {
 		s.wanted[links[i].Key] = &links[i]
@@ -146,10 +169,10 @@ func (s *Service) deleteUnusedBuffers(ctx context.Context) error {
 		return nil
 	}
 	buffers, _ := h.Catalog().List(object.LinkOwner, object.KindQueue)
-	links, _ := h.Catalog().List("", object.KindLink) // afterwards, so it has the link of each buffer
+	links := s.list() // afterwards, so it has the link of each buffer
 	used := make(map[object.Key]bool)
 	for i := range links {
-		spec := catalog.Stored[object.LinkSpec](&links[i])
+		spec, _ := specOf(&links[i])
 		for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
 			used[bufferOf(links[i].Key, &spec, d)] = true
 		}
@@ -169,12 +192,20 @@ func (s *Service) deleteUnusedBuffers(ctx context.Context) error {
 
 // Status returns the links that this node runs, without their specs.
 func (s *Service) Status() (links []client.Link) {
+	s.eachHeld(object.KindLink, func(_ *run, l client.Link) { links = append(links, l) })
+	return links
+}
+
+// eachHeld calls a function with the runs of a kind whose claims this node holds.
+func (s *Service) eachHeld(kind object.Kind, visit func(*run, client.Link)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, r := range s.runs {
+	for key, r := range s.runs {
+		if key.Kind != kind {
+			continue
+		}
 		if l, holds := r.status(); holds {
-			links = append(links, l)
+			visit(r, l)
 		}
 	}
-	return links
 }

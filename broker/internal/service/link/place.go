@@ -42,7 +42,7 @@ func (s *Service) place(ctx context.Context) (elsewhere bool) {
 			continue
 		}
 		v, err := s.options.Hub.VirtualHost(key.VirtualHost)
-		if elsewhere = true; err != nil || !v.HasLease() || v.IsClaimed(claimPrefix+key.Name) {
+		if elsewhere = true; err != nil || !v.HasLease() || v.IsClaimed(claimOf(key)) {
 			delete(s.waiting, key)
 			continue
 		}

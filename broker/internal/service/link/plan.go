@@ -28,7 +28,10 @@ type planner interface {
 }
 
 func (r *run) planner() planner {
-	if r.spec.Mode == object.LinkFederate {
+	switch {
+	case r.rule != nil:
+		return &rulePlanner{run: r}
+	case r.spec.Mode == object.LinkFederate:
 		return &federation{run: r}
 	}
 	return &directions{run: r}
@@ -112,6 +115,9 @@ func bufferOf(link object.Key, s *object.LinkSpec, d object.LinkDirection) objec
 	from, _ := endsOf(s, d)
 	if !reads(s, d) || from.Speaks() != object.LinkLocal || from.Queue != "" {
 		return object.Key{}
+	}
+	if link.Kind == object.KindRule {
+		return object.Key{Kind: object.KindQueue, VirtualHost: link.VirtualHost, Name: object.RuleQueuePrefix + link.Name}
 	}
 	const maxPlainName = 200
 	vhost, name := cmp.Or(from.VirtualHost, link.VirtualHost), link.Name

@@ -88,7 +88,7 @@ func (p *preparer) prepare(m *message.Message, _ bool) verdict {
 	if p.toMQTT && m.Encoding != message.MQTT {
 		m.QoS = 1 // a transient message of AMQP is confirmed too
 	}
-	if p.echo != "" && m.Publisher == p.echo || !p.selects(m) || len(p.topics) > 0 && !p.rename(m) {
+	if p.echo != "" && m.ClientID() == p.echo || !p.selects(m) || len(p.topics) > 0 && !p.rename(m) {
 		return skip
 	}
 	if p.maxHops > 0 && p.hop(m) > p.maxHops {

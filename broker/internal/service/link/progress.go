@@ -3,7 +3,6 @@ package link
 import (
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +23,7 @@ const (
 // A progress is the state and the counts of a flow. Its methods are safe for concurrent use.
 type progress struct {
 	logger *slog.Logger
+	noun   string // link or rule
 
 	mu       sync.Mutex // guards the rest
 	now      client.LinkProgress
@@ -34,8 +34,8 @@ type progress struct {
 	warned   bool // the log has a failure, and not yet its end
 }
 
-func (p *progress) begin(logger *slog.Logger) {
-	p.logger, p.sampled = logger, time.Now()
+func (p *progress) begin(logger *slog.Logger, noun string) {
+	p.logger, p.noun, p.sampled = logger, noun, time.Now()
 	p.now = client.LinkProgress{State: client.LinkStarting, Since: p.sampled}
 }
 
@@ -69,7 +69,7 @@ func (p *progress) enter(state client.LinkState) {
 	}
 	if p.now.State, p.now.Since = state, time.Now(); p.warned {
 		p.warned = false
-		p.logger.Info("link works again")
+		p.logger.Info(p.noun + " works again")
 	}
 }
 
@@ -81,7 +81,7 @@ func (p *progress) fail(err error) {
 		p.now.State, p.now.Since = client.LinkRetrying, time.Now()
 	}
 	p.now.Errors++
-	p.warned = p.noteLocked("link fails, and tries again", err) || p.warned
+	p.warned = p.noteLocked("fails, and tries again", err) || p.warned
 }
 
 // giveUp counts a message that was dead-lettered or dropped.
@@ -89,7 +89,14 @@ func (p *progress) giveUp(refusal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now.Refused++
-	p.noteLocked("link gives up messages that its target refuses", refusal)
+	p.noteLocked("gives up messages that its target refuses", refusal)
+}
+
+// note records the failure of a message that a rule's error action has taken.
+func (p *progress) note(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.noteLocked("passes messages to its error action", err)
 }
 
 // noteLocked makes an error the last one, and logs it unless the log has a recent one.
@@ -97,7 +104,7 @@ func (p *progress) noteLocked(text string, err error) (logged bool) {
 	p.now.Error, p.now.ErrorAt = shorten(err), time.Now()
 	if logged = p.now.ErrorAt.Sub(p.loggedAt) >= logInterval; logged {
 		p.loggedAt = p.now.ErrorAt
-		p.logger.Warn(text, "error", p.now.Error)
+		p.logger.Warn(p.noun+" "+text, "error", p.now.Error)
 	}
 	return logged
 }
@@ -153,16 +160,3 @@ func include(sum *client.LinkProgress, p client.LinkProgress) {
 		sum.Remaining = p.Remaining
 	}
 }
-
-// firstPause is the pause after a first failure.
-const firstPause = 50 * time.Millisecond
-
-// A backoff doubles the pause between failed attempts. A random part keeps the links to one peer from coming back all at once.
-type backoff struct{ longest, last time.Duration }
-
-func (b *backoff) next() time.Duration {
-	b.last = min(max(2*b.last, firstPause), b.longest)
-	return b.last - rand.N(b.last/4)
-}
-
-func (b *backoff) reset() { b.last = 0 }

@@ -38,7 +38,7 @@ type pump struct {
 	outcomes *end.Outcomes
 	letters  *deadLetters
 
-	pause   backoff
+	pause   end.Backoff
 	retryAt time.Time // nothing is opened or sent before
 	failing bool      // the last attempt has failed
 	blocked bool      // the window has an unreadable message
@@ -66,7 +66,7 @@ const (
 )
 
 func newPump(f *flow) *pump {
-	p := &pump{flow: f, pause: backoff{longest: f.spec.Retry()}, letters: &deadLetters{queue: f.dead, userIDs: f.userIDs}}
+	p := &pump{flow: f, pause: end.Backoff{Longest: f.spec.Retry()}, letters: &deadLetters{queue: f.dead, userIDs: f.userIDs}}
 	if f.demand != nil || f.spec.Paused {
 		p.wish = release
 	}
@@ -158,7 +158,7 @@ func (p *pump) fail(what string, err error) {
 		p.retryAt = time.Now().Add(drainTimeout)
 		return
 	}
-	wait := p.pause.next()
+	wait := p.pause.Next()
 	if refusal, ok := errors.AsType[*end.Refusal](err); ok {
 		wait = max(wait, min(refusal.RetryAfter, time.Hour))
 	}
@@ -365,7 +365,7 @@ func (p *pump) takeAnswers(ctx context.Context) {
 		p.fail("target refuses a message", first)
 	case confirmed > 0 && !p.refused:
 		p.failing = false
-		p.pause.reset()
+		p.pause.Reset()
 	}
 	if len(p.awaited) == 0 {
 		if p.answered.Store(0); p.refused {

@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/rule"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -47,6 +48,11 @@ type run struct {
 	federated *atomic.Int64 // the flows of federation on this node
 	own       progress      // of what precedes the flows
 
+	// These are nil for a link, apart from the turns.
+	rule   *object.RuleSpec
+	counts *rule.Counts
+	turns  rule.Turns
+
 	// These belong to the run's goroutine, and do not change while it has flows.
 	access   *auth.Access
 	rules    dial.Rules
@@ -60,11 +66,20 @@ type run struct {
 	flows map[flowKey]*flow
 }
 
+func newRun(options Options, o *object.Object) *run {
+	r := &run{Options: options, object: o, ended: make(chan struct{}), flows: make(map[flowKey]*flow)}
+	if r.spec, r.rule = specOf(o); r.rule != nil {
+		r.counts = rule.NewCounts(r.rule)
+	}
+	r.Logger = r.Logger.With(slog.String("vhost", o.VirtualHost), slog.String(nounOf(o.Key), o.Name))
+	r.own.begin(r.Logger, nounOf(o.Key))
+	return r
+}
+
 // start begins a run.
 func (s *Service) start(ctx context.Context, v *hub.VirtualHost, o *object.Object) *run {
-	r := &run{Options: s.options, federated: &s.federated, object: o, spec: catalog.Stored[object.LinkSpec](o), host: v, ended: make(chan struct{}), flows: make(map[flowKey]*flow)}
-	r.Logger = r.Logger.With(slog.String("vhost", o.VirtualHost), slog.String("link", o.Name))
-	r.own.begin(r.Logger)
+	r := newRun(s.options, o)
+	r.host, r.federated, r.turns = v, &s.federated, s.turns
 	ctx, r.stop = context.WithCancelCause(ctx)
 	s.running.Go(func() { // ends when ctx does, or without the claim
 		defer s.wake.Raise()
@@ -83,7 +98,7 @@ func (r *run) Stop(cause error) {
 
 // hold serves the link under its claim until ctx ends.
 func (r *run) hold(ctx context.Context) {
-	claim, err := r.host.Claim(ctx, claimPrefix+r.object.Name, hub.ClaimOptions{Try: true, Yield: func(lost bool) {
+	claim, err := r.host.Claim(ctx, claimOf(r.object.Key), hub.ClaimOptions{Try: true, Yield: func(lost bool) {
 		if lost {
 			r.stop(errLost)
 		}
@@ -97,11 +112,11 @@ func (r *run) hold(ctx context.Context) {
 	r.mu.Lock()
 	r.holds = true
 	r.mu.Unlock()
-	for pause := (backoff{longest: r.spec.Retry()}); ; {
+	for pause := (end.Backoff{Longest: r.spec.Retry()}); ; {
 		if err := r.serve(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, errRulesChanged) {
 			r.own.fail(err)
 		}
-		if !syncs.Sleep(pause.next(), ctx.Done()) {
+		if !syncs.Sleep(pause.Next(), ctx.Done()) {
 			break
 		}
 	}
@@ -156,11 +171,11 @@ func (r *run) serve(ctx context.Context) error {
 func (r *run) login() (*auth.Access, error) {
 	inquiry := r.Hub.Authority().Inquire(r.spec.User, r.object.VirtualHost, "")
 	if inquiry.Refused != nil {
-		return nil, fmt.Errorf("the link cannot act as user %q: %w", r.spec.User, inquiry.Refused)
+		return nil, fmt.Errorf("the %s cannot act as user %q: %w", r.own.noun, r.spec.User, inquiry.Refused)
 	}
 	access := r.Hub.Authority().AccessOf(inquiry.Access.Identity(), r.object.VirtualHost, "")
 	if access == nil {
-		return nil, fmt.Errorf("the link cannot act as user %q: there is no such internal user", r.spec.User)
+		return nil, fmt.Errorf("the %s cannot act as user %q: there is no such internal user", r.own.noun, r.spec.User)
 	}
 	return access, nil
 }
@@ -249,7 +264,7 @@ func (r *run) isFinished() bool {
 // deleteLink deletes a link that has done its work, and waits for the end of the run. It must not move messages a second time.
 func (r *run) deleteLink(ctx context.Context) error {
 	gone := object.Change{Object: object.Object{Key: r.object.Key, ID: r.object.ID}, Delete: object.DeleteAlways}
-	for pause := (backoff{longest: r.spec.Retry()}); ; {
+	for pause := (end.Backoff{Longest: r.spec.Retry()}); ; {
 		results, err := r.Hub.Apply(ctx, catalog.Anyone, []object.Change{gone}, hub.ApplyOptions{})
 		if err == nil && results[0].Reason != "" {
 			err = errors.New(results[0].Message)
@@ -260,7 +275,7 @@ func (r *run) deleteLink(ctx context.Context) error {
 			<-ctx.Done()
 			return nil
 		}
-		if r.own.fail(fmt.Errorf("cannot delete the finished link: %w", err)); !syncs.Sleep(pause.next(), ctx.Done()) {
+		if r.own.fail(fmt.Errorf("cannot delete the finished link: %w", err)); !syncs.Sleep(pause.Next(), ctx.Done()) {
 			return nil
 		}
 	}

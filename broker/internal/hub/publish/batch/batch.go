@@ -40,6 +40,9 @@ type Batch struct {
 	Account *budget.Account
 	// ReportsUnretained refuses a message that is not retained because of a limit. Its queues get it all the same.
 	ReportsUnretained bool
+	// Drains means that the publisher consumes a queue of its virtual host, and settles a message only after publishing. It must not wait
+	// for the memory of those very messages: Admit refuses it when the virtual host is far over its share, and until then lets it pass.
+	Drains bool
 	// Claim is the one under which Submit hands the batch to shards; nil for none.
 	Claim *client.Claim
 
@@ -432,7 +435,7 @@ func (b *Batch) Wait() bool {
 		disk.Wait(store.Done(), b.Ended)
 		b.Blockage.Set(counters.NoLimit)
 	}
-	if b.host.Memory().Full() {
+	if b.host.Memory().Full() && !b.Drains {
 		b.awaitMemory()
 	}
 	if b.remote != nil {

@@ -58,7 +58,7 @@ func (b *Batch) Admit() error {
 	if memory.Excess() == 0 {
 		return nil
 	}
-	if b.Ended != nil {
+	if b.Ended != nil && !b.Drains {
 		b.awaitMemory()
 		if !syncs.Closed(b.Ended) {
 			return nil
@@ -76,7 +76,7 @@ func (b *Batch) farExceedsShare() bool {
 }
 
 // MustWait reports whether Admit would wait.
-func (b *Batch) MustWait() bool { return b.Empty() && b.host.Memory().Excess() > 0 }
+func (b *Batch) MustWait() bool { return b.Empty() && !b.Drains && b.host.Memory().Excess() > 0 }
 
 func (b *Batch) awaitMemory() {
 	b.Blockage.Set(counters.MemoryLimit)

@@ -117,4 +117,4 @@ type Filter struct {
 }
 
 // Name returns a name of the link for the peer's lists.
-func (o *Options) Name() string { return "Link " + o.Link.Name }
+func (o *Options) Name() string { return string(o.Link.Kind) + " " + o.Link.Name }

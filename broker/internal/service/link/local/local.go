@@ -30,6 +30,8 @@ type Options struct {
 	Buffer string
 	// SendsRetained means that a source of topics begins with their retained messages.
 	SendsRetained bool
+	// Dropped counts the messages that have left the buffer without a delivery, when the next one is delivered; nil for no count.
+	Dropped *atomic.Uint64
 }
 
 // An End is a queue, an exchange or the topics of a virtual host. It implements end.End and end.Queue.
@@ -94,7 +96,7 @@ func (e *End) own(ctx context.Context, q *hub.Queue) error {
 // bind gives the buffer the bindings of the link, and no others.
 func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
 	var wanted []hub.Binding
-	if len(e.Filters) == 0 {
+	if e.End.Exchange != "" {
 		wanted = append(wanted, hub.Binding{Source: e.End.Exchange, Destination: e.Buffer, Key: e.End.RoutingKey})
 	}
 	for _, f := range e.Filters {

@@ -26,6 +26,7 @@ type source struct {
 	// These belong to the owner of the queue.
 	keeper  message.Keeper
 	scratch []end.Delivery
+	lastID  uint64 // the highest of the deliveries
 
 	// The goroutine that delivers the retained messages, and then starts the stream.
 	feeding     sync.WaitGroup
@@ -106,6 +107,10 @@ func (s *source) deliver(ds []queue.Delivery) (hasRoom bool) {
 	for i := range ds {
 		m := s.keeper.Clone(ds[i].Message, len(ds)-i) // with its own expiry, and not that of the queue
 		s.scratch = append(s.scratch, end.Delivery{Message: m, Tag: ds[i].Tag, Redelivered: ds[i].Returned})
+		if id := ds[i].ID; id > s.lastID+1 && s.lastID > 0 && s.end.Dropped != nil {
+			s.end.Dropped.Add(id - s.lastID - 1)
+		}
+		s.lastID = max(s.lastID, ds[i].ID)
 	}
 	s.keeper.Done()
 	s.paused.Store(true) // before the engine can settle these deliveries

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -102,7 +103,7 @@ func appendEnvelope(dst []byte, in *template.Input) []byte {
 	dst = template.AppendJSONString(append(dst, `{"topic":`...), m.Topic())
 	dst = template.AppendJSONString(append(dst, `,"exchange":`...), m.Exchange)
 	dst = template.AppendJSONString(append(dst, `,"routingKey":`...), m.RoutingKey())
-	dst = template.AppendJSONString(append(dst, `,"clientId":`...), m.Publisher)
+	dst = template.AppendJSONString(append(dst, `,"clientId":`...), m.ClientID())
 	dst = fmt.Appendf(dst, `,"qos":%d,"retain":%t`, m.QoS, m.Retain)
 	properties := mapping.AppendMQTT(nil, m)
 	contentType, _ := properties.Get(packet.ContentType)
@@ -152,6 +153,12 @@ func sign(key []byte, id, timestamp string, body []byte) string {
 func (s *service) contentType(r *request) string {
 	if s.settings.Body != nil || s.End.HTTP.BatchSize > 0 {
 		return "application/json"
+	}
+	if len(r.messages) == 0 { // the result of a rule
+		if json.Valid(r.body) {
+			return "application/json"
+		}
+		return "application/octet-stream"
 	}
 	v, _ := mapping.AppendMQTT(nil, r.messages[0]).Get(packet.ContentType)
 	if text := string(v.Bytes); text != "" && len(text) <= maxLineBytes && !strings.ContainsFunc(text, unicode.IsControl) {

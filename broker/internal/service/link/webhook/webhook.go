@@ -36,8 +36,12 @@ func New(o end.Options) (end.End, error) {
 	if err != nil {
 		return nil, err
 	}
+	return newService(o, settings), nil
+}
+
+func newService(o end.Options, settings *template.Webhook) *service {
 	timeout := cmp.Or(time.Duration(o.End.HTTP.TimeoutSeconds)*time.Second, defaultTimeout)
-	return &service{Options: o, settings: settings, transport: newTransport(o.Dialer), timeout: timeout}, nil
+	return &service{Options: o, settings: settings, transport: newTransport(o.Dialer), timeout: timeout}
 }
 
 func (s *service) OpenSource(context.Context, *end.Inbox) (end.Source, error) {

@@ -1,0 +1,52 @@
+package catalog
+
+import (
+	"fmt"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// maxRules is how many rules a broker may have.
+const maxRules = 2000
+
+func checkRule(s *object.RuleSpec) error {
+	if _, err := ruleplan.Compile("", s); err != nil {
+		return err
+	}
+	if err := CheckName(s.User); err != nil {
+		return fmt.Errorf("user %w", err)
+	}
+	if err := checkQueueArguments(s.QueueArguments, KeepUnknown); err != nil {
+		return fmt.Errorf("queueArguments: %w", err)
+	}
+	return nil
+}
+
+// admitRule is admitLink for rules.
+func (d *Draft) admitRule(o *object.Object) error {
+	if o.Kind != object.KindRule {
+		return nil
+	}
+	var stored object.RuleSpec
+	if before := d.get(o.Key); before != nil {
+		stored = Stored[object.RuleSpec](before)
+	} else if d.rules >= maxRules {
+		return fmt.Errorf("the broker has %d rules, which is the maximum: delete one", maxRules)
+	} else if most := longestName - len(object.RuleQueuePrefix); len(o.Name) > most {
+		return fmt.Errorf("the name of a rule can have at most %d bytes", most)
+	}
+	s := Stored[object.RuleSpec](o)
+	if err := s.RestoreSecrets(stored); err != nil {
+		return err
+	}
+	o.Spec = encode(s)
+	return s.Check() // a new certificate may not fit the stored key
+}
+
+// disableRules disables the rules of a deleted user, for the reasons of pauseLinks.
+func (d *Draft) disableRules(user string) {
+	if d.rules > 0 {
+		stopAllOf(d, object.KindRule, user, func(s *object.RuleSpec) (string, *bool) { return s.User, &s.Disabled })
+	}
+}

@@ -1,0 +1,313 @@
+package rule
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rulesql"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+)
+
+const (
+	// A round takes no further message when it has so many tasks, so many calls for each lane, so many bytes, or has computed for so long.
+	maxRoundTasks = 2048
+	maxLaneCalls  = 16
+	maxRoundBytes = 512 << 10
+	roundTimeout  = 5 * time.Millisecond
+	// sendTimeout is how long one Send begins rounds. The messages are settled only when it has returned.
+	sendTimeout = 100 * time.Millisecond
+	// heavyCost is the time for each message from which a rule waits for its turn.
+	heavyCost = 200 * time.Microsecond
+)
+
+// Turns keeps heavy rules to half of a node's processors, so that they delay neither clients nor other rules.
+type Turns chan struct{}
+
+// NewTurns returns the turns for all rules of a node.
+func NewTurns() Turns { return make(Turns, max(runtime.GOMAXPROCS(0)/2, 1)) }
+
+// A target is an end.Target.
+type target struct {
+	*End
+	client    *inproc.Client
+	outcomes  *end.Outcomes
+	publisher *publisher // nil before the first Send, whose context ends its waits
+	answered  uint64     // the number of the last message that has its answer
+	isHeavy   bool
+}
+
+// A task is one action for one message.
+type task struct {
+	ruleplan.Output
+	action   *ruleplan.Action // nil for the failure of the statement
+	message  *message.Message
+	index    int             // of the message in its round
+	service  dialect.Service // takes the messages to the topic; nil for none
+	state    taskState
+	attempts int
+	err      error // of a task that has ended
+}
+
+type taskState uint8
+
+const (
+	toPublish taskState = iota
+	toCall
+	ended
+)
+
+// A round has the tasks of some messages. Rules share rounds through a pool, so an idle rule keeps no memory.
+type round struct {
+	runner   ruleplan.Runner
+	input    rulesql.Input
+	current  *message.Message // of the input
+	tasks    []task
+	calls    int
+	awaited  []*task // see publisher.publish
+	property []byte  // scratch
+}
+
+var rounds = sync.Pool{New: func() any {
+	r := new(round)
+	r.input.Properties = func() packet.Properties { return mapping.AppendMQTT(nil, r.current) }
+	return r
+}}
+
+func (r *round) reset() {
+	clear(r.tasks)
+	clear(r.awaited[:cap(r.awaited)])
+	r.tasks, r.calls, r.current, r.input = r.tasks[:0], 0, nil, rulesql.Input{Properties: r.input.Properties}
+	r.runner.Reset(2 * maxRoundBytes)
+}
+
+// Send implements end.Target. It has answered all messages when it returns nil; those left after sendTimeout are skipped.
+func (t *target) Send(ctx context.Context, messages []*message.Message) error {
+	if t.publisher == nil {
+		t.publisher = newPublisher(ctx, t)
+	}
+	r := rounds.Get().(*round)
+	defer rounds.Put(r)
+	for begun := time.Now(); len(messages) > 0 && time.Since(begun) < sendTimeout; {
+		n, err := t.runRound(ctx, r, messages)
+		if err != nil {
+			return err
+		}
+		messages, t.answered = messages[n:], t.answered+uint64(n)
+	}
+	t.outcomes.AnswerRange(t.answered+1, t.answered+uint64(len(messages)), end.ErrSkipped)
+	t.answered += uint64(len(messages))
+	return nil
+}
+
+// runRound handles and answers the first messages, and returns their number.
+func (t *target) runRound(ctx context.Context, r *round, messages []*message.Message) (n int, err error) {
+	defer r.reset()
+	if err = t.inTurn(ctx, func() int { n = t.evaluate(r, messages); return n }); err == nil {
+		err = t.perform(ctx, r, r.tasks)
+	}
+	if err != nil {
+		return 0, err
+	}
+	for failed := slices.DeleteFunc(r.tasks, func(k task) bool { return k.err == nil }); len(failed) > 0; {
+		if failed, err = t.handleFailures(ctx, r, failed); err != nil {
+			return 0, err
+		}
+	}
+	t.outcomes.AnswerRange(t.answered+1, t.answered+uint64(n), nil)
+	return n, nil
+}
+
+// inTurn calls a function that runs the statement on some messages and returns their number.
+func (t *target) inTurn(ctx context.Context, compute func() int) error {
+	if t.isHeavy {
+		select {
+		case t.Turns <- struct{}{}:
+			defer func() { <-t.Turns }()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	begun := time.Now()
+	n := compute()
+	t.isHeavy = time.Since(begun) >= time.Duration(n)*heavyCost
+	return nil
+}
+
+// evaluate makes the tasks of the first messages, and returns their number.
+func (t *target) evaluate(r *round, messages []*message.Message) (n int) {
+	selected, begun, maxCalls := 0, time.Now(), maxLaneCalls*t.concurrency()
+	for n == 0 || n < len(messages) && len(r.tasks) < maxRoundTasks && r.calls < maxCalls && r.hasRoom(begun) {
+		m := messages[n]
+		if ok, err := t.run(r, m, begun); err != nil {
+			r.tasks = append(r.tasks, task{message: m, index: n, state: ended, err: err})
+		} else if ok {
+			selected++
+			for _, a := range t.Plan.Actions {
+				r.tasks = append(r.tasks, task{action: a, message: m, index: n})
+				k := &r.tasks[len(r.tasks)-1]
+				r.begin(k, r.runner.Fill(a, &k.Output))
+			}
+		}
+		n++
+	}
+	t.Counts.matched.Add(uint64(n))
+	t.Counts.selected.Add(uint64(selected))
+	return n
+}
+
+func (r *round) hasRoom(begun time.Time) bool {
+	return r.runner.Size() < maxRoundBytes && time.Since(begun) < roundTimeout
+}
+
+// begin sets the first state of a task, whose output was filled with an error or without.
+func (r *round) begin(k *task, err error) {
+	if err != nil {
+		k.state, k.err = ended, err
+	} else if k.action.Document != nil || k.action.Webhook != nil {
+		k.state = toCall
+		r.calls++
+	}
+}
+
+// run runs the statement on a message.
+func (t *target) run(r *round, m *message.Message, now time.Time) (selected bool, err error) {
+	in := &r.input
+	if r.current == nil || m.Publisher != r.current.Publisher {
+		s := m.Sender()
+		in.ClientID, in.User, in.Address, in.Credential, in.Received = s.ClientID, s.User, s.Address, s.Credential, s.Time
+		in.Now, in.Node, in.Rule, in.Account = now.UnixMilli(), t.Hub.Node().NodeName(), t.Plan.Name, t.account
+		if s.Time == 0 {
+			in.Received = in.Now
+		}
+	}
+	intake := t.intakeOf(m)
+	r.current, in.Topic, in.Payload, in.QoS, in.Retain, in.Event = m, t.seen, mapping.Payload(m), m.QoS, m.Retain, nil
+	if intake == ruleplan.AsEvent {
+		in.Event = new(events.Event)
+		err = json.Unmarshal(in.Payload, in.Event)
+	}
+	selected, failure := r.runner.Run(t.Plan, in)
+	return selected, errors.Join(err, failure)
+}
+
+// perform ends some tasks, and counts their outcomes. Its error is that ctx has ended.
+func (t *target) perform(ctx context.Context, r *round, tasks []task) error {
+	account := t.Hub.Budget().Open(budget.Connections, t.Access.Account())
+	defer account.Close()
+	account.Add(int64(r.runner.Size()))
+	if err := t.publisher.publishAll(ctx, r, tasks); err != nil {
+		return err
+	}
+	if err := t.callAll(ctx, tasks); err != nil {
+		return err
+	}
+	for i := range tasks {
+		if k := &tasks[i]; k.err == nil {
+			t.Counts.actions[k.action.Index].succeeded.Add(1)
+		} else if k.action != nil {
+			t.Counts.actions[k.action.Index].failed.Add(1)
+		}
+	}
+	return nil
+}
+
+// handleFailures runs the error action for the first messages of some failed tasks, and returns the other tasks. It refuses the messages
+// that no error action has taken.
+func (t *target) handleFailures(ctx context.Context, r *round, failed []task) (rest []task, err error) {
+	var reports []task
+	var causes []error
+	r.runner.Reset(2 * maxRoundBytes) // failures need only the targets of their outputs
+	err = t.inTurn(ctx, func() int {
+		for begun := time.Now(); len(reports) == 0 || len(failed) > 0 && r.hasRoom(begun); {
+			n := 1
+			for n < len(failed) && failed[n].index == failed[0].index {
+				n++
+			}
+			reports, causes, failed = append(reports, t.report(r, failed[:n], begun)), append(causes, failed[0].describe()), failed[n:]
+		}
+		return len(reports)
+	})
+	if err == nil && t.Plan.ErrorAction != nil {
+		err = t.perform(ctx, r, reports)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.Counts.failed.Add(uint64(len(reports)))
+	for i, k := range reports {
+		switch number := t.answered + 1 + uint64(k.index); {
+		case k.action == nil:
+			t.outcomes.Answer(number, end.Final(causes[i]))
+		case k.err != nil:
+			t.outcomes.Answer(number, end.Final(fmt.Errorf("%w; and the error action: %w", causes[i], k.err)))
+		default:
+			t.OnFailure(causes[i])
+		}
+	}
+	return failed, nil
+}
+
+// report returns the task of the error action for the failed tasks of one message. It has no action if the rule has none.
+func (t *target) report(r *round, failed []task, now time.Time) task {
+	k := task{action: t.Plan.ErrorAction, message: failed[0].message, index: failed[0].index}
+	if k.action == nil {
+		return k
+	}
+	var failures []ruleplan.Failure
+	for _, f := range failed {
+		failures = append(failures, f.failure())
+	}
+	t.run(r, k.message, now) //nolint:errcheck // it is known; the templates need the message
+	r.begin(&k, r.runner.FillReport(failures, &k.Output))
+	return k
+}
+
+func (k *task) failure() ruleplan.Failure {
+	if k.action == nil {
+		return ruleplan.Failure{Action: ruleplan.StatementLabel, Error: k.err.Error()}
+	}
+	return k.action.Failure(&k.Output, k.err)
+}
+
+// describe returns the error of a task for the rule's status.
+func (k *task) describe() error {
+	return fmt.Errorf("%s, for a message to %.200q: %w", k.failure().Action, k.message.Topic(), k.err)
+}
+
+// tryAgain records the failure of a task's attempt, and reports whether another follows. The broker's own trouble is no attempt.
+func (t *target) tryAgain(k *task, err error) bool {
+	k.err = err
+	refusal, mayPass := errors.AsType[*end.Refusal](err)
+	if !isPassing(err) {
+		if k.attempts++; !mayPass || refusal.Final || k.attempts == t.Plan.Spec.Attempts() {
+			k.state = ended
+			return false
+		}
+	}
+	t.Counts.actions[k.action.Index].retried.Add(1)
+	return true
+}
+
+// isPassing reports whether an error means that the broker cannot store anything at the moment.
+func isPassing(err error) bool {
+	if _, isFull := errors.AsType[queue.FullError](err); isFull {
+		return false
+	}
+	return errcode.CodeOf(err) == errcode.Unavailable || errors.Is(err, errcode.ErrClosed) || errors.Is(err, budget.ErrExhausted)
+}
