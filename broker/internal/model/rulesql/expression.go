@@ -9,7 +9,8 @@ type node struct {
 	path [][]byte
 	// literal is the value of a literal, and undefined for other expressions.
 	literal value
-	isStar  bool
+	// isStar and isObject mark * and the literal of an object.
+	isStar, isObject bool
 }
 
 // A site is an operator or a call in a statement, for errors of Run.
@@ -240,16 +241,18 @@ func (p *parser) bracketed() *node {
 	})
 }
 
-// braced parses an object.
+// braced parses an object, whose last member may have a comma behind it.
 func (p *parser) braced() *node {
 	var items []item
-	for more := !p.sees("}"); more; more = p.accept(",") {
+	for more := true; more && !p.sees("}"); more = p.accept(",") {
 		name := p.name()
 		p.expect(":")
 		items = append(items, item{path: [][]byte{[]byte(name)}, value: p.expression()})
 	}
 	p.expect("}")
-	return p.node(func(e *Evaluator) value { return e.takeObject(e.fill(items)) })
+	n := p.node(func(e *Evaluator) value { return e.takeObject(e.fill(items)) })
+	n.isObject = true
+	return n
 }
 
 // star is * as a value: the element in a nested query, and otherwise the payload as JSON or as a string.

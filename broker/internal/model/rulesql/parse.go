@@ -65,10 +65,14 @@ func (p *parser) selection() *query {
 	for more := true; more; more = p.accept(",") {
 		q.items = append(q.items, p.item())
 	}
+	if it := q.items[0]; len(q.items) == 1 && p.grammar == Payload && !it.aliased && it.value != nil && it.value.isObject {
+		q.items, q.value = nil, it.value
+	}
 	return q
 }
 
-// seesValueKeyword tells SELECT VALUE from a field with that name, by what follows.
+// seesValueKeyword tells SELECT VALUE from a field with that name, by what follows: a[1] and a - 1 go on with a field,
+// while a [1] and a -1 do not.
 func (p *parser) seesValueKeyword() bool {
 	if !p.sees("VALUE") {
 		return false
@@ -78,7 +82,8 @@ func (p *parser) seesValueKeyword() bool {
 		return ahead.peek().sees("FROM", "WHERE") || ahead.peek().token.kind == endToken
 	}
 	if ahead.token.kind == symbolToken {
-		return ahead.sees("(", "{") || ahead.sees("[") && ahead.token.at > p.token.end
+		apart := ahead.token.at > p.token.end
+		return ahead.sees("(", "{") || apart && (ahead.sees("[") || ahead.sees("-") && ahead.peek().token.at == ahead.token.end)
 	}
 	return ahead.token.kind != endToken && (!ahead.sees(keywords...) || ahead.sees("CASE", "NOT"))
 }

@@ -31,7 +31,7 @@ func (p *parser) expressionPlaceholder(text string) (func(*Evaluator) value, err
 		p.unexpected("the end of the expression")
 	}
 	if p.err != nil {
-		return nil, fmt.Errorf("is no expression: %w", p.err)
+		return nil, fmt.Errorf("is not valid: %w", p.err)
 	}
 	return n.eval, nil
 }

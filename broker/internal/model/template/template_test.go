@@ -42,6 +42,21 @@ func TestValuesAreEscapedForTheirPlace(t *testing.T) {
 		{JSON, `[${payload.a.1.b},"${payload.a.1.b}",${payload.a.0},${payload.x.y}]`, `{"x":1, "a":[ 1e3,{"b": "\""}]}`, `["\"","\"",1e3,null]`},
 		{JSON, `"\${payload}"`, "", "!not JSON"},
 		{JSON, `{${topic}:1}`, "", "!not JSON"},
+		{Topic, "${topic}/x/${payload}", "1/2", "a/b/x/1/2"},
+		{Topic, "$aws/${payload}/x", "$1", "$aws/$1/x"},
+		{Topic, "$$aws/${payload}", "1", "$aws/1"},
+		{Topic, "x/${payload}/y", "1/2", "!slash"},
+		{Topic, "x/${payload}${qos}", "1/2", "!slash"},
+		{Topic, "x/${payload}", "+", "!without +"},
+		{Topic, "x/${payload}", "a#", "!without +"},
+		{Topic, "x/${payload}", "a\x00", "!without +"},
+		{Topic, "x/${payload}", "\xff", "!UTF-8"},
+		{Topic, "${payload}/x", "$SYS", "!begin with $"},
+		{Topic, "${header.x}${payload}", "$SYS/x", "!begin with $"},
+		{Topic, "${payload}$SYS", "", "!begin with $"},
+		{Topic, "${payload}", "", "!empty"},
+		{Topic, "a/+/${payload}", "x", "!without +"},
+		{Topic, "", "", "!not empty"},
 		{Text, "${payload}${payload}", strings.Repeat("x", 251), "!more than 500"},
 		{Text, "${topic", "", "!closing brace"},
 		{Text, "${topic.0}", "", "!from 1"},
@@ -51,6 +66,17 @@ func TestValuesAreEscapedForTheirPlace(t *testing.T) {
 		got, err := fill(c.text, c.syntax, "a/b", c.payload)
 		if want, fails := strings.CutPrefix(c.want, "!"); fails != (err != nil) || fails && !strings.Contains(err.Error(), want) || !fails && got != want {
 			t.Errorf("%s: got %s, %v; want %s", c.text, got, err, c.want)
+		}
+	}
+}
+
+func TestSyntaxOfPayloads(t *testing.T) {
+	for text, want := range map[string]Syntax{
+		`{"a": ${x}, "b": "${y}!"}`: JSON, ` [${.}]`: JSON, `{}`: JSON, `{"a": "${get({"}": 1}, '}')}"}`: JSON,
+		`${.}`: Text, `"${x}"`: Text, `{a: ${x}}`: Text, `[${x}] and more`: Text, `{"a": ${x`: Text, ``: Text,
+	} {
+		if got := SyntaxOf(text); got != want {
+			t.Errorf("%s has the syntax %d, want %d", text, got, want)
 		}
 	}
 }

@@ -1,0 +1,99 @@
+package rulesql
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
+)
+
+// FuzzScanner compares the scanner, its index and the reading of strings with package encoding/json.
+func FuzzScanner(f *testing.F) {
+	for _, seed := range []string{
+		reading256, ` { "a" : [ 1 , -0.5e+3 , null ] , "a" : { } , "\u0062" : true } `, `"\ud83d\ude00\ud83dx\/\n\u0000é"`, `{"":0}`,
+		`01`, `1.`, `-`, `1e`, `[1,]`, `{"a":1,}`, `{"a"}`, `"\x"`, `"\u12"`, "\"\xff\"", "\"\t\"", "[\x00]", `tru`, `1 2`, ``,
+	} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, src []byte) {
+		e := Evaluator{run: run{payload: src, work: MaxWork, room: MaxMadeBytes}}
+		v := e.tryDocument()
+		if e.err != nil {
+			return
+		}
+		var want bytes.Buffer
+		if valid := utf8.Valid(src) && json.Compact(&want, src) == nil; valid != (v.kind != undefined) {
+			t.Fatalf("the text is valid: %v, but is read as %v", valid, v.kind)
+		}
+		var s string
+		var members map[string]json.RawMessage
+		switch {
+		case v.kind == text:
+			if json.Unmarshal(src, &s) != nil || s != string(v.b) || json.Unmarshal(e.json(v), &s) != nil || s != string(v.b) {
+				t.Fatalf("got the string %q, want %q", v.b, s)
+			}
+		case v.kind != undefined && !bytes.Equal(e.json(v), want.Bytes()):
+			t.Fatalf("got %s, want %s", e.json(v), want.Bytes())
+		case v.kind == dictionary && json.Unmarshal(want.Bytes(), &members) == nil:
+			for name, raw := range members {
+				if got := e.member(v, []byte(name)); !e.equal(got, e.decode(raw)) && got.kind != dictionary && got.kind != array && e.err == nil {
+					t.Fatalf("the member %q is %s, want %s", name, e.json(got), raw)
+				}
+			}
+		}
+	})
+}
+
+// FuzzStatement checks that nothing panics, that errors have a place, and that results and filled templates are JSON.
+func FuzzStatement(f *testing.F) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil {
+		f.Fatal(err)
+	}
+	for _, file := range files {
+		scenarios, err := os.ReadFile(file)
+		if err != nil {
+			f.Fatal(err)
+		}
+		payload := "{}"
+		for line := range strings.Lines(string(scenarios)) {
+			if command, argument, _ := strings.Cut(line, " "); command == "payload" {
+				payload = argument
+			} else if command == "SELECT" || command == "=" {
+				f.Add("SELECT "+argument, []byte(payload), "payload.a")
+			}
+		}
+	}
+	f.Fuzz(func(t *testing.T, sql string, payload []byte, placeholder string) {
+		var e Evaluator
+		in := sampleInput()
+		in.Payload = payload
+		for _, g := range []Grammar{Message, Payload} {
+			s, err := Parse(sql, g)
+			if place := new(*Error); err != nil {
+				if !errors.As(err, place) || (*place).Line < 1 || (*place).Column < 1 {
+					t.Fatalf("the error has no place: %v", err)
+				}
+				continue
+			}
+			selected, err := e.Run(s, &in)
+			if g == Payload && err != nil && !errors.Is(err, ErrNotJSON) && !errors.Is(err, ErrTooCostly) {
+				t.Fatalf("the Payload grammar fails with %v", err)
+			}
+			if out := e.Result(); selected && (g == Message || len(out) > 0 && !s.query.isStar()) && !(json.Valid(out) && utf8.Valid(out)) {
+				t.Fatalf("the result is %q", out)
+			}
+			if filler, err := s.ParseTemplate(`[${`+placeholder+`},"${`+placeholder+`}"]`, template.JSON, nil); err == nil {
+				if out, err := filler.Append(nil, e.Template(), 1<<20); err == nil && !json.Valid(out) {
+					t.Fatalf("the template gives %q", out)
+				}
+			}
+		}
+	})
+}
