@@ -8,7 +8,7 @@ import (
 
 // The figures that a comparison with the baseline judges. Latencies under full load follow from the rates, and are left out.
 var (
-	higherIsBetter = []figure{rate, cycles, registered, declared, filled, drained, connected, subscribes, unsubscribes, stored, replayed, examined}
+	higherIsBetter = []figure{rate, rateBesideRules, cycles, registered, declared, filled, drained, connected, subscribes, unsubscribes, stored, replayed, examined}
 	lowerIsBetter  = []figure{
 		cpu, examinedCPU, fillCPU, drainCPU, routedNowhere, routedAmong, peak, perQueue, perLink, perConnection, perSubscription, perRetained,
 		perDevice, restarted, medianPause,

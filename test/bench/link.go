@@ -22,13 +22,20 @@ func shovels(from string, queues ...string) []byte {
 			"src-uri": "amqp://guest:guest@" + from, "src-queue": queue, "dest-uri": "amqp://", "dest-queue": queue,
 		}})
 	}
-	file, _ := json.Marshal(object{
+	definitions := guestDefinitions()
+	definitions["parameters"] = parameters
+	file, _ := json.Marshal(definitions)
+	return file
+}
+
+// guestDefinitions returns definitions in which guest is an administrator.
+func guestDefinitions() map[string]any {
+	type object = map[string]any
+	return object{
 		"vhosts":      []object{{"name": "/"}},
 		"users":       []object{{"name": "guest", "password": "guest", "tags": []string{"administrator"}}},
 		"permissions": []object{{"user": "guest", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}},
-		"parameters":  parameters,
-	})
-	return file
+	}
 }
 
 // bothBrokers is the meter of a link's two brokers.

@@ -141,6 +141,10 @@ func (l *load) connectMQTT(s *site) error {
 		if len(sensors) > 0 {
 			p.add = func(b []byte, _ uint64) { c.Publish(sensors[rand.N(len(sensors))], b, qos) }
 		}
+		if l.work.viaRule {
+			input, reading := ruleInput+topic, newReading(l.work.size)
+			p.add = func(b []byte, _ uint64) { c.Publish(input, reading(b), qos) }
+		}
 		if qos > 0 {
 			p.confirms, p.confirm = wire.NewCredit(cmp.Or(l.work.inFlight, unconfirmed)), c.Confirmed
 		}
@@ -161,7 +165,9 @@ func (l *load) attach(s *site, n int, again bool) error {
 	if err != nil {
 		return err
 	}
-	l.newConsumer(c, c.Close, c.Receive)
+	if taker := l.newConsumer(c, c.Close, c.Receive); l.work.viaRule {
+		taker.receive = unmarking(c.Receive)
+	}
 	if l.work.persistent {
 		l.undo = append(l.undo, func() error {
 			c, err := s.mqtt(id, true)

@@ -217,7 +217,10 @@ func (b *bench) contenders(w work) (all []contender) {
 		}
 		return all
 	}
-	all = append(b.inModes(w), b.limits(w)...)
+	if all = b.inModes(w); w.rules { // no peer here has them
+		return all
+	}
+	all = append(all, b.limits(w)...)
 	for _, p := range b.singles {
 		if p.Speaks(w.protocol) && p.Does(w.name) {
 			all = append(all, contender{p.Name, func(s *site) (figures, error) { return b.measure(s, w, p) }})

@@ -79,7 +79,7 @@ func TestManualRefusesAnIncompleteRun(t *testing.T) {
 
 func TestManualShowsEveryWork(t *testing.T) {
 	for _, w := range works(scale{}) {
-		if !inManual(w.name, ours) && !w.links { // links have a run and a table of their own
+		if !inManual(w.name, ours) && !w.links && !w.rules { // links and rules have runs and tables of their own
 			t.Errorf("no table has %s", w.name)
 		}
 	}

@@ -58,6 +58,8 @@ const (
 	examined        figure = "messages examined/s"
 	examinedCPU     figure = "CPU s per million examined"
 
+	rateBesideRules figure = "messages/s / the same without rules"
+
 	registered    figure = "devices/s registered"
 	perDevice     figure = "resident bytes per device and node"
 	heapPerDevice figure = "bytes of live heap per device and node"
@@ -65,7 +67,7 @@ const (
 )
 
 // order is that of the table.
-var order = []figure{rate, cycles, registered, reconnected, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perLink, perConnection, perSubscription, perRetained, perDevice, heapPerDevice, written, restarted, medianPause, longestPause, clientCPU}
+var order = []figure{rate, rateBesideRules, cycles, registered, reconnected, declared, filled, drained, connections, connected, subscribes, unsubscribes, stored, replayed, examined, routedNowhere, routedAmong, cpu, followerCPU, examinedCPU, fillCPU, drainCPU, p50, p99, p999, peak, leaderPeak, firstFollowerPeak, secondFollowerPeak, perQueue, perLink, perConnection, perSubscription, perRetained, perDevice, heapPerDevice, written, restarted, medianPause, longestPause, clientCPU}
 
 type figures map[figure]float64
 

@@ -51,7 +51,7 @@ type build struct{ name, program string }
 // inModes returns the builds as contenders for a work, in each of the chosen modes.
 func (b *bench) inModes(w work) (all []contender) {
 	for _, m := range b.chosenModes {
-		if w.links && m != standalone {
+		if (w.links || w.rules) && m != standalone {
 			continue
 		}
 		for _, of := range b.builds {

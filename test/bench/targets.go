@@ -15,7 +15,7 @@ type target struct {
 	bound   float64 // a minimum for rates, and a maximum for costs
 }
 
-// targets are the project's goals for clusters, durable messages and fleets. The baseline is the commit cd1b7cc.
+// targets are the project's goals for clusters, durable messages, rules and fleets. The baseline is the commit cd1b7cc.
 var targets = slices.Concat(
 	modeTargets("mqtt-qos1-64B", rate, 0.95, 0.4),
 	modeTargets("mqtt-qos2-64B", rate, 0.95, 0.35),
@@ -30,6 +30,8 @@ var targets = slices.Concat(
 		{"mqtt-qos1-sessions-256B", rate, ours, baseline, 1.6},
 		{"amqp-quorum-64KB", rate, ours, diskPeer, 0.8},
 		{"amqp-quorum-64KB", cpu, ours, "rabbitmq", 0.5},
+		{"rule-256B", rate, ours, "", 200_000},
+		{"rule-bystander-64B", rateBesideRules, ours, "", 0.95},
 		{"fleet-registry", perDevice, ours, "", 200},
 		{"fleet-shadows-1KB", rate, ours, "", 5000},
 		{"fleet-reconnect", reconnected, ours, "", 10},

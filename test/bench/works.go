@@ -28,6 +28,8 @@ type work struct {
 	fan                   bool   // every consumer gets every message
 	shared                bool   // MQTT: the consumers share one subscription
 	links                 bool   // a second broker pulls from the first with links
+	rules                 bool   // MQTT: a second broker with rules is measured
+	viaRule               bool   // MQTT: the messages are JSON, and reach the consumers through a rule
 
 	placement placement // of the clients on the nodes of a cluster; nil for a work on a single node
 	beside    []string  // clusters that are measured beside Turnstone's
@@ -122,6 +124,12 @@ func works(of scale) []work {
 		{name: "link-backlog", what: "the same for 200,000 messages that wait before the shovel starts", protocol: "amqp", size: 256,
 			publishers: 1, consumers: 1, queues: 1, persistent: true, links: true, count: 200_000, measure: linkedBacklog},
 		{name: "link-idle", what: "200 shovels that have moved one message each", protocol: "amqp", many: 200, links: true, measure: idleLinks},
+		{name: "rule-256B", what: "QoS 0, 4 publishers to 4 subscribers through one rule that filters and reshapes JSON", protocol: "mqtt", size: 256,
+			publishers: 4, consumers: 4, queues: 4, rules: true, viaRule: true, measure: throughRule},
+		{name: "rule-qos1-256B", what: "the same with QoS 1, and 1,000 in flight", protocol: "mqtt", size: 256, qos: 1, inFlight: window,
+			publishers: 4, consumers: 4, queues: 4, rules: true, viaRule: true, measure: throughRule},
+		{name: "rule-bystander-64B", what: "mqtt-qos0-64B beside 1,000 rules on other topics", protocol: "mqtt", size: 64, many: 1000,
+			publishers: 4, consumers: 4, queues: 4, rules: true, measure: besideRules},
 		{name: "amqp10-durable-64B", what: "unsettled, durable, 1 sender 1 receiver", protocol: amqp10Protocol, size: 64, publishers: 1, consumers: 1, queues: 1,
 			persistent: true, measure: throughput},
 		{name: "amqp10-settled-64B", what: "settled both ways, transient, 1 sender 1 receiver", protocol: amqp10Protocol, size: 64, publishers: 1, consumers: 1, queues: 1,

@@ -1,4 +1,4 @@
-// Objects of the catalogue: users, permissions, roles, policies, links and virtual hosts.
+// Objects of the catalogue: users, permissions, roles, policies, links, rules and virtual hosts.
 
 import { api, type Schema } from "./client";
 import type { ListQuery, Page } from "./page";
@@ -12,6 +12,7 @@ interface Specs {
   Policy: Schema["PolicySpec"];
   OperatorPolicy: Schema["PolicySpec"];
   Link: Schema["LinkSpec"];
+  Rule: Schema["RuleSpec"];
   VirtualHost: Schema["VirtualHostSpec"];
 }
 

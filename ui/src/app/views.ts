@@ -28,6 +28,8 @@ import { Policies } from "../views/policies/Policies";
 import { TopicPolicies } from "../views/policies/TopicPolicies";
 import { Queue } from "../views/queues/Queue";
 import { Queues } from "../views/queues/Queues";
+import { Rule } from "../views/rules/Rule";
+import { Rules } from "../views/rules/Rules";
 import type { Tag } from "./context";
 
 export interface View {
@@ -50,6 +52,8 @@ export const views: View[] = [
   { id: "routes", title: "Routes", component: Routes, group: "Messaging" },
   { id: "links", title: "Links", component: Links, group: "Messaging", tags: ["policymaker", "monitoring"] },
   { id: "link", title: "Link", component: Link, parent: "links", tags: ["policymaker", "monitoring"] },
+  { id: "rules", title: "Rules", component: Rules, group: "Messaging", tags: ["policymaker", "monitoring"] },
+  { id: "rule", title: "Rule", component: Rule, parent: "rules", tags: ["policymaker", "monitoring"] },
   { id: "connections", title: "Connections", component: Connections, group: "Clients" },
   { id: "connection", title: "Connection", component: Connection, parent: "connections" },
   { id: "channels", title: "Channels", component: Channels, group: "Clients" },

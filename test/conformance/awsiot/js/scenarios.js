@@ -10,6 +10,7 @@ import "./certificates.js";
 import "./policies.js";
 import "./jobs.js";
 import "./provisioning.js";
+import "./rules.js";
 
 const selected = new RegExp(process.argv[2] ?? "");
 

@@ -81,6 +81,25 @@ scenario("a link: create, edit, pause and delete", async (tab) => {
   assert.equal(await object("Link", "hook"), undefined);
 });
 
+scenario("a rule: dry run, create, test, disable and delete", async (tab) => {
+  await tab.go("rules");
+  const sql = 'SELECT payload.t AS t FROM "unused/+" WHERE t > 30';
+  const actions = [{ republish: { topic: "unused/hot/${t}" } }];
+  await tab.begin("New rule", { Name: "hot", Statement: sql, Settings: JSON.stringify({ actions }), "Sample payload": '{"t": 31}' });
+  await tab.dialog.getByRole("button", { name: "Dry run" }).click();
+  await tab.dialog.getByText("unused/hot/31").waitFor();
+  await tab.confirm();
+  await tab.row("running").getByRole("link").click();
+  await tab.fill({ "Sample payload": "<b>" });
+  await tab.button("Test").click();
+  await tab.see("not JSON");
+  await tab.act("Disable");
+  await tab.button("Enable").waitFor();
+  assert.deepEqual((await object("Rule", "hot")).spec, { user: "admin", sql, actions, disabled: true });
+  await tab.act("Delete");
+  assert.equal(await object("Rule", "hot"), undefined);
+});
+
 scenario("a policy: dry run, save, edit and delete", async (tab) => {
   await tab.go("policies");
   await tab.begin("New policy", { Name: "short", Pattern: "^notify", Definition: '{"max-length": 500}' });

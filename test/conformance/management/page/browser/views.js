@@ -36,6 +36,7 @@ const views = {
     await tab.see("Reaches 2 queues");
   },
   links: (tab) => tab.go("links"),
+  rules: (tab) => tab.go("rules"),
   connections: (tab) => tab.go("connections"),
   connection: async (tab) =>
     tab.go("connection", { id: (await list("connections")).find((c) => c.name === "warehouse").id }),

@@ -1,0 +1,317 @@
+package link_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/loopback"
+)
+
+// rule makes a rule that acts as the administrator, with further fields in JSON. It does not wait until the rule runs.
+func (b *broker) rule(name, sql, format string, args ...any) {
+	b.Helper()
+	b.put(object.KindRule, name, fmt.Sprintf(`{"user": %q, "sql": %q, `, user, sql)+fmt.Sprintf(format, args...)+"}")
+}
+
+func (b *broker) awaitRule(name, what string, holds func(client.Rule) bool) (r client.Rule) {
+	b.Helper()
+	b.await(func() error {
+		rules, err := b.admin.Rules(b.Context(), client.Query{Name: "^" + name + "$", Regex: true})
+		if r = (client.Rule{}); len(rules) > 0 {
+			r = rules[0]
+		}
+		if err == nil && !holds(r) {
+			err = fmt.Errorf("not yet true that rule %q %s: %s %q %+v", name, what, r.State, r.Error, r.RuleCounts)
+		}
+		return err
+	})
+	return r
+}
+
+func republish(topic string) string { return fmt.Sprintf(`{"republish": {"topic": %q}}`, topic) }
+
+// TestRules has one broker, on which each test has topics of its own.
+func TestRules(t *testing.T) {
+	_, p := start(t)
+	for name, test := range map[string]func(*broker){
+		"select and republish": ruleRepublishes, "errors": ruleReportsErrors, "webhook": ruleCallsWebhook, "queues": ruleJoinsQueues,
+		"events": ruleReadsEvents, "hops": ruleCountsHops, "disable": ruleIsDisabled, "overflow": ruleDropsOldest, "rights": ruleKeepsToItsRights,
+		"document": ruleWritesDocument, "refusals": rulesAreRefused, "sample": ruleIsTried,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(newBroker(t, p.Address))
+		})
+	}
+}
+
+func ruleRepublishes(b *broker) {
+	seen := b.device().subscribe("hot/#")
+	b.rule("hot", `SELECT payload.t AS t, username, peerhost, clientid FROM "plant/+/temp" WHERE t > 30`,
+		`"actions": [{"republish": {"topic": "hot/${t}", "payload": "{\"by\": \"${username}@${peerhost}\"}"}}]`)
+	b.rule("hot2", `SELECT t * 2 AS double FROM 'shed/+' WHERE t > 30`, `"grammar": "payload", "actions": [%s]`, republish("hot/${topic(2)}"))
+	d := b.device()
+	d.publish("plant/1/temp", `{"t": 30}`, false)
+	d.publish("plant/1/wind", `{"t": 99}`, false)
+	d.publish("plant/1/temp", `{"t": 31}`, false)
+	d.client.Disconnect(0) // the rule knows the user all the same
+	seen(`hot/31={"by": "root@127.0.0.1"}`)
+	b.device().publish("shed/a", `{"t": 32}`, false)
+	seen(`hot/a={"double":64}`)
+	want := client.RuleCounts{Matched: 2, Selected: 1, Actions: []client.RuleActionCounts{{Name: "republish", Succeeded: 1}}}
+	b.awaitRule("hot", "has its counts", func(r client.Rule) bool {
+		return r.State == client.RuleRunning && reflect.DeepEqual(r.RuleCounts, want)
+	})
+
+	b.rule("hot", `SELECT payload.t AS t FROM "plant/+/wind"`, `"actions": [%s]`, republish("hot/wind"))
+	b.device().publish("plant/1/wind", `{"t": 5}`, false)
+	seen(`hot/wind={"t":5}`)
+	b.delete(object.KindRule, "hot")
+	b.awaitQueue("rule:hot", -1)
+}
+
+func ruleReportsErrors(b *broker) {
+	b.put(object.KindQueue, "reports", durable)
+	reports, _ := b.consume("reports")
+	b.rule("checked", `SELECT payload.id AS id FROM "checked"`, `"actions": [%s], "errorAction": {"queue": {"name": "reports"}}`, republish("ids/${id}/x"))
+	b.rule("unchecked", `SELECT payload.id AS id FROM "checked"`, `"actions": [%s]`, republish("other-ids"))
+	d := b.device()
+	seen := d.subscribe("ids/#")
+	for _, c := range []struct{ payload, action, cause string }{
+		{"<xml/>", "sql", "not JSON"}, {`{"id": "a/b"}`, "republish", "slash"}, {`{"id": "#"}`, "republish", "without +, #"},
+	} {
+		d.publish("checked", c.payload, false)
+		var r struct {
+			RuleName, Topic       string
+			Base64OriginalPayload []byte
+			Failures              []struct{ FailedAction, ErrorMessage string }
+		}
+		check(b, json.Unmarshal(process.Receive(b, "a report", reports).Body, &r))
+		if r.RuleName != "checked" || r.Topic != "checked" || string(r.Base64OriginalPayload) != c.payload || len(r.Failures) != 1 ||
+			r.Failures[0].FailedAction != c.action || !strings.Contains(r.Failures[0].ErrorMessage, c.cause) {
+			b.Errorf("%s has the report %+v", c.payload, r)
+		}
+	}
+	d.publish("checked", `{"id": "a"}`, false)
+	seen(`ids/a/x={"id":"a"}`)
+	b.awaitRule("checked", "has three failures", func(r client.Rule) bool {
+		return r.Failed == 3 && r.Unhandled == 0 && strings.Contains(r.Error, "republish")
+	})
+	b.awaitRule("unchecked", "has lost one", func(r client.Rule) bool {
+		return r.Matched == 4 && r.Unhandled == 1 && strings.Contains(r.Error, "not JSON")
+	})
+}
+
+func ruleCallsWebhook(b *broker) {
+	var failures atomic.Int32
+	requests, ids := make(chan string, 10), make(chan string, 10)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if ids <- r.Header.Get("Webhook-Id"); failures.Add(-1) >= 0 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		requests <- fmt.Sprint(r.URL.EscapedPath(), " ", r.Header.Get("Authorization"), " ", r.Header.Get("Content-Type"), " ", string(body))
+	}))
+	defer server.Close()
+	hook := `"actions": [%s, {"webhook": {"url": "%s/in/${id}", "headers": {"Authorization": "Bearer ${secret.token}"}, "secrets": {"token": %q}}}],
+		"errorAction": {"republish": {"topic": "hooked/error", "payload": "${id}"}}`
+	b.rule("hook", `SELECT payload.id AS id FROM "hook"`, hook, republish("hooked/ok"), server.URL, "s3cret")
+	b.rule("hook", `SELECT payload.id AS id FROM "hook", "unused"`, hook, republish("hooked/ok"), server.URL, object.HiddenSecret)
+	d := b.device()
+	seen := d.subscribe("hooked/#")
+	failures.Store(2)
+	d.publish("hook", `{"id": "a/b?c"}`, false)
+	if got, want := process.Receive(b, "a request", requests), `/in/a%2Fb%3Fc Bearer s3cret application/json {"id":"a/b?c"}`; got != want {
+		b.Errorf("got the request %s instead of %s", got, want)
+	}
+	if first := <-ids; first == "" || first != <-ids || first != <-ids {
+		b.Error("the attempts have different ids")
+	}
+	failures.Store(3)
+	d.publish("hook", `{"id": "lost"}`, false)
+	seen(`hooked/ok={"id":"a/b?c"}`, `hooked/ok={"id":"lost"}`, "hooked/error=lost") // the other action is not repeated
+	r := b.awaitRule("hook", "has failed once", func(r client.Rule) bool { return r.Failed == 1 && r.State == client.RuleRunning })
+	if want := (client.RuleActionCounts{Name: "webhook", Succeeded: 1, Failed: 1, Retried: 4}); r.Actions[1] != want || !strings.Contains(r.Error, "503") {
+		b.Errorf("the webhook has the counts %+v, and the error %q", r.Actions[1], r.Error)
+	}
+	if secret := r.Spec.Actions[1].Webhook.Secrets["token"]; secret != object.HiddenSecret {
+		b.Errorf("the list shows the secret %q", secret)
+	}
+}
+
+func ruleJoinsQueues(b *broker) {
+	b.put(object.KindQueue, "numbers", durable)
+	b.publish("", "numbers", 0, 3000)
+	b.rule("join", `SELECT payload WHERE int(payload) < 2000`, `"queue": "numbers", "actions": [{"queue": {"name": "small", "payload": "${payload}", "properties": {"keep": true}}}]`)
+	b.awaitRule("join", "waits for its queue", func(r client.Rule) bool {
+		return r.State == client.RuleRetrying && strings.Contains(r.Error, "no queue 'small'")
+	})
+	b.put(object.KindQueue, "small", durable)
+	b.awaitQueue("numbers", 0)
+	b.awaitQueue("small", 2000)
+	messages, _ := b.consume("small")
+	if m := process.Receive(b, "a message", messages); m.DeliveryMode != 2 || m.Headers["x-link-hops"] != "1" {
+		b.Errorf("the message has the delivery mode %d and the headers %v", m.DeliveryMode, m.Headers)
+	}
+}
+
+func ruleReadsEvents(b *broker) {
+	seen := b.device().subscribe("presence")
+	b.rule("presence", `SELECT event, username, topic FROM "$events/session_subscribed" WHERE topic = 'watched/+'`, `"actions": [%s]`, republish("presence"))
+	b.device().subscribe("watched/+")
+	seen(`presence={"event":"session.subscribed","username":"root","topic":"watched/+"}`)
+}
+
+func ruleCountsHops(b *broker) {
+	b.rule("ping", `SELECT payload FROM "game/ping"`, `"maxHops": 5, "actions": [{"republish": {"topic": "game/pong", "payload": "${payload}"}}]`)
+	b.rule("pong", `SELECT payload FROM "game/pong"`, `"actions": [{"republish": {"topic": "game/ping", "payload": "${payload}"}}]`)
+	b.rule("echo", `SELECT payload FROM "echo/#"`, `"actions": [{"republish": {"topic": "echo/again", "payload": "${payload}"}}]`)
+	d := b.device()
+	d.publish("game/ping", "ball", false)
+	b.awaitRule("ping", "has ended the loop", func(r client.Rule) bool { return r.Looped == 1 && r.Matched == 3 })
+	seen := d.subscribe("echo/again")
+	for _, word := range []string{"one", "two", "three"} { // a rule does not take its own output
+		d.publish("echo/first", word, false)
+		seen("echo/again=" + word)
+	}
+}
+
+func ruleIsDisabled(b *broker) {
+	d := b.device()
+	seen := d.subscribe("switched/out")
+	for i, disabled := range []bool{false, true, false} {
+		b.rule("switched", `SELECT payload FROM "switched/in"`, `"disabled": %t, "actions": [{"republish": {"topic": "switched/out", "payload": "${payload}"}}]`, disabled)
+		if d.publish("switched/in", strconv.Itoa(i), false); !disabled {
+			seen("switched/out=" + strconv.Itoa(i))
+		}
+	}
+}
+
+func ruleDropsOldest(b *broker) {
+	b.rule("slow", `SELECT payload FROM "slow"`, `"queueArguments": {"x-max-length": 10}, "actions": [{"queue": {"name": "late", "payload": "${payload}"}}]`)
+	b.awaitRule("slow", "runs", func(r client.Rule) bool { return r.State == client.RuleRunning })
+	const sent = 5000
+	b.publish("amq.topic", "slow", 0, sent) // all are confirmed, though the rule stands still
+	b.put(object.KindQueue, "late", durable)
+	b.awaitRule("slow", "has counted all", func(r client.Rule) bool { return r.Dropped > 0 && r.Dropped+r.Actions[0].Succeeded == sent })
+}
+
+func ruleKeepsToItsRights(b *broker) {
+	author := object.Object{Key: object.Key{Kind: object.KindUser, Name: "author"}, Spec: []byte(`{"password": "another-secret", "tags": ["policymaker"]}`)}
+	b.apply(object.Change{Object: author})
+	b.put(object.KindPermission, "author", `{"configure": "^rule:", "write": ".*", "read": ".*", "topics": [{"filter": "mine/#", "publish": true, "subscribe": true}]}`)
+	own := *b
+	own.admin = process.Must(client.New(client.Options{URL: "http://" + b.address("http"), User: "author", Password: "another-secret"}))
+	defer own.admin.Close()
+	theirs := process.Must(object.New(object.KindRule, "/", "theirs", object.RuleSpec{User: user, SQL: `SELECT * FROM "#"`}))
+	if _, err := own.admin.Apply(b.Context(), client.ApplyRequest{Changes: []object.Change{{Object: theirs}}}); err == nil || !strings.Contains(err.Error(), "only an administrator") {
+		b.Errorf("a rule that acts as another user gives %v", err)
+	}
+	own.put(object.KindRule, "reads", `{"user": "author", "sql": "SELECT * FROM \"secret/#\""}`)
+	own.put(object.KindRule, "writes", `{"user": "author", "sql": "SELECT * FROM \"mine/#\"", "actions": [`+republish("secret/x")+`]}`)
+	b.awaitRule("reads", "is refused", func(r client.Rule) bool { return r.State == client.RuleRetrying && strings.Contains(r.Error, "secret") })
+	b.device().publish("mine/a", "{}", false)
+	b.awaitRule("writes", "is refused", func(r client.Rule) bool { return r.Unhandled == 1 && strings.Contains(r.Error, "secret/x") })
+	b.apply(object.Change{Object: object.Object{Key: author.Key}, Delete: object.DeleteAlways})
+	b.awaitRule("writes", "is disabled", func(r client.Rule) bool { return r.State == client.RuleDisabled })
+}
+
+func ruleWritesDocument(b *broker) {
+	b.rule("state", `SELECT t FROM 'state/+'`, `"grammar": "payload", "actions": [{"document": {"device": "${topic(2)}", "patch": "{\"reported\": {\"t\": ${t}}}"}}]`)
+	d := b.device()
+	for n := range 20 {
+		d.publish("state/pump", fmt.Sprintf(`{"t": %d}`, n), false)
+	}
+	b.awaitRule("state", "has written all", func(r client.Rule) bool { return len(r.Actions) == 1 && r.Actions[0].Succeeded == 20 })
+	if doc := process.Must(b.admin.Document(b.Context(), client.DocumentKey{VirtualHost: "/", Device: "pump"})); doc.Version != 20 || string(doc.Body) != `{"reported":{"t":19}}` {
+		b.Errorf("the document has version %d and the body %s", doc.Version, doc.Body)
+	}
+}
+
+func rulesAreRefused(b *broker) {
+	for spec, want := range map[string]string{
+		`"sql": "SELECT a,\n  jq('.', payload) FROM \"t\""`: "sql: line 2, column 3",
+		`"sql": "SELECT a"`: "add FROM",
+		`"sql": "SELECT a FROM \"t\"", "grammar": "aws"`:                                                               "write message for",
+		`"sql": "SELECT a FROM \"t\"", "actions": [{"kafka": {}}]`:                                                     "kafka",
+		`"sql": "SELECT a FROM \"t\"", "actions": [{}]`:                                                                "exactly one",
+		`"sql": "SELECT a FROM \"t\"", "errorAction": {"queue": {}}`:                                                   "errorAction.queue.name is required",
+		`"sql": "SELECT a FROM \"t\"", "actions": [` + republish("a/#") + "]":                                          "actions[0].republish.topic",
+		`"sql": "SELECT a FROM \"t\"", "actions": [{"webhook": {"url": "http://127.0.0.1/", "password": "********"}}]`: "actions[0].webhook.password",
+	} {
+		o := object.Object{Key: object.Key{Kind: object.KindRule, VirtualHost: "/", Name: "bad"}, Spec: []byte(`{"user": "root", ` + spec + "}")}
+		if got := process.Must(b.admin.Apply(b.Context(), client.ApplyRequest{Changes: []object.Change{{Object: o}}})).Results[0]; !strings.Contains(got.Message, want) {
+			b.Errorf("%s gives %s %q, want %q", spec, got.Outcome, got.Message, want)
+		}
+	}
+}
+
+func ruleIsTried(b *broker) {
+	spec := object.RuleSpec{
+		SQL:         `SELECT payload.t AS t FROM "s/+" WHERE t > 1`,
+		Actions:     []object.RuleAction{{Republish: &object.RuleRepublish{Topic: "out/${t}"}}},
+		ErrorAction: &object.RuleAction{Queue: &object.RuleEnqueue{Name: "errors", Payload: "${topic}"}},
+	}
+	for _, c := range []struct {
+		sample client.RuleSample
+		want   client.RuleOutcome
+	}{
+		{client.RuleSample{Topic: "x"}, client.RuleOutcome{Topic: "x"}},
+		{client.RuleSample{Payload: `{"t": 1}`}, client.RuleOutcome{Topic: "s/a", Matched: true}},
+		{client.RuleSample{Payload: `{"t": 2}`}, client.RuleOutcome{
+			Topic: "s/a", Matched: true, Selected: true, Result: `{"t":2}`, Effects: []client.RuleEffect{{Name: "republish", Kind: "republish", Target: "out/2", Payload: `{"t":2}`}},
+		}},
+		{client.RuleSample{Payload: "{"}, client.RuleOutcome{
+			Topic: "s/a", Matched: true, Error: "not JSON", Effects: []client.RuleEffect{{Name: "queue", Kind: "queue", Target: "errors", Payload: "s/a"}},
+		}},
+	} {
+		got := process.Must(b.admin.TestRule(b.Context(), client.RuleTest{Spec: spec, Sample: c.sample}))
+		if c.want.Error != "" && strings.Contains(got.Error, c.want.Error) {
+			got.Error = c.want.Error
+		}
+		if fmt.Sprint(got) != fmt.Sprint(c.want) {
+			b.Errorf("%+v gives %+v, want %+v", c.sample, got, c.want)
+		}
+	}
+}
+
+func TestARuleContinuesOnAnotherNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the long tier runs it: a cluster takes long to form")
+	}
+	cluster := process.StartCluster(t, []string{"amqp"}, "--user", user+":"+password)
+	b := newBroker(t, cluster.Nodes[0].Address)
+	b.rule("r", `SELECT payload, username FROM "in"`, `"actions": [{"queue": {"name": "out", "payload": "${username} ${payload}"}}]`)
+	const messages = 20_000
+	b.publish("amq.topic", "in", 0, messages/2)
+	first := b.awaitRule("r", "waits for its queue", func(r client.Rule) bool { return r.State == client.RuleRetrying }).Node
+	lost := slices.IndexFunc(cluster.Nodes, func(n *loopback.Node) bool { return "turnstone@"+n.Name == first })
+	b = newBroker(t, cluster.Nodes[(lost+1)%len(cluster.Nodes)].Address)
+	b.put(object.KindQueue, "out", durable)
+	b.publish("amq.topic", "in", messages/2, messages)
+	cluster.Nodes[lost].Kill()
+	b.patience = time.Minute
+	b.awaitRule("r", "runs on another node", func(r client.Rule) bool { return r.State == client.RuleRunning && r.Node != first })
+	check(t, cluster.Nodes[lost].Start())
+	deliveries, _ := b.consume("out")
+	for seen := make(map[string]bool); len(seen) < messages; {
+		body := string(process.Receive(t, "a message", deliveries).Body)
+		if seen[body] = true; !strings.HasPrefix(body, user+" ") {
+			t.Fatalf("the message %q lacks its user", body)
+		}
+	}
+}
