@@ -13,11 +13,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
 )
 
-// FuzzScanner compares the scanner, its index and the reading of strings with package encoding/json.
+// FuzzScanner compares the scanner, its index and the reading of strings and floats with package encoding/json.
 func FuzzScanner(f *testing.F) {
 	for _, seed := range []string{
 		reading256, ` { "a" : [ 1 , -0.5e+3 , null ] , "a" : { } , "\u0062" : true } `, `"\ud83d\ude00\ud83dx\/\n\u0000é"`, `{"":0}`,
-		`01`, `1.`, `-`, `1e`, `[1,]`, `{"a":1,}`, `{"a"}`, `"\x"`, `"\u12"`, "\"\xff\"", "\"\t\"", "[\x00]", `tru`, `1 2`, ``,
+		`-273.15`, `0.00000000000001`, `01`, `1.`, `-`, `1e`, `[1,]`, `{"a":1,}`, `{"a"}`, `"\x"`, `"\u12"`, "\"\xff\"", "\"\t\"", "[\x00]", `tru`, `1 2`, ``,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -32,12 +32,15 @@ func FuzzScanner(f *testing.F) {
 			t.Fatalf("the text is valid: %v, but is read as %v", valid, v.kind)
 		}
 		var s string
+		var f float64
 		var members map[string]json.RawMessage
 		switch {
 		case v.kind == text:
-			if json.Unmarshal(src, &s) != nil || s != string(v.b) || json.Unmarshal(e.json(v), &s) != nil || s != string(v.b) {
-				t.Fatalf("got the string %q, want %q", v.b, s)
+			if json.Unmarshal(src, &s) != nil || s != string(v.bytes()) || json.Unmarshal(e.json(v), &s) != nil || s != string(v.bytes()) {
+				t.Fatalf("got the string %q, want %q", v.bytes(), s)
 			}
+		case v.kind == float && json.Unmarshal(src, &f) == nil && f != v.float():
+			t.Fatalf("got the float %v, want %v", v.float(), f)
 		case v.kind != undefined && !bytes.Equal(e.json(v), want.Bytes()):
 			t.Fatalf("got %s, want %s", e.json(v), want.Bytes())
 		case v.kind == dictionary && json.Unmarshal(want.Bytes(), &members) == nil:

@@ -123,7 +123,7 @@ func shifting(direction int64) function {
 
 // subbits reads bits, which count from 1, as an integer, a float or bytes.
 func subbits(e *Evaluator, a []value) value {
-	data, start, n := a[0].b, int64(0), a[1].n
+	data, start, n := a[0].bytes(), int64(0), a[1].n
 	if len(a) > 2 {
 		start, n = a[1].n-1, a[2].n
 	}
