@@ -136,10 +136,13 @@ func (r *round) startMQTT() error {
 	if err := r.clients.StartJobs(r.ctx); err != nil {
 		return err
 	}
+	if err := r.clients.StartRules(r.ctx); err != nil {
+		return err
+	}
 	return r.clients.StartFleet(r.ctx)
 }
 
-// stopClients stops the clients, and counts the work of the churn, the jobs and the fleet. In a round of ordinary length they must have done some.
+// stopClients stops the clients, and counts the work of the churn, the jobs, the fleet and the rules. In a round of ordinary length they must have done some.
 func (r *round) stopClients() error {
 	ordinary := r.history.Now()-r.churnFrom >= churnTime
 	if err := r.clients.Stop(r.ctx); err != nil {
@@ -150,20 +153,22 @@ func (r *round) stopClients() error {
 	for kind, n := range replaced {
 		r.counts["replacements of "+string(kind)] = n
 	}
-	done := r.clients.Jobs()
-	fmt.Fprintf(r.output, "  jobs: %v\n", done)
-	for name, n := range done {
-		r.counts["jobs: "+name] = n
-	}
-	devices := r.clients.Fleet()
-	fmt.Fprintf(r.output, "  fleet: %v\n", devices)
-	for name, n := range devices {
-		r.counts["fleet: "+name] = n
-	}
-	if err := errors.Join(replaced.Check(), done.Check(), devices.Check()); err != nil && ordinary && r.injectedBug == "" {
+	done, devices, outputs := r.clients.Jobs(), r.clients.Fleet(), r.clients.Rules()
+	r.count("jobs", done)
+	r.count("fleet", devices)
+	r.count("rules", outputs)
+	if err := errors.Join(replaced.Check(), done.Check(), devices.Check(), outputs.Check()); err != nil && ordinary && r.injectedBug == "" {
 		r.history.Violate(history.ExpectationFailed, err.Error())
 	}
 	return nil
+}
+
+// count prints the operations of a workload, and adds them to the round's counts.
+func (r *round) count(workload string, operations map[string]int) {
+	fmt.Fprintf(r.output, "  %s: %v\n", workload, operations)
+	for name, n := range operations {
+		r.counts[workload+": "+name] = n
+	}
 }
 
 // awaitAnswers waits until the older requests to a healthy cluster have ended. The next fault would excuse a node that hangs.

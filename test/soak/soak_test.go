@@ -23,6 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/churn"
 	"github.com/turnstone-mq/turnstone/test/fleet"
 	"github.com/turnstone-mq/turnstone/test/jobs"
+	"github.com/turnstone-mq/turnstone/test/rules"
 )
 
 var (
@@ -48,6 +49,7 @@ type soak struct {
 	churn           []*churn.Client
 	jobs            *jobs.Ledger  // nil without that workload
 	fleet           *fleet.Ledger // the same
+	rules           *rules.Ledger // the same
 	hasGuest        bool
 	broker          *broker
 	faults          *faults
@@ -89,26 +91,20 @@ func TestSoak(t *testing.T) {
 		first = uint64(time.Now().Unix())
 	}
 	until := time.Now().Add(*duration)
-	replaced, done, devices := churn.Counts{}, jobs.Counts{}, fleet.Counts{}
+	replaced, done, devices, outputs := churn.Counts{}, jobs.Counts{}, fleet.Counts{}, rules.Counts{}
 	for n := first; time.Now().Before(until) && !t.Failed(); n++ {
-		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done, devices) })
+		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done, devices, outputs) })
 	}
-	t.Logf("replacements: %v", replaced)
-	if err := replaced.Check(); err != nil && *duration >= ordinaryRun && !t.Failed() {
-		t.Error(err)
-	}
-	t.Logf("jobs: %v", done)
-	if err := done.Check(); err != nil && wanted("jobs") && *duration >= ordinaryRun && !t.Failed() {
-		t.Error(err)
-	}
-	t.Logf("fleet: %v", devices)
-	if err := devices.Check(); err != nil && wanted("fleet") && *duration >= ordinaryRun && !t.Failed() {
-		t.Error(err)
+	for name, counts := range map[string]interface{ Check() error }{"churn": replaced, "jobs": done, "fleet": devices, "rules": outputs} {
+		t.Logf("%s: %v", name, counts)
+		if err := counts.Check(); err != nil && wanted(name) && *duration >= ordinaryRun && !t.Failed() {
+			t.Error(err)
+		}
 	}
 }
 
-// run works with one seed for so long, and adds the replacements of its churn and the operations of its jobs and its fleet to the counts.
-func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts) {
+// run works with one seed for so long, and adds the replacements of its churn and the operations of its jobs, fleet and rules to the counts.
+func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts, outputs rules.Counts) {
 	s := newSoak(t, seed)
 	workloads := s.workloads()
 	for until := time.Now().Add(long); time.Now().Before(until) && !s.faults.any(); {
@@ -123,6 +119,9 @@ func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, d
 	}
 	if s.fleet != nil {
 		devices.Add(s.fleet)
+	}
+	if s.rules != nil {
+		s.rules.AddTo(outputs)
 	}
 	for _, n := range s.faults.notes {
 		t.Log(n)
@@ -198,6 +197,9 @@ func (s *soak) workloads() (all []workload) {
 	}
 	if wanted("fleet") {
 		all = append(all, newDevices(s))
+	}
+	if wanted("rules") {
+		all = append(all, newRuled(s))
 	}
 	return all
 }

@@ -115,6 +115,7 @@ const (
 	WillAfterDisconnect Kind = "a will after DISCONNECT"
 	WrongJob            Kind = "a work queue differs from its ledger"
 	WrongFleet          Kind = "a fleet differs from its ledger"
+	WrongRule           Kind = "the output of rules differs from their ledger"
 	SurvivorFailed      Kind = "error on a surviving node"
 	EndlessWait         Kind = "a wait does not end"
 	Unanswered          Kind = "a request has no answer"

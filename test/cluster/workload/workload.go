@@ -1,5 +1,5 @@
 // Package workload runs clients of all protocols on all members of a cluster, and records what they see in a history. It judges
-// nothing but the bytes of bodies, the sets of package churn, the ledgers of the packages jobs and fleet, and waits that do not end.
+// nothing but the bytes of bodies, the sets of package churn, the ledgers of the packages jobs, fleet and rules, and waits that do not end.
 // Every call that waits for a node goes through the track function of its session.
 //
 // A client is a role that is played on one connection after the other. A new kind of client is a role, an entry in clients, and
@@ -23,6 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 	"github.com/turnstone-mq/turnstone/test/fleet"
 	"github.com/turnstone-mq/turnstone/test/jobs"
+	"github.com/turnstone-mq/turnstone/test/rules"
 )
 
 const (
@@ -100,6 +101,7 @@ type Workload struct {
 	churn   []*churn.Client
 	ledger  *jobs.Ledger  // nil before StartJobs
 	fleet   *fleet.Ledger // nil before StartFleet
+	rules   *rules.Ledger // nil before StartRules
 
 	objects, names, retained keys
 	retainedVersion          atomic.Int64
