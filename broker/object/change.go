@@ -59,7 +59,7 @@ type Change struct {
 	Delete Deletion `json:"delete,omitempty"`
 	Adopt  Adoption `json:"adopt,omitempty"`
 	// IfRevision is the revision that the object must have; zero if it must not exist. A request with such a change is made as a whole or not
-	// at all. It may have users, permissions, roles and global parameters, and no deletion on a condition.
+	// at all. It may have users, permissions, roles, rules and global parameters, and no deletion on a condition.
 	IfRevision *uint64 `json:"ifRevision,omitempty"`
 }
 

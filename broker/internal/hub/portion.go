@@ -53,7 +53,7 @@ func (h editor) applyInPortions(ctx context.Context, r metadata.Request) ([]obje
 }
 
 // atomicKinds are the kinds whose changes the catalogue decides alone, without the locks of queues and names.
-var atomicKinds = []object.Kind{object.KindUser, object.KindPermission, object.KindRole, object.KindGlobalParameter}
+var atomicKinds = []object.Kind{object.KindUser, object.KindPermission, object.KindRole, object.KindRule, object.KindGlobalParameter}
 
 // applyAtomically applies a request that must not be cut.
 func (h editor) applyAtomically(ctx context.Context, r metadata.Request) ([]object.Result, error) {

@@ -56,13 +56,16 @@ func (p *rulePlanner) follow(ctx context.Context) error {
 	}
 	f.to, f.isPatient, f.mayAct = target, true, func() bool { return p.mayAct() && p.isCurrent() }
 	f.prepare = func(m *message.Message, _ bool) verdict {
-		switch {
-		case !target.Takes(m):
-			return skip
-		case mapping.Hops(m) >= p.spec.Hops():
-			return looped
+		v := send
+		if !target.Takes(m) {
+			v = skip
+		} else if mapping.Hops(m) >= p.spec.Hops() {
+			v = looped
 		}
-		return send
+		if v != send && !p.isCurrent() {
+			return send // which mayAct prevents: the message returns to the queue, for the rule's next revision
+		}
+		return v
 	}
 	p.startFlow(ctx, f)
 	p.started = true
@@ -81,7 +84,7 @@ func (r *run) ruleSource() (*ruleplan.Plan, *local.End, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	o := local.Options{Hub: r.Hub, Access: r.access, Buffer: bufferOf(r.object.Key, &r.spec, object.LinkForward).Name}
+	o := local.Options{Hub: r.Hub, Access: r.access, IsCurrent: r.isCurrent, Buffer: bufferOf(r.object.Key, &r.spec, object.LinkForward).Name}
 	if o.Options, err = r.endOptions(&r.spec.Source, object.LinkForward); o.Buffer != "" && !r.rule.Disabled {
 		o.Dropped = &r.counts.Dropped
 		for _, filter := range plan.Filters() {

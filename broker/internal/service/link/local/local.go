@@ -30,6 +30,8 @@ type Options struct {
 	Buffer string
 	// SendsRetained means that a source of topics begins with their retained messages.
 	SendsRetained bool
+	// IsCurrent reports whether the end belongs to the newest spec. It is nil unless that spec's end may declare the buffer meanwhile.
+	IsCurrent func() bool
 	// Dropped counts the messages that have left the buffer without a delivery, when the next one is delivered; nil for no count.
 	Dropped *atomic.Uint64
 }
@@ -103,7 +105,11 @@ func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
 		key := BindingKey(v.TopicMapping().Key(f.Filter))
 		wanted = append(wanted, hub.Binding{Source: e.Hub.Configuration().MQTT.Exchange, Destination: e.Buffer, Key: key})
 	}
-	for _, b := range v.Exchanges.BindingsOf(e.Buffer) {
+	present := v.Exchanges.BindingsOf(e.Buffer)
+	if e.IsCurrent != nil && !e.IsCurrent() { // asked afterwards, so no binding of a newer spec is removed
+		return nil
+	}
+	for _, b := range present {
 		if !slices.ContainsFunc(wanted, func(w hub.Binding) bool { return w.Source == b.Source && w.Key == b.Key }) {
 			if err := v.Exchanges.Unbind(ctx, e.Access, b); err != nil {
 				return err
