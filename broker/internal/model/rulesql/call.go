@@ -76,10 +76,10 @@ func (p *parser) call() *node {
 		case letter == 's' && argument.isStar: // the bytes as they came
 			arguments[i] = &node{eval: func(e *Evaluator) value { return textOf(e.payload) }}
 		case letter == 'r' && argument.literal.kind == text:
-			compiled = p.pattern(t, argument.literal.b)
+			compiled = p.pattern(t, argument.literal.bytes())
 		}
 	}
-	if (name == "encode" || name == "decode") && known && ok && !strings.EqualFold(string(arguments[1].literal.b), "base64") {
+	if (name == "encode" || name == "decode") && known && ok && !strings.EqualFold(string(arguments[1].literal.bytes()), "base64") {
 		p.fail(t.at, "%s supports only the scheme 'base64'", t.text)
 	}
 	at := p.site(t)
@@ -111,7 +111,7 @@ func (e *Evaluator) prepare(letters string, a []value) bool {
 		if a[i].kind == large {
 			e.spend(bigWork)
 		}
-		if !e.spend(readWork*len(a[i].b)) || letter == 'r' && e.pattern == nil && !e.compile(a[i].b) {
+		if !e.spend(readWork*len(a[i].bytes())) || letter == 'r' && e.pattern == nil && !e.compile(a[i].bytes()) {
 			return false
 		}
 	}

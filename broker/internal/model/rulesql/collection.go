@@ -33,13 +33,13 @@ func sublist(e *Evaluator, a []value) value {
 // get returns a member by its name, or an element or a character by its index from 0.
 func (e *Evaluator) get(v, key value) value {
 	if v.kind == dictionary && key.kind == text {
-		return e.member(v, key.b)
+		return e.member(v, key.bytes())
 	}
 	if key = e.convert('i', key); key.kind == undefined || key.n < 0 {
 		return value{}
 	}
-	if v.kind == text && e.spend(readWork*len(v.b)) {
-		if c := characters(v.b, key.n, 1); len(c.b) > 0 {
+	if v.kind == text && e.spend(readWork*len(v.bytes())) {
+		if c := characters(v.bytes(), key.n, 1); len(c.bytes()) > 0 {
 			return c
 		}
 	}
@@ -50,15 +50,15 @@ func (e *Evaluator) get(v, key value) value {
 type pathReader func(e *Evaluator, key value) [][]byte
 
 func dottedPath(_ *Evaluator, key value) [][]byte {
-	return bytes.SplitN(key.b, []byte("."), MaxJSONDepth+1)
+	return bytes.SplitN(key.bytes(), []byte("."), MaxJSONDepth+1)
 }
 
 func listedPath(e *Evaluator, key value) (path [][]byte) {
 	if key.kind != array {
-		return [][]byte{e.toText(key).b}
+		return [][]byte{e.toText(key).bytes()}
 	}
 	for name := range e.elements(key) {
-		if path = append(path, e.toText(name).b); len(path) > MaxJSONDepth {
+		if path = append(path, e.toText(name).bytes()); len(path) > MaxJSONDepth {
 			break
 		}
 	}

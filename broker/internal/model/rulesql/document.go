@@ -54,13 +54,13 @@ func (e *Evaluator) document() value {
 func (e *Evaluator) decode(raw []byte) value {
 	switch raw[0] {
 	case '{':
-		return value{kind: dictionary, b: raw}
+		return bytesOf(dictionary, raw)
 	case '[':
-		return value{kind: array, b: raw}
+		return bytesOf(array, raw)
 	case 't', 'f':
 		return booleanOf(raw[0] == 't')
 	case 'n':
-		return value{kind: null}
+		return valueOf(null, 0)
 	}
 	if !e.spend(stepWork + len(raw)) {
 		return value{}
@@ -68,9 +68,7 @@ func (e *Evaluator) decode(raw []byte) value {
 	if raw[0] == '"' {
 		return textOf(e.unquote(raw))
 	}
-	v := e.number(raw)
-	v.b = raw
-	return v
+	return e.number(raw).withBytes(raw)
 }
 
 func (e *Evaluator) unquote(raw []byte) []byte {
@@ -83,10 +81,10 @@ func (e *Evaluator) unquote(raw []byte) []byte {
 // rawElements yields the JSON of an array's elements; nothing for another value. The walks of package jsondoc need compact JSON only.
 func (e *Evaluator) rawElements(v value) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		if v.kind != array {
+		if v.kind != array || !e.spend(stepWork) {
 			return
 		}
-		for raw := range jsondoc.Value(v.b).Elements() {
+		for raw := range jsondoc.Value(v.bytes()).Elements() {
 			if !e.spend(stepWork+len(raw)) || !yield(raw) {
 				return
 			}
@@ -97,10 +95,10 @@ func (e *Evaluator) rawElements(v value) iter.Seq[[]byte] {
 // rawMembers yields the names of an object's members and the JSON of their values; nothing for another value.
 func (e *Evaluator) rawMembers(v value) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, raw []byte) bool) {
-		if v.kind != dictionary {
+		if v.kind != dictionary || !e.spend(stepWork) {
 			return
 		}
-		for name, raw := range jsondoc.Value(v.b).Members() {
+		for name, raw := range jsondoc.Value(v.bytes()).Members() {
 			if !e.spend(stepWork+len(name)+len(raw)) || !yield(e.unquote(name), raw) {
 				return
 			}
@@ -136,7 +134,7 @@ func (e *Evaluator) inside(v value) value {
 	case v.origin == ownPayload:
 		return e.document()
 	}
-	return e.parse(v.b)
+	return e.parse(v.bytes())
 }
 
 // member returns the last member of an object with a name; otherwise undefined.
@@ -144,8 +142,8 @@ func (e *Evaluator) member(v value, name []byte) value {
 	if v.origin == indexed {
 		e.spend(len(e.index))
 		for _, m := range slices.Backward(e.index) {
-			if m.colon-m.start == len(name)+2 && e.spend(len(name)) && bytes.Equal(v.b[m.start+1:m.colon-1], name) {
-				return e.decode(v.b[m.colon+1 : m.end])
+			if m.colon-m.start == len(name)+2 && e.spend(len(name)) && bytes.Equal(v.bytes()[m.start+1:m.colon-1], name) {
+				return e.decode(v.bytes()[m.colon+1 : m.end])
 			}
 		}
 		return value{}
@@ -207,14 +205,14 @@ func (e *Evaluator) begin(bracket byte) []byte { return append(e.open(), bracket
 func (e *Evaluator) omits(v value) bool { return v.kind == undefined && e.grammar == Payload }
 
 func (e *Evaluator) add(out []byte, v value) []byte {
-	if e.omits(v) || !e.fits(len(out)+len(v.b)) {
+	if e.omits(v) || !e.fits(len(out)+len(v.bytes())) {
 		return out
 	}
 	return append(e.appendJSON(out, v), ',')
 }
 
 func (e *Evaluator) addMember(out, name []byte, v value) []byte {
-	if e.omits(v) || !e.fits(len(out)+len(name)+len(v.b)) {
+	if e.omits(v) || !e.fits(len(out)+len(name)+len(v.bytes())) {
 		return out
 	}
 	return append(e.appendJSON(append(appendQuoted(out, name), ':'), v), ',')
@@ -237,7 +235,7 @@ func (e *Evaluator) with(parent value, path [][]byte, v value) value {
 		return v
 	}
 	if parent.kind == text && e.grammar == Message {
-		parent = e.parse(parent.b)
+		parent = e.parse(parent.bytes())
 	}
 	v = e.with(e.member(parent, path[0]), path[1:], v)
 	out, placed := e.begin('{'), false

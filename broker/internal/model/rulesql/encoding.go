@@ -21,7 +21,7 @@ func (e *Evaluator) hex(b []byte, digits string) value {
 }
 
 func decodeHex(e *Evaluator, a []value) value {
-	out, err := hex.AppendDecode(e.open(), a[0].b)
+	out, err := hex.AppendDecode(e.open(), a[0].bytes())
 	if out = e.close(out); err != nil {
 		return e.wrong("the string is not pairs of hexadecimal digits")
 	}
@@ -40,7 +40,7 @@ func (e *Evaluator) hyphenated(id []byte) value {
 func digest(newHash func() hash.Hash) function {
 	return function{"s", func(e *Evaluator, a []value) value {
 		h := newHash()
-		h.Write(a[0].b)
+		h.Write(a[0].bytes())
 		return e.hex(e.close(h.Sum(e.open())), lowerDigits)
 	}}
 }
@@ -52,10 +52,10 @@ func (e *Evaluator) base64(b []byte) value {
 	return textOf(e.close(base64.StdEncoding.AppendEncode(e.open(), b)))
 }
 
-func encodeBase64(e *Evaluator, a []value) value { return e.base64(a[0].b) }
+func encodeBase64(e *Evaluator, a []value) value { return e.base64(a[0].bytes()) }
 
 func decodeBase64(e *Evaluator, a []value) value {
-	out, err := base64.RawStdEncoding.AppendDecode(e.open(), bytes.TrimRight(a[0].b, "=\r\n"))
+	out, err := base64.RawStdEncoding.AppendDecode(e.open(), bytes.TrimRight(a[0].bytes(), "=\r\n"))
 	if out = e.close(out); err != nil {
 		return e.wrong("the string is not Base64")
 	}
@@ -66,19 +66,19 @@ func decodeBase64(e *Evaluator, a []value) value {
 func decodeDocument(e *Evaluator, a []value) value {
 	decoded := decodeBase64(e, a)
 	if decoded.kind == undefined {
-		return value{kind: null}
+		return valueOf(null, 0)
 	}
-	if v := e.parse(decoded.b); v.kind != undefined {
+	if v := e.parse(decoded.bytes()); v.kind != undefined {
 		return v
 	}
 	return decoded
 }
 
 func encodeJSON(e *Evaluator, a []value) value {
-	if !e.spend(len(a[0].b)) {
+	if !e.spend(len(a[0].bytes())) {
 		return value{}
 	}
-	return value{kind: text, b: e.output(e.json(a[0])), origin: encoded}
+	return textOf(e.output(e.json(a[0]))).from(encoded)
 }
 
 func decodeJSON(e *Evaluator, a []value) value {

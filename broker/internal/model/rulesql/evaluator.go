@@ -158,9 +158,6 @@ func (e *Evaluator) close(out []byte) []byte {
 	return out[:n:n]
 }
 
-// text returns the value of a string.
-func (e *Evaluator) text(s string) value { return textOf(e.close(append(e.open(), s...))) }
-
 // grow pays for one more slot in a list with a length.
 func (e *Evaluator) grow(length int) bool {
 	e.made = max(e.made, length*slotBytes)

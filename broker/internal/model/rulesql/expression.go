@@ -182,7 +182,7 @@ func (p *parser) primary() *node {
 	case p.sees("TRUE", "FALSE"):
 		return p.literal(booleanOf(strings.EqualFold(p.next().text, "TRUE")))
 	case p.accept("NULL"):
-		return p.literal(value{kind: null})
+		return p.literal(valueOf(null, 0))
 	case p.accept("CASE"):
 		return p.choice()
 	case p.grammar == Payload && p.sees("EXISTS") && p.peek().sees("("):
@@ -222,7 +222,7 @@ func (p *parser) parenthesized() *node {
 func (p *parser) exists(results *node) *node {
 	return p.node(func(e *Evaluator) value {
 		v := results.eval(e)
-		return booleanOf(v.kind != undefined && (v.kind != array || len(v.b) > len("[]")))
+		return booleanOf(v.kind != undefined && (v.kind != array || len(v.bytes()) > len("[]")))
 	})
 }
 

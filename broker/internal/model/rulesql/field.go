@@ -20,9 +20,9 @@ var fields = []field{
 	{"id", ofMessage(func(e *Evaluator) value { return e.hex(e.messageID(), upperDigits) })},
 	{"clientid", (*Evaluator).clientID},
 	{"username", (*Evaluator).user},
-	{"payload", ofMessage(func(e *Evaluator) value { return value{kind: text, b: e.payload, origin: ownPayload} })},
+	{"payload", ofMessage(func(e *Evaluator) value { return textOf(e.payload).from(ownPayload) })},
 	{"peerhost", (*Evaluator).host},
-	{"peername", func(e *Evaluator) value { return e.optional(e.address()) }},
+	{"peername", func(e *Evaluator) value { return optional(e.address()) }},
 	{"topic", (*Evaluator).topic},
 	{"qos", (*Evaluator).qos},
 	{"flags", ofMessage(func(e *Evaluator) value {
@@ -30,34 +30,33 @@ var fields = []field{
 	})},
 	{"pub_props", ofMessage((*Evaluator).publishProperties)},
 	{"publish_received_at", ofMessage(func(e *Evaluator) value { return integerOf(e.in.Received) })},
-	{"proto_name", ofEvent(func(e *Evaluator, v *events.Event) value {
+	{"proto_name", ofEvent(func(v *events.Event) value {
 		name, _, _ := strings.Cut(v.Protocol, " ")
-		return e.optional(name)
+		return optional(name)
 	})},
-	{"proto_ver", ofEvent(func(_ *Evaluator, v *events.Event) value { return protocolVersions[v.Protocol] })},
+	{"proto_ver", ofEvent(func(v *events.Event) value { return protocolVersions[v.Protocol] })},
 	{"keepalive", ofConnected(func(v *events.Event) value { return integerOf(int64(v.KeepAliveSeconds)) })},
 	{"clean_start", ofConnected(func(v *events.Event) value { return booleanOf(v.CleanStart) })},
 	{"expiry_interval", ofConnected(func(v *events.Event) value { return integerOf(int64(v.SessionExpirySeconds)) })},
 	{"is_bridge", ofConnected(func(*events.Event) value { return booleanOf(false) })},
 	{"connected_at", timeOf(object.EventConnected)},
 	{"disconnected_at", timeOf(object.EventDisconnected)},
-	{"reason", ofEvent(func(e *Evaluator, v *events.Event) value {
+	{"reason", ofEvent(func(v *events.Event) value {
 		if v.Disconnected == nil {
 			return value{}
 		}
-		return e.text(DisconnectReason(v.Reason))
+		return stringOf(DisconnectReason(v.Reason))
 	})},
 	{"event", func(e *Evaluator) value {
 		if e.in.Event == nil {
-			return e.text("message.publish")
+			return stringOf("message.publish")
 		}
-		return e.optional(eventNames[e.in.Event.Kind])
+		return optional(eventNames[e.in.Event.Kind])
 	}},
 	{"timestamp", func(e *Evaluator) value { return integerOf(e.in.Now) }},
-	{"node", func(e *Evaluator) value { return e.optional(e.in.Node) }},
+	{"node", func(e *Evaluator) value { return optional(e.in.Node) }},
 	{"metadata", func(e *Evaluator) value {
-		rule := e.text(e.in.Rule)
-		return e.end(e.addMember(e.begin('{'), []byte("rule_id"), rule))
+		return e.end(e.addMember(e.begin('{'), []byte("rule_id"), stringOf(e.in.Rule)))
 	}},
 }
 
@@ -101,7 +100,7 @@ func (e *Evaluator) putFields(base int) {
 	end := len(e.columns)
 	for _, f := range fields {
 		if v := f.read(e); v.kind != undefined {
-			if c := e.column(base, end, e.text(f.name).b); !c.aliased {
+			if c := e.column(base, end, stringOf(f.name).bytes()); !c.aliased {
 				c.value = v
 			}
 		}
@@ -117,17 +116,17 @@ func ofMessage(read func(*Evaluator) value) func(*Evaluator) value {
 	}
 }
 
-func ofEvent(read func(*Evaluator, *events.Event) value) func(*Evaluator) value {
+func ofEvent(read func(*events.Event) value) func(*Evaluator) value {
 	return func(e *Evaluator) value {
 		if e.in.Event == nil {
 			return value{}
 		}
-		return read(e, e.in.Event)
+		return read(e.in.Event)
 	}
 }
 
 func ofConnected(read func(*events.Event) value) func(*Evaluator) value {
-	return ofEvent(func(_ *Evaluator, v *events.Event) value {
+	return ofEvent(func(v *events.Event) value {
 		if v.Connected == nil {
 			return value{}
 		}
@@ -136,7 +135,7 @@ func ofConnected(read func(*events.Event) value) func(*Evaluator) value {
 }
 
 func timeOf(kind object.EventKind) func(*Evaluator) value {
-	return ofEvent(func(_ *Evaluator, v *events.Event) value {
+	return ofEvent(func(v *events.Event) value {
 		if v.Kind != kind {
 			return value{}
 		}
@@ -145,32 +144,32 @@ func timeOf(kind object.EventKind) func(*Evaluator) value {
 }
 
 // optional returns a string, and undefined for the empty one.
-func (e *Evaluator) optional(s string) value {
+func optional(s string) value {
 	if s == "" {
 		return value{}
 	}
-	return e.text(s)
+	return stringOf(s)
 }
 
 func (e *Evaluator) clientID() value {
 	if e.in.Event != nil {
-		return e.optional(e.in.Event.ClientID)
+		return optional(e.in.Event.ClientID)
 	}
-	return e.optional(e.in.ClientID)
+	return optional(e.in.ClientID)
 }
 
 func (e *Evaluator) user() value {
 	if e.in.Event != nil {
-		return e.optional(e.in.Event.User)
+		return optional(e.in.Event.User)
 	}
-	return e.optional(e.in.User)
+	return optional(e.in.User)
 }
 
 func (e *Evaluator) credential() value {
 	if e.in.Event != nil {
-		return e.optional(e.in.Event.Credential)
+		return optional(e.in.Event.Credential)
 	}
-	return e.optional(e.in.Credential)
+	return optional(e.in.Credential)
 }
 
 func (e *Evaluator) address() string {
@@ -185,7 +184,7 @@ func (e *Evaluator) host() value {
 	if colon := strings.LastIndexByte(host, ':'); colon >= 0 {
 		host = host[:colon]
 	}
-	return e.optional(strings.Trim(host, "[]"))
+	return optional(strings.Trim(host, "[]"))
 }
 
 // ingestPrefix and a rule's name begin a topic that is published to that rule alone. The Payload grammar sees the rest.
@@ -198,14 +197,12 @@ func (e *Evaluator) topic() value {
 		if event.Subscribed == nil {
 			return value{}
 		}
-		return e.text(event.Filter)
+		return stringOf(event.Filter)
 	}
 	if rest, ok := strings.CutPrefix(name, ingestPrefix); ok && e.grammar == Payload {
 		_, name, _ = strings.Cut(rest, "/")
 	}
-	v := e.text(name)
-	v.origin = ownTopic
-	return v
+	return stringOf(name).from(ownTopic)
 }
 
 func (e *Evaluator) qos() value {

@@ -60,7 +60,7 @@ var messageFunctions = map[string]function{
 	"pad": {"si|sis|siss", pad}, "replace": {"sss|ssss", replace}, "reverse": {"s", reverse}, "split": {"ss|sss", split},
 	"sprintf": {"sv*", sprintf}, "strlen": measure(utf8.RuneCount), "substr": {"si|sii", substr}, "tokens": {"ss|sss", tokens},
 	"unescape":    {"s", unescape},
-	"rm_prefix":   {"ss", func(_ *Evaluator, a []value) value { return textOf(bytes.TrimPrefix(a[0].b, a[1].b)) }},
+	"rm_prefix":   {"ss", func(_ *Evaluator, a []value) value { return textOf(bytes.TrimPrefix(a[0].bytes(), a[1].bytes())) }},
 	"regex_match": {"sr", matches}, "regex_replace": {"srs", replaceMatches}, "regex_extract": {"sr", groups},
 
 	"map_new": {"", func(e *Evaluator, _ []value) value { return e.end(e.begin('{')) }},
@@ -84,7 +84,7 @@ var messageFunctions = map[string]function{
 
 	"sha":           digest(sha1.New),
 	"base64_encode": {"s", encodeBase64}, "base64_decode": {"s", decodeBase64},
-	"bin2hexstr": {"s", func(e *Evaluator, a []value) value { return e.hex(a[0].b, upperDigits) }}, "hexstr2bin": {"s", decodeHex},
+	"bin2hexstr": {"s", func(e *Evaluator, a []value) value { return e.hex(a[0].bytes(), upperDigits) }}, "hexstr2bin": {"s", decodeHex},
 	"json_encode": {"v", encodeJSON}, "json_decode": {"t", decodeJSON},
 	"uuid_v4":           input(func(e *Evaluator) value { return e.hyphenated(e.randomUUID()) }),
 	"uuid_v4_no_hyphen": input(func(e *Evaluator) value { return e.hex(e.randomUUID(), lowerDigits) }),
@@ -109,10 +109,10 @@ var payloadFunctions = map[string]function{
 
 	"chr": {"i", character}, "concat": {"v*", concatenateAny}, "indexof": {"ss", indexOf}, "replace": {"sss", replace},
 	"length": measure(utf8.RuneCount), "numbytes": measure(byteCount), "substring": {"si|sii", substring},
-	"lpad":           {"si", func(e *Evaluator, a []value) value { return e.padded(a[0].b, blank, min(a[1].n, maxBlanks), 0) }},
-	"rpad":           {"si", func(e *Evaluator, a []value) value { return e.padded(a[0].b, blank, 0, min(a[1].n, maxBlanks)) }},
-	"startswith":     {"ss", func(_ *Evaluator, a []value) value { return booleanOf(bytes.HasPrefix(a[0].b, a[1].b)) }},
-	"endswith":       {"ss", func(_ *Evaluator, a []value) value { return booleanOf(bytes.HasSuffix(a[0].b, a[1].b)) }},
+	"lpad":           {"si", func(e *Evaluator, a []value) value { return e.padded(a[0].bytes(), blank, min(a[1].n, maxBlanks), 0) }},
+	"rpad":           {"si", func(e *Evaluator, a []value) value { return e.padded(a[0].bytes(), blank, 0, min(a[1].n, maxBlanks)) }},
+	"startswith":     {"ss", func(_ *Evaluator, a []value) value { return booleanOf(bytes.HasPrefix(a[0].bytes(), a[1].bytes())) }},
+	"endswith":       {"ss", func(_ *Evaluator, a []value) value { return booleanOf(bytes.HasSuffix(a[0].bytes(), a[1].bytes())) }},
 	"regexp_matches": {"sr", matches}, "regexp_replace": {"srs", replaceMatches}, "regexp_substr": {"sr", firstMatch},
 
 	"get":       {"vv", func(e *Evaluator, a []value) value { return e.get(a[0], a[1]) }},
@@ -129,12 +129,12 @@ var payloadFunctions = map[string]function{
 		if v := e.clientID(); v.kind != undefined {
 			return v
 		}
-		return e.text("n/a")
+		return stringOf("n/a")
 	}),
 	"principal": input((*Evaluator).credential), "sourceip": input((*Evaluator).host),
-	"accountid":           input(func(e *Evaluator) value { return e.optional(e.in.Account) }),
+	"accountid":           input(func(e *Evaluator) value { return optional(e.in.Account) }),
 	"traceid":             input(func(e *Evaluator) value { return e.hyphenated(e.messageID()) }),
-	"sql_version":         input(func(e *Evaluator) value { return e.text("2016-03-23") }),
+	"sql_version":         input(func(*Evaluator) value { return stringOf("2016-03-23") }),
 	"get_user_properties": {"|s", getUserProperties}, "get_mqtt_property": {"s", getMQTTProperty},
 }
 
@@ -172,11 +172,11 @@ func firstThat(usable func(value) bool) function {
 // topicLevel returns the topic, or its level with a number from 1.
 func topicLevel(e *Evaluator, a []value) value {
 	name := e.topic()
-	if len(a) == 0 || name.kind == undefined {
+	if !e.spend(len(e.in.Topic)) || len(a) == 0 || name.kind == undefined {
 		return name
 	}
 	n := a[0].n
-	for level := range bytes.SplitSeq(name.b, []byte("/")) {
+	for level := range bytes.SplitSeq(name.bytes(), []byte("/")) {
 		if n--; n == 0 {
 			return textOf(level)
 		}

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -13,11 +16,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
 )
 
-// FuzzScanner compares the scanner, its index and the reading of strings with package encoding/json.
+// FuzzScanner compares the scanner, its index and the reading of strings and floats with package encoding/json.
 func FuzzScanner(f *testing.F) {
 	for _, seed := range []string{
 		reading256, ` { "a" : [ 1 , -0.5e+3 , null ] , "a" : { } , "\u0062" : true } `, `"\ud83d\ude00\ud83dx\/\n\u0000é"`, `{"":0}`,
-		`01`, `1.`, `-`, `1e`, `[1,]`, `{"a":1,}`, `{"a"}`, `"\x"`, `"\u12"`, "\"\xff\"", "\"\t\"", "[\x00]", `tru`, `1 2`, ``,
+		`-273.15`, `0.00000000000001`, `01`, `1.`, `-`, `1e`, `[1,]`, `{"a":1,}`, `{"a"}`, `"\x"`, `"\u12"`, "\"\xff\"", "\"\t\"", "[\x00]", `tru`, `1 2`, ``,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -32,12 +35,15 @@ func FuzzScanner(f *testing.F) {
 			t.Fatalf("the text is valid: %v, but is read as %v", valid, v.kind)
 		}
 		var s string
+		var f float64
 		var members map[string]json.RawMessage
 		switch {
 		case v.kind == text:
-			if json.Unmarshal(src, &s) != nil || s != string(v.b) || json.Unmarshal(e.json(v), &s) != nil || s != string(v.b) {
-				t.Fatalf("got the string %q, want %q", v.b, s)
+			if json.Unmarshal(src, &s) != nil || s != string(v.bytes()) || json.Unmarshal(e.json(v), &s) != nil || s != string(v.bytes()) {
+				t.Fatalf("got the string %q, want %q", v.bytes(), s)
 			}
+		case v.kind == float && json.Unmarshal(src, &f) == nil && f != v.float():
+			t.Fatalf("got the float %v, want %v", v.float(), f)
 		case v.kind != undefined && !bytes.Equal(e.json(v), want.Bytes()):
 			t.Fatalf("got %s, want %s", e.json(v), want.Bytes())
 		case v.kind == dictionary && json.Unmarshal(want.Bytes(), &members) == nil:
@@ -96,4 +102,40 @@ func FuzzStatement(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Mutations seldom bring a function together with arguments at the edges of their types, so this test does.
+func TestFunctionsSurviveOddArguments(t *testing.T) {
+	numbers := []string{"0", "1", "-1", "7", "64", "9223372036854775807", "-9223372036854775808", "1" + strings.Repeat("0", 99), "-0.5", "1e308"}
+	texts := strings.Fields(`'' 'a' 'é.é' '~' '~.2' '~t' '%' '%::' '%Y%N' '\\' '\x' '$9' '()|' '-' '1e999' 'second' 'Z' 'both' 'float' ` +
+		`'base64' 'yyyyMMMdSSSSSSSSSSaz' '''' payload`)
+	others := []string{"[]", "[[], {}, null, '']", "{}", "{'a': {'a': 1}}", "null", "true", "missing"}
+	pools := map[rune][]string{'n': numbers, 'w': numbers, 'i': numbers, 's': texts, 'r': texts, 'a': others[:2], 'o': others[2:4]}
+	all, random, in := slices.Concat(numbers, texts, others), rand.New(rand.NewPCG(1, 2)), sampleInput()
+	in.Payload = []byte(`{"payload":"\u0000é"}`)
+	var e Evaluator
+	for g, table := range functions {
+		for _, name := range slices.Sorted(maps.Keys(table)) {
+			for signature := range strings.SplitSeq(table[name].signatures, "|") {
+				for range 20 * len(signature) {
+					var arguments []string
+					for _, letter := range signature {
+						pool := pools[letter]
+						if pool == nil || random.IntN(10) == 0 {
+							pool = all
+						}
+						arguments = append(arguments, pool[random.IntN(len(pool))])
+					}
+					sql := "SELECT " + name + "(" + strings.Join(arguments, ", ") + ") AS v"
+					s, err := Parse(sql, Grammar(g))
+					if err != nil {
+						continue // a pattern or a scheme
+					}
+					if _, err := e.Run(s, &in); err == nil && !json.Valid(e.Result()) {
+						t.Errorf("%s gives %q", sql, e.Result())
+					}
+				}
+			}
+		}
+	}
 }

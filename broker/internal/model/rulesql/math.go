@@ -123,7 +123,7 @@ func shifting(direction int64) function {
 
 // subbits reads bits, which count from 1, as an integer, a float or bytes.
 func subbits(e *Evaluator, a []value) value {
-	data, start, n := a[0].b, int64(0), a[1].n
+	data, start, n := a[0].bytes(), int64(0), a[1].n
 	if len(a) > 2 {
 		start, n = a[1].n-1, a[2].n
 	}
@@ -140,7 +140,8 @@ func subbits(e *Evaluator, a []value) value {
 		return bits
 	}
 	const asInteger, asFloat, asBytes = 0, 1, 2
-	form, signed, little := e.option(a, 3, "integer", "float", "bits"), e.option(a, 4, "unsigned", "signed") == 1, e.option(a, 5, "big", "little") == 1
+	form := e.option(a, 3, "integer", "float", "bits")
+	signed, little := e.option(a, 4, "unsigned", "signed") == 1, e.option(a, 5, "big", "little") == 1
 	if form == asBytes && n%8 == 0 && e.spend(int(n)) {
 		out := e.open()
 		for i := int64(0); i < n; i += 8 {

@@ -40,23 +40,31 @@ func endOfNumber[T string | []byte](s T, i int) int {
 	return end
 }
 
+// withDigits returns an integer with more digits behind it.
+func withDigits(n int64, digits []byte) int64 {
+	for _, c := range digits {
+		n = 10*n + int64(c-'0')
+	}
+	return n
+}
+
 // number returns the value of a well-formed number. One beyond the range of floats is infinite.
 func (e *Evaluator) number(b []byte) value {
-	const alwaysFit = 18 // digits
-	digits := b
-	if b[0] == '-' || b[0] == '+' {
+	const alwaysFit, shortDecimal = 18, 16 // the digits of an integer, and 15 digits with a point
+	sign, digits := int64(1), b
+	if b[0] == '-' {
+		sign, digits = -1, b[1:]
+	} else if b[0] == '+' {
 		digits = b[1:]
 	}
 	end := endOfDigits(digits, 0)
 	if end == len(digits) && end <= alwaysFit {
-		var n int64
-		for _, c := range digits {
-			n = 10*n + int64(c-'0')
-		}
-		if b[0] == '-' {
-			n = -n
-		}
-		return integerOf(n)
+		return integerOf(sign * withDigits(0, digits))
+	}
+	if len(digits) <= shortDecimal && digits[end] == '.' && endOfDigits(digits, end+1) == len(digits) {
+		// Both sides of the division are exact, so its result is the nearest float.
+		f := float64(withDigits(withDigits(0, digits[:end]), digits[end+1:])) / math.Pow10(len(digits)-end-1)
+		return floatOf(float64(sign) * f)
 	}
 	if end == len(digits) && end <= MaxDigits {
 		n, _ := new(big.Int).SetString(string(b), 10)
@@ -74,17 +82,17 @@ func (e *Evaluator) toNumber(v value) value {
 	if v.isNumber() {
 		return v
 	}
-	if v.kind != text || len(v.b) == 0 || !e.spend(len(v.b)) {
+	if v.kind != text || len(v.bytes()) == 0 || !e.spend(len(v.bytes())) {
 		return value{}
 	}
 	start := 0
-	if v.b[0] == '-' || v.b[0] == '+' {
+	if v.bytes()[0] == '-' || v.bytes()[0] == '+' {
 		start++
 	}
-	if start == len(v.b) || endOfNumber(v.b, start) != len(v.b) {
+	if start == len(v.bytes()) || endOfNumber(v.bytes(), start) != len(v.bytes()) {
 		return value{}
 	}
-	if v = e.number(v.b); v.kind == float && math.IsInf(v.float(), 0) {
+	if v = e.number(v.bytes()); v.kind == float && math.IsInf(v.float(), 0) {
 		return value{}
 	}
 	return v
@@ -106,7 +114,7 @@ func (v value) float() float64 {
 func (v value) big() *big.Int {
 	n := big.NewInt(v.n)
 	if v.kind == large {
-		n.SetString(string(v.b), 10)
+		n.SetString(string(v.bytes()), 10)
 	}
 	return n
 }
@@ -120,7 +128,7 @@ func (e *Evaluator) whole(n *big.Int) value {
 	if len(bytes.TrimPrefix(digits, []byte("-"))) > MaxDigits {
 		return e.wrong("the result has more than %d digits", MaxDigits)
 	}
-	return value{kind: large, b: digits}
+	return bytesOf(large, digits)
 }
 
 // finite returns the value of a float that JSON can hold.

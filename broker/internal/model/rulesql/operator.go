@@ -84,8 +84,10 @@ func compareTerms(e *Evaluator, o outcome, a, b value) value {
 		}
 		return o.has(e.compareNumbers(a, b))
 	case (isWord(a) || a.kind == text) && (isWord(b) || b.kind == text):
-		e.spend(min(len(a.b), len(b.b)))
-		return o.has(bytes.Compare(e.toText(a).b, e.toText(b).b))
+		if !e.spend(min(len(a.bytes()), len(b.bytes()))) {
+			return value{}
+		}
+		return o.has(bytes.Compare(e.toText(a).bytes(), e.toText(b).bytes()))
 	case a.kind != b.kind:
 		return o.has(cmp.Compare(a.kind, b.kind))
 	case o.isEquality():
@@ -95,11 +97,11 @@ func compareTerms(e *Evaluator, o outcome, a, b value) value {
 }
 
 func matchesFilter(e *Evaluator, name, filter value) value {
-	if name.kind != text || filter.kind != text || !e.spend(callWork+len(name.b)+len(filter.b)) {
+	if name.kind != text || filter.kind != text || !e.spend(callWork+len(name.bytes())+len(filter.bytes())) {
 		return booleanOf(false)
 	}
-	f := string(filter.b)
-	return booleanOf(topic.CheckFilter(f, 0) == nil && topic.Match(f, string(name.b)))
+	f := string(filter.bytes())
+	return booleanOf(topic.CheckFilter(f, 0) == nil && topic.Match(f, string(name.bytes())))
 }
 
 func logic(combine func(a, b bool) bool) func(*Evaluator, value, value) value {

@@ -97,22 +97,22 @@ func (e *Evaluator) searchWork(b []byte) int {
 }
 
 func matches(e *Evaluator, a []value) value {
-	return booleanOf(e.spend(e.searchWork(a[0].b)) && e.pattern.Match(a[0].b))
+	return booleanOf(e.spend(e.searchWork(a[0].bytes())) && e.pattern.Match(a[0].bytes()))
 }
 
 func firstMatch(e *Evaluator, a []value) value {
-	if !e.spend(e.searchWork(a[0].b)) {
+	if !e.spend(e.searchWork(a[0].bytes())) {
 		return value{}
 	}
-	return textOf(e.pattern.Find(a[0].b))
+	return textOf(e.pattern.Find(a[0].bytes()))
 }
 
 func groups(e *Evaluator, a []value) value {
-	if !e.spend(e.searchWork(a[0].b)) {
+	if !e.spend(e.searchWork(a[0].bytes())) {
 		return value{}
 	}
 	out := e.begin('[')
-	for i, group := range e.pattern.FindSubmatch(a[0].b) {
+	for i, group := range e.pattern.FindSubmatch(a[0].bytes()) {
 		if i > 0 {
 			out = e.add(out, textOf(group))
 		}
@@ -122,7 +122,7 @@ func groups(e *Evaluator, a []value) value {
 
 // replaceMatches pays for a search of the whole text for each match, because each search may read to the end.
 func replaceMatches(e *Evaluator, a []value) value {
-	b, replacement := a[0].b, a[2].b
+	b, replacement := a[0].bytes(), a[2].bytes()
 	work := e.searchWork(b) + len(replacement)
 	if !e.spend(work) {
 		return value{}

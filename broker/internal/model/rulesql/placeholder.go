@@ -100,11 +100,11 @@ func (e *Evaluator) forTemplate(v value) template.Value {
 	case v.kind != text:
 		return template.Value{Text: e.output(e.json(v)), Kind: template.Encoded}
 	case v.origin == ownTopic:
-		return template.Value{Text: v.b, Kind: template.OwnTopic}
+		return template.Value{Text: v.bytes(), Kind: template.OwnTopic}
 	case v.origin == encoded, v.origin == ownPayload && e.payloadIsJSON():
-		return template.Value{Text: v.b, Kind: template.Encoded}
+		return template.Value{Text: v.bytes(), Kind: template.Encoded}
 	}
-	return template.Value{Text: v.b, Kind: template.Plain}
+	return template.Value{Text: v.bytes(), Kind: template.Plain}
 }
 
 // payloadIsJSON cannot fail: a payload that is too large or too deep to read is still a string.

@@ -34,7 +34,7 @@ func (e *Evaluator) publishProperties() value {
 	byName := e.takeObject(base)
 	pairs := e.userProperties(all, func(out []byte, p packet.Value) []byte { return e.addEntry(out, p.Name, textOf(p.Text)) })
 	out := e.addMember(e.begin('{'), []byte("User-Property"), byName)
-	if len(pairs.b) > len("[]") {
+	if len(pairs.bytes()) > len("[]") {
 		out = e.addMember(out, []byte("User-Property-Pairs"), pairs)
 	}
 	for id, p := range all.All() {
@@ -63,12 +63,12 @@ func getUserProperties(e *Evaluator, a []value) value {
 	found := e.userProperties(e.properties(), func(out []byte, p packet.Value) []byte {
 		if len(a) == 0 {
 			return closeInner(e.addMember(append(out, '{'), p.Name, textOf(p.Text)))
-		} else if bytes.Equal(p.Name, a[0].b) {
+		} else if bytes.Equal(p.Name, a[0].bytes()) {
 			return e.add(out, textOf(p.Text))
 		}
 		return out
 	})
-	if len(found.b) <= len("[]") {
+	if len(found.bytes()) <= len("[]") {
 		return value{}
 	}
 	return found
@@ -77,12 +77,12 @@ func getUserProperties(e *Evaluator, a []value) value {
 func getMQTTProperty(e *Evaluator, a []value) value {
 	all := e.properties()
 	var id packet.PropertyID
-	switch strings.ToLower(strings.ReplaceAll(string(a[0].b), "_", "")) {
+	switch strings.ToLower(strings.ReplaceAll(string(a[0].bytes()), "_", "")) {
 	case "formatindicator", "payloadformatindicator":
 		if all.Number(packet.PayloadFormat, 0) == 1 {
-			return e.text("UTF8_DATA")
+			return stringOf("UTF8_DATA")
 		}
-		return e.text("UNSPECIFIED_BYTES")
+		return stringOf("UNSPECIFIED_BYTES")
 	case "contenttype":
 		id = packet.ContentType
 	case "responsetopic":

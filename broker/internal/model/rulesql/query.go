@@ -95,7 +95,9 @@ func (e *Evaluator) putMembers(base int, v value) {
 
 // find returns the last of some columns that has a name; nil if there is none.
 func (e *Evaluator) find(base, end int, name []byte) *column {
-	e.spend((end - base) * (1 + len(name)/stepWork))
+	if !e.spend((end - base) * (1 + len(name)/stepWork)) {
+		return nil
+	}
 	for i := end - 1; i >= base; i-- {
 		if bytes.Equal(e.columns[i].name, name) {
 			return &e.columns[i]

@@ -17,13 +17,13 @@ var blank = []byte(" ")
 func byteCount(b []byte) int { return len(b) }
 
 func measure(size func([]byte) int) function {
-	return function{"s", func(_ *Evaluator, a []value) value { return countOf(size(a[0].b)) }}
+	return function{"s", func(_ *Evaluator, a []value) value { return countOf(size(a[0].bytes())) }}
 }
 
 func mapping(change func(rune) rune) function {
 	return function{"s", func(e *Evaluator, a []value) value {
 		out := e.open()
-		for _, r := range string(a[0].b) {
+		for _, r := range string(a[0].bytes()) {
 			out = utf8.AppendRune(out, change(r))
 		}
 		return textOf(e.close(out))
@@ -31,7 +31,7 @@ func mapping(change func(rune) rune) function {
 }
 
 func trimming(trim func([]byte, func(rune) bool) []byte) function {
-	return function{"s", func(_ *Evaluator, a []value) value { return textOf(trim(a[0].b, unicode.IsSpace)) }}
+	return function{"s", func(_ *Evaluator, a []value) value { return textOf(trim(a[0].bytes(), unicode.IsSpace)) }}
 }
 
 // extend appends bytes if they may still be made.
@@ -51,7 +51,7 @@ func (e *Evaluator) join(values ...value) value {
 	}
 	out := e.open()
 	for _, v := range values {
-		out = e.extend(out, v.b)
+		out = e.extend(out, v.bytes())
 	}
 	return textOf(e.close(out))
 }
@@ -93,10 +93,10 @@ func joinToString(e *Evaluator, a []value) value {
 }
 
 func firstCode(e *Evaluator, a []value) value {
-	if len(a[0].b) == 0 {
+	if len(a[0].bytes()) == 0 {
 		return e.wrong("the string is empty")
 	}
-	return integerOf(int64(a[0].b[0]))
+	return integerOf(int64(a[0].bytes()[0]))
 }
 
 func character(e *Evaluator, a []value) value {
@@ -108,7 +108,7 @@ func character(e *Evaluator, a []value) value {
 
 func reverse(e *Evaluator, a []value) value {
 	out := e.open()
-	for b := a[0].b; len(b) > 0; {
+	for b := a[0].bytes(); len(b) > 0; {
 		_, size := utf8.DecodeLastRune(b)
 		out, b = append(out, b[len(b)-size:]...), b[:len(b)-size]
 	}
@@ -139,7 +139,7 @@ func substr(e *Evaluator, a []value) value {
 	if a[1].n < 0 || n < 0 {
 		return e.wrong("the start and the length must not be negative")
 	}
-	return characters(a[0].b, a[1].n, n)
+	return characters(a[0].bytes(), a[1].n, n)
 }
 
 // substring takes a start and an end.
@@ -148,7 +148,7 @@ func substring(_ *Evaluator, a []value) value {
 	if len(a) == 3 {
 		to = max(a[2].n, 0)
 	}
-	return characters(a[0].b, from, to-from)
+	return characters(a[0].bytes(), from, to-from)
 }
 
 // search returns the index of the first or the last occurrence of a part, or -1.
@@ -165,16 +165,16 @@ func (e *Evaluator) search(b, part []byte, last bool) int {
 }
 
 func indexOf(e *Evaluator, a []value) value {
-	i := e.search(a[0].b, a[1].b, false)
+	i := e.search(a[0].bytes(), a[1].bytes(), false)
 	if i < 0 {
 		return countOf(-1)
 	}
-	return countOf(utf8.RuneCount(a[0].b[:i]))
+	return countOf(utf8.RuneCount(a[0].bytes()[:i]))
 }
 
 func find(e *Evaluator, a []value) value {
-	if i := e.search(a[0].b, a[1].b, e.option(a, 2, "leading", "trailing") == 1); i >= 0 {
-		return textOf(a[0].b[i:])
+	if i := e.search(a[0].bytes(), a[1].bytes(), e.option(a, 2, "leading", "trailing") == 1); i >= 0 {
+		return textOf(a[0].bytes()[i:])
 	}
 	return textOf(nil)
 }
@@ -202,9 +202,9 @@ func (e *Evaluator) pieces(b, separator []byte, where int, visit func(piece []by
 func replace(e *Evaluator, a []value) value {
 	where := e.option(a, 3, "all", "leading", "trailing")
 	out := e.open()
-	e.pieces(a[0].b, a[1].b, where, func(piece []byte, last bool) {
+	e.pieces(a[0].bytes(), a[1].bytes(), where, func(piece []byte, last bool) {
 		if out = e.extend(out, piece); !last {
-			out = e.extend(out, a[2].b)
+			out = e.extend(out, a[2].bytes())
 		}
 	})
 	return textOf(e.close(out))
@@ -213,7 +213,7 @@ func replace(e *Evaluator, a []value) value {
 func split(e *Evaluator, a []value) value {
 	option := e.option(a, 2, "all", "leading", "trailing", "notrim", "leading_notrim", "trailing_notrim")
 	out := e.begin('[')
-	e.pieces(a[0].b, a[1].b, option%3, func(piece []byte, _ bool) {
+	e.pieces(a[0].bytes(), a[1].bytes(), option%3, func(piece []byte, _ bool) {
 		if len(piece) > 0 || option >= 3 {
 			out = e.add(out, textOf(piece))
 		}
@@ -223,11 +223,12 @@ func split(e *Evaluator, a []value) value {
 
 func tokens(e *Evaluator, a []value) value {
 	lines := len(a) == 3 && e.option(a, 2, "nocrlf") == 0
-	if !e.spend(len(a[0].b) * (readWork + len(a[1].b)/stepWork)) {
+	if !e.spend(len(a[0].bytes()) * (readWork + len(a[1].bytes())/stepWork)) {
 		return value{}
 	}
 	out := e.begin('[')
-	for piece := range bytes.FieldsFuncSeq(a[0].b, func(r rune) bool { return bytes.ContainsRune(a[1].b, r) || lines && (r == '\r' || r == '\n') }) {
+	separates := func(r rune) bool { return bytes.ContainsRune(a[1].bytes(), r) || lines && (r == '\r' || r == '\n') }
+	for piece := range bytes.FieldsFuncSeq(a[0].bytes(), separates) {
 		out = e.add(out, textOf(piece))
 	}
 	return e.end(out)
@@ -248,20 +249,22 @@ func (e *Evaluator) padded(b, filler []byte, before, behind int64) value {
 }
 
 func pad(e *Evaluator, a []value) value {
-	filler, missing := blank, max(a[1].n, 0)-int64(utf8.RuneCount(a[0].b))
+	filler, missing := blank, max(a[1].n, 0)-int64(utf8.RuneCount(a[0].bytes()))
 	if len(a) == 4 {
-		filler = a[3].b
+		filler = a[3].bytes()
 	}
 	before := [...]int64{0, missing, missing / 2}[e.option(a, 2, "trailing", "leading", "both")]
-	return e.padded(a[0].b, filler, before, missing-before)
+	return e.padded(a[0].bytes(), filler, before, missing-before)
 }
 
-var cEscapes = [256]byte{'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', 'v': '\v', 'a': '\a', '\'': '\'', '"': '"', '?': '?', '\\': '\\'}
+var cEscapes = [256]byte{
+	'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', 'v': '\v', 'a': '\a', '\'': '\'', '"': '"', '?': '?', '\\': '\\',
+}
 
 // unescape reads the escapes of C.
 func unescape(e *Evaluator, a []value) value {
 	out := e.open()
-	for b := a[0].b; len(b) > 0; {
+	for b := a[0].bytes(); len(b) > 0; {
 		switch {
 		case b[0] != '\\':
 			out, b = append(out, b[0]), b[1:]
@@ -283,7 +286,7 @@ func unescape(e *Evaluator, a []value) value {
 
 // sprintf knows the plain control sequences of Erlang's formats, and a precision for floats.
 func sprintf(e *Evaluator, a []value) value {
-	format, arguments, base := a[0].b, a[1:], len(e.stack)
+	format, arguments, base := a[0].bytes(), a[1:], len(e.stack)
 	for e.err == nil {
 		literal, rest, found := bytes.Cut(format, []byte("~"))
 		if e.push(textOf(literal)); !found {
@@ -300,7 +303,7 @@ func sprintf(e *Evaluator, a []value) value {
 		case rest[0] == '~':
 			e.push(textOf(rest[:1]))
 		case rest[0] == 'n':
-			e.push(e.text("\n"))
+			e.push(stringOf("\n"))
 		case len(arguments) == 0:
 			return e.wrong("the format needs more arguments")
 		default:

@@ -54,7 +54,7 @@ func unixToRFC3339(e *Evaluator, a []value) value {
 }
 
 func rfc3339ToUnix(e *Evaluator, a []value) value {
-	t, err := time.Parse(time.RFC3339, string(a[0].b))
+	t, err := time.Parse(time.RFC3339, string(a[0].bytes()))
 	if err != nil {
 		return e.wrong("the string is no time of RFC 3339")
 	}
@@ -70,7 +70,7 @@ func offsetSeconds(e *Evaluator, a []value) value {
 	case v.is("local"):
 		return integerOf(0)
 	case v.kind == text:
-		if seconds, rest, ok := cutOffset(v.b); ok && len(rest) == 0 {
+		if seconds, rest, ok := cutOffset(v.bytes()); ok && len(rest) == 0 {
 			return countOf(seconds)
 		}
 	}
@@ -89,7 +89,7 @@ func formatDate(e *Evaluator, a []value) value {
 	if !ok {
 		return value{}
 	}
-	return e.writeTime(t.In(zone), e.percentLayout(a[2].b))
+	return e.writeTime(t.In(zone), e.percentLayout(a[2].bytes()))
 }
 
 func dateToUnix(e *Evaluator, a []value) value {
@@ -97,7 +97,7 @@ func dateToUnix(e *Evaluator, a []value) value {
 	if len(a) == 4 {
 		zone = e.fixedZone(a[1:])
 	}
-	if t, ok := e.readTime(a[len(a)-1].b, e.percentLayout(a[len(a)-2].b), zone); ok {
+	if t, ok := e.readTime(a[len(a)-1].bytes(), e.percentLayout(a[len(a)-2].bytes()), zone); ok {
 		return e.count(t, e.unit(a, 0))
 	}
 	return e.wrong("the string does not fit the format")
@@ -107,16 +107,16 @@ func dateToUnix(e *Evaluator, a []value) value {
 func formatTime(e *Evaluator, a []value) value {
 	zone, rest := time.UTC, []byte(nil)
 	if len(a) == 3 {
-		zone, rest = e.cutZone(a[2].b)
+		zone, rest = e.cutZone(a[2].bytes())
 	}
 	if t, ok := e.instant(a[1].n, 3); ok && zone != nil && len(rest) == 0 {
-		return e.writeTime(t.In(zone), e.letterLayout(a[0].b))
+		return e.writeTime(t.In(zone), e.letterLayout(a[0].bytes()))
 	}
 	return value{}
 }
 
 func timeToEpoch(e *Evaluator, a []value) value {
-	if t, ok := e.readTime(a[0].b, e.letterLayout(a[1].b), time.UTC); ok {
+	if t, ok := e.readTime(a[0].bytes(), e.letterLayout(a[1].bytes()), time.UTC); ok {
 		return integerOf(t.UnixMilli())
 	}
 	return value{}

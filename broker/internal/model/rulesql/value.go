@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"strconv"
+	"unsafe"
 )
 
 // A kind is the type of a value. The order is that of the Message grammar's comparisons.
@@ -40,26 +41,49 @@ const (
 )
 
 // A value is the result of an expression. The zero value is undefined.
+//
+// It has four fields in four words at most, because the compiler keeps only such structs in registers. With a slice in it, BenchmarkRule
+// takes half as long again.
 type value struct {
-	// b has the bytes of a string, which need not be UTF-8; the compact JSON of an array or an object; the digits of a large integer; and
-	// the text of a number that was read from JSON, which therefore passes through unchanged.
-	b []byte
 	// n is an integer, the bits of a float, or 1 for true.
-	n      int64
+	n    int64
+	data *byte
+	size uint32
+	tag
+}
+
+type tag struct {
 	kind   kind
 	origin origin
 }
 
-func textOf(b []byte) value   { return value{kind: text, b: b} }
-func integerOf(n int64) value { return value{kind: integer, n: n} }
-func countOf(n int) value     { return integerOf(int64(n)) }
-func floatOf(f float64) value { return value{kind: float, n: int64(math.Float64bits(f))} }
+// bytes returns the bytes of a string, which need not be UTF-8; the compact JSON of an array or an object; the digits of a large integer;
+// and the text of a number that was read from JSON, which therefore passes through unchanged. Nobody may change them.
+func (v value) bytes() []byte { return unsafe.Slice(v.data, v.size) }
+
+func (v value) withBytes(b []byte) value {
+	v.data, v.size = unsafe.SliceData(b), uint32(len(b))
+	return v
+}
+
+func (v value) from(o origin) value {
+	v.origin = o
+	return v
+}
+
+func valueOf(k kind, n int64) value  { return value{n: n, tag: tag{kind: k}} }
+func bytesOf(k kind, b []byte) value { return valueOf(k, 0).withBytes(b) }
+func textOf(b []byte) value          { return bytesOf(text, b) }
+func stringOf(s string) value        { return textOf(unsafe.Slice(unsafe.StringData(s), len(s))) }
+func integerOf(n int64) value        { return valueOf(integer, n) }
+func countOf(n int) value            { return integerOf(int64(n)) }
+func floatOf(f float64) value        { return valueOf(float, int64(math.Float64bits(f))) }
 
 func booleanOf(b bool) value {
 	if b {
-		return value{kind: boolean, n: 1}
+		return valueOf(boolean, 1)
 	}
-	return value{kind: boolean}
+	return valueOf(boolean, 0)
 }
 
 func (v value) isWhole() bool  { return v.kind == integer || v.kind == large }
@@ -68,15 +92,15 @@ func (v value) isTrue() bool   { return v.kind == boolean && v.n == 1 }
 func (v value) isAbsent() bool { return v.kind == undefined || v.kind == null }
 
 // is reports whether the value is a certain string.
-func (v value) is(s string) bool { return v.kind == text && string(v.b) == s }
+func (v value) is(s string) bool { return v.kind == text && string(v.bytes()) == s }
 
 // appendJSON appends a value as JSON. Undefined is the string of that name, as in EMQX; the Payload grammar omits it beforehand.
 func (e *Evaluator) appendJSON(dst []byte, v value) []byte {
 	switch {
 	case v.kind == text:
-		return appendQuoted(dst, v.b)
-	case v.b != nil:
-		return append(dst, v.b...)
+		return appendQuoted(dst, v.bytes())
+	case v.bytes() != nil:
+		return append(dst, v.bytes()...)
 	case v.kind == integer:
 		return strconv.AppendInt(dst, v.n, 10)
 	case v.kind == float:
@@ -92,8 +116,8 @@ func (e *Evaluator) appendJSON(dst []byte, v value) []byte {
 
 // json returns a value as JSON.
 func (e *Evaluator) json(v value) []byte {
-	if v.kind != text && v.b != nil {
-		return v.b
+	if v.kind != text && v.bytes() != nil {
+		return v.bytes()
 	}
 	return e.close(e.appendJSON(e.open(), v))
 }
@@ -123,8 +147,8 @@ func (e *Evaluator) toBoolean(v value) value {
 	switch {
 	case v.kind == boolean:
 		return v
-	case e.grammar == Payload && v.kind == text && (bytes.EqualFold(v.b, []byte("true")) || bytes.EqualFold(v.b, []byte("false"))):
-		return booleanOf(len(v.b) == len("true"))
+	case e.grammar == Payload && v.kind == text && (bytes.EqualFold(v.bytes(), []byte("true")) || bytes.EqualFold(v.bytes(), []byte("false"))):
+		return booleanOf(len(v.bytes()) == len("true"))
 	}
 	return value{}
 }
@@ -132,13 +156,13 @@ func (e *Evaluator) toBoolean(v value) value {
 // equal compares two values without converting them. The order of an object's members does not count.
 func (e *Evaluator) equal(a, b value) bool {
 	switch {
-	case !e.spend(stepWork + min(len(a.b), len(b.b))):
+	case !e.spend(stepWork + min(len(a.bytes()), len(b.bytes()))):
 		return false
 	case a.isNumber() && b.isNumber():
 		return e.compareNumbers(a, b) == 0
 	case a.kind != b.kind:
 		return false
-	case bytes.Equal(a.b, b.b):
+	case bytes.Equal(a.bytes(), b.bytes()):
 		return a.n == b.n
 	case a.kind == array:
 		return e.equalElements(a, b)

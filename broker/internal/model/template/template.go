@@ -57,9 +57,12 @@ func Parse(text string, syntax Syntax, secrets map[string]string) (*Template, er
 	return parse(text, syntax, secrets, func(rest string) int { return strings.IndexByte(rest, '}') }, linkField)
 }
 
+// A Meaning returns the field for the text of a placeholder. Its error continues a sentence about the placeholder.
+type Meaning func(placeholder string) (Field, error)
+
 // ParseWith parses a text whose placeholders, apart from the secrets, mean what the caller says. They may contain quoted text and pairs
-// of braces. An error of meaning continues a sentence about the placeholder.
-func ParseWith(text string, syntax Syntax, secrets map[string]string, meaning func(placeholder string) (Field, error)) (*Template, error) {
+// of braces.
+func ParseWith(text string, syntax Syntax, secrets map[string]string, meaning Meaning) (*Template, error) {
 	return parse(text, syntax, secrets, closingBrace, meaning)
 }
 
@@ -97,7 +100,7 @@ func closingBrace(text string) int {
 	return -1
 }
 
-func parse(text string, syntax Syntax, secrets map[string]string, end func(string) int, meaning func(string) (Field, error)) (*Template, error) {
+func parse(text string, syntax Syntax, secrets map[string]string, end func(string) int, meaning Meaning) (*Template, error) {
 	t, err := split(text, end, func(placeholder string) (Field, error) {
 		if name, ok := strings.CutPrefix(placeholder, "secret."); ok && name != "" {
 			return secretField(name, secrets)
@@ -115,7 +118,7 @@ func parse(text string, syntax Syntax, secrets map[string]string, end func(strin
 }
 
 // split cuts a text into its parts. The function end finds the brace that closes a placeholder.
-func split(text string, end func(string) int, meaning func(string) (Field, error)) (*Template, error) {
+func split(text string, end func(string) int, meaning Meaning) (*Template, error) {
 	t := new(Template)
 	var literal strings.Builder
 	for rest := text; rest != ""; {
