@@ -52,9 +52,10 @@ func withDigits(n int64, digits []byte) int64 {
 func (e *Evaluator) number(b []byte) value {
 	const alwaysFit, shortDecimal = 18, 16 // the digits of an integer, and 15 digits with a point
 	sign, digits := int64(1), b
-	if b[0] == '-' {
+	switch b[0] {
+	case '-':
 		sign, digits = -1, b[1:]
-	} else if b[0] == '+' {
+	case '+':
 		digits = b[1:]
 	}
 	end := endOfDigits(digits, 0)
@@ -73,7 +74,7 @@ func (e *Evaluator) number(b []byte) value {
 	if len(digits) > alwaysFit || bytes.IndexByte(digits, 'e') >= 0 || bytes.IndexByte(digits, 'E') >= 0 {
 		e.spend(longFloatWork)
 	}
-	f, _ := strconv.ParseFloat(string(b), 64) //nolint:errcheck // out of range is infinite
+	f, _ := strconv.ParseFloat(string(b), 64) // out of range is infinite
 	return floatOf(f)
 }
 

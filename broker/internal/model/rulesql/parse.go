@@ -153,7 +153,7 @@ func (p *parser) from(s *Statement) {
 	}
 	t := p.next()
 	root, _, _ := strings.Cut(t.text, "/")
-	subscription, _, _ := topic.Parse(t.text) //nolint:errcheck // only plain filters pass, and they have no error
+	subscription, _, _ := topic.Parse(t.text) // only plain filters pass, and they have no error
 	switch event, err := eventSources[t.text], topic.CheckFilter(t.text, 0); {
 	case event != "":
 		s.events = appendNew(s.events, event)

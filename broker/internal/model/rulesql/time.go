@@ -134,7 +134,7 @@ func cutOffset(b []byte) (seconds int, rest []byte, ok bool) {
 		return 0, b, false
 	}
 	for _, digits := range match[2:] {
-		n, _ := strconv.Atoi(string(digits)) //nolint:errcheck // a part that is absent is 0
+		n, _ := strconv.Atoi(string(digits)) // a part that is absent is 0
 		seconds = 60*seconds + n
 	}
 	if string(match[1]) == "-" {
