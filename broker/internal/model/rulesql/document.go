@@ -81,7 +81,7 @@ func (e *Evaluator) unquote(raw []byte) []byte {
 // rawElements yields the JSON of an array's elements; nothing for another value. The walks of package jsondoc need compact JSON only.
 func (e *Evaluator) rawElements(v value) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		if v.kind != array {
+		if v.kind != array || !e.spend(stepWork) {
 			return
 		}
 		for raw := range jsondoc.Value(v.bytes()).Elements() {
@@ -95,7 +95,7 @@ func (e *Evaluator) rawElements(v value) iter.Seq[[]byte] {
 // rawMembers yields the names of an object's members and the JSON of their values; nothing for another value.
 func (e *Evaluator) rawMembers(v value) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, raw []byte) bool) {
-		if v.kind != dictionary {
+		if v.kind != dictionary || !e.spend(stepWork) {
 			return
 		}
 		for name, raw := range jsondoc.Value(v.bytes()).Members() {

@@ -172,7 +172,7 @@ func firstThat(usable func(value) bool) function {
 // topicLevel returns the topic, or its level with a number from 1.
 func topicLevel(e *Evaluator, a []value) value {
 	name := e.topic()
-	if len(a) == 0 || name.kind == undefined {
+	if !e.spend(len(e.in.Topic)) || len(a) == 0 || name.kind == undefined {
 		return name
 	}
 	n := a[0].n

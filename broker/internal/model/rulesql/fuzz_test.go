@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -99,4 +102,40 @@ func FuzzStatement(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Mutations seldom bring a function together with arguments at the edges of their types, so this test does.
+func TestFunctionsSurviveOddArguments(t *testing.T) {
+	numbers := []string{"0", "1", "-1", "7", "64", "9223372036854775807", "-9223372036854775808", "1" + strings.Repeat("0", 99), "-0.5", "1e308"}
+	texts := strings.Fields(`'' 'a' 'é.é' '~' '~.2' '~t' '%' '%::' '%Y%N' '\\' '\x' '$9' '()|' '-' '1e999' 'second' 'Z' 'both' 'float' ` +
+		`'base64' 'yyyyMMMdSSSSSSSSSSaz' '''' payload`)
+	others := []string{"[]", "[[], {}, null, '']", "{}", "{'a': {'a': 1}}", "null", "true", "missing"}
+	pools := map[rune][]string{'n': numbers, 'w': numbers, 'i': numbers, 's': texts, 'r': texts, 'a': others[:2], 'o': others[2:4]}
+	all, random, in := slices.Concat(numbers, texts, others), rand.New(rand.NewPCG(1, 2)), sampleInput()
+	in.Payload = []byte(`{"payload":"\u0000é"}`)
+	var e Evaluator
+	for g, table := range functions {
+		for _, name := range slices.Sorted(maps.Keys(table)) {
+			for signature := range strings.SplitSeq(table[name].signatures, "|") {
+				for range 20 * len(signature) {
+					var arguments []string
+					for _, letter := range signature {
+						pool := pools[letter]
+						if pool == nil || random.IntN(10) == 0 {
+							pool = all
+						}
+						arguments = append(arguments, pool[random.IntN(len(pool))])
+					}
+					sql := "SELECT " + name + "(" + strings.Join(arguments, ", ") + ") AS v"
+					s, err := Parse(sql, Grammar(g))
+					if err != nil {
+						continue // a pattern or a scheme
+					}
+					if _, err := e.Run(s, &in); err == nil && !json.Valid(e.Result()) {
+						t.Errorf("%s gives %q", sql, e.Result())
+					}
+				}
+			}
+		}
+	}
 }

@@ -140,7 +140,8 @@ func subbits(e *Evaluator, a []value) value {
 		return bits
 	}
 	const asInteger, asFloat, asBytes = 0, 1, 2
-	form, signed, little := e.option(a, 3, "integer", "float", "bits"), e.option(a, 4, "unsigned", "signed") == 1, e.option(a, 5, "big", "little") == 1
+	form := e.option(a, 3, "integer", "float", "bits")
+	signed, little := e.option(a, 4, "unsigned", "signed") == 1, e.option(a, 5, "big", "little") == 1
 	if form == asBytes && n%8 == 0 && e.spend(int(n)) {
 		out := e.open()
 		for i := int64(0); i < n; i += 8 {

@@ -84,7 +84,9 @@ func compareTerms(e *Evaluator, o outcome, a, b value) value {
 		}
 		return o.has(e.compareNumbers(a, b))
 	case (isWord(a) || a.kind == text) && (isWord(b) || b.kind == text):
-		e.spend(min(len(a.bytes()), len(b.bytes())))
+		if !e.spend(min(len(a.bytes()), len(b.bytes()))) {
+			return value{}
+		}
 		return o.has(bytes.Compare(e.toText(a).bytes(), e.toText(b).bytes()))
 	case a.kind != b.kind:
 		return o.has(cmp.Compare(a.kind, b.kind))

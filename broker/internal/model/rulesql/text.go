@@ -227,7 +227,8 @@ func tokens(e *Evaluator, a []value) value {
 		return value{}
 	}
 	out := e.begin('[')
-	for piece := range bytes.FieldsFuncSeq(a[0].bytes(), func(r rune) bool { return bytes.ContainsRune(a[1].bytes(), r) || lines && (r == '\r' || r == '\n') }) {
+	separates := func(r rune) bool { return bytes.ContainsRune(a[1].bytes(), r) || lines && (r == '\r' || r == '\n') }
+	for piece := range bytes.FieldsFuncSeq(a[0].bytes(), separates) {
 		out = e.add(out, textOf(piece))
 	}
 	return e.end(out)
@@ -256,7 +257,9 @@ func pad(e *Evaluator, a []value) value {
 	return e.padded(a[0].bytes(), filler, before, missing-before)
 }
 
-var cEscapes = [256]byte{'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', 'v': '\v', 'a': '\a', '\'': '\'', '"': '"', '?': '?', '\\': '\\'}
+var cEscapes = [256]byte{
+	'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', 'v': '\v', 'a': '\a', '\'': '\'', '"': '"', '?': '?', '\\': '\\',
+}
 
 // unescape reads the escapes of C.
 func unescape(e *Evaluator, a []value) value {
