@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"maps"
 	"net"
 	"regexp"
 	"slices"
@@ -10,8 +11,21 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// DialectAWSIoT is the value of Config.Dialect and Fleet.Dialect for the topics and APIs of AWS IoT Core.
-const DialectAWSIoT = "aws-iot"
+// The values of Config.Dialect and Fleet.Dialect for the topics and APIs of other systems.
+const (
+	DialectAWSIoT = "aws-iot" // AWS IoT Core
+)
+
+// dialectListeners has the dialects of fleets, each with the listeners that Config.Dialect adds for it.
+var dialectListeners = map[string][]dialectListener{
+	DialectAWSIoT: {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
+}
+
+type dialectListener struct{ scheme, port string }
+
+func fleetDialects() []string { return slices.Sorted(maps.Keys(dialectListeners)) }
+
+func isFleetDialect(name string) bool { return dialectListeners[name] != nil }
 
 // The schemes of the listeners for devices, which serve MQTT, WebSocket and HTTP on one port.
 const (
@@ -47,11 +61,11 @@ func IsFleetListener(listener string) bool {
 }
 
 // AllFleets returns Fleets with their defaults. Without any, a broker with a listener for devices has one fleet, with Config.Dialect if
-// that is aws-iot.
+// that is a dialect of fleets.
 func (c *Config) AllFleets() []Fleet {
 	all := slices.Clone(c.Fleets)
-	if len(all) == 0 && c.Dialect == DialectAWSIoT {
-		all = []Fleet{{Dialect: DialectAWSIoT}}
+	if len(all) == 0 && isFleetDialect(c.Dialect) {
+		all = []Fleet{{Dialect: c.Dialect}}
 	} else if len(all) == 0 && slices.ContainsFunc(c.Listeners, IsFleetListener) {
 		all = []Fleet{{}}
 	}
@@ -62,31 +76,31 @@ func (c *Config) AllFleets() []Fleet {
 	return all
 }
 
-// withFleetListeners returns the configuration with iots listeners on the ports of the dialect, unless it has a listener for devices. They
+// withFleetListeners returns the configuration with the listeners of the dialect, unless it has a listener for devices. They
 // have the host of the first mqtt or mqtts listener, and replace the listeners on their ports.
 func (c Config) withFleetListeners() Config {
 	if slices.ContainsFunc(c.Listeners, IsFleetListener) {
 		return c
 	}
-	host, before := "127.0.0.1", c.Listeners
+	host, before, added := "127.0.0.1", c.Listeners, dialectListeners[c.Dialect]
 	c.Listeners = nil
 	for _, l := range slices.Backward(before) {
 		u, err := ParseListener(l)
 		if err == nil && (u.Scheme == "mqtt" || u.Scheme == "mqtts") {
 			host = u.Hostname()
 		}
-		if err != nil || u.Port() != FleetMQTTPort && u.Port() != FleetHTTPSPort {
+		if err != nil || !slices.ContainsFunc(added, func(a dialectListener) bool { return a.port == u.Port() }) {
 			c.Listeners = slices.Insert(c.Listeners, 0, l)
 		}
 	}
-	for _, port := range [...]string{FleetMQTTPort, FleetHTTPSPort} {
-		c.Listeners = append(c.Listeners, SecureFleetScheme+"://"+net.JoinHostPort(host, port))
+	for _, a := range added {
+		c.Listeners = append(c.Listeners, a.scheme+"://"+net.JoinHostPort(host, a.port))
 	}
 	return c
 }
 
 // IsFleetTrial reports whether the broker creates what a first device needs. The members of a cluster would each create their own.
-func (c *Config) IsFleetTrial() bool { return c.Dialect == DialectAWSIoT && c.PeerListener() == "" }
+func (c *Config) IsFleetTrial() bool { return isFleetDialect(c.Dialect) && c.PeerListener() == "" }
 
 func (c *Config) generatesCertificateFor(scheme string) bool {
 	return scheme == SecureFleetScheme && c.IsFleetTrial()
@@ -106,7 +120,7 @@ func (c *Config) validateFleets(errs *problems) {
 			}
 		}
 		wrong(hosts[f.VirtualHost], "it is there twice")
-		wrong(f.Dialect != "" && f.Dialect != DialectAWSIoT, "dialect must be %s or empty", DialectAWSIoT)
+		wrong(f.Dialect != "" && !isFleetDialect(f.Dialect), "dialect must be %s or empty", strings.Join(fleetDialects(), ", "))
 		wrong(!regionName.MatchString(f.Region), "%q is no region such as eu-west-1", f.Region)
 		wrong(!accountID.MatchString(f.Account), "account must be 12 digits, in quotes")
 		wrong(len(f.HostNames) == 0 && names[""], "it needs hostNames, since another fleet has none")
@@ -117,8 +131,10 @@ func (c *Config) validateFleets(errs *problems) {
 			names[name] = true
 		}
 	}
-	speaks := func(f Fleet) bool { return f.Dialect == DialectAWSIoT }
-	errs.addIf(c.Dialect == DialectAWSIoT && !slices.ContainsFunc(c.AllFleets(), speaks), "dialect: aws-iot needs a fleet with that dialect, or no fleets at all")
+	speaks := func(f Fleet) bool { return f.Dialect == c.Dialect }
+	if isFleetDialect(c.Dialect) && !slices.ContainsFunc(c.AllFleets(), speaks) {
+		errs.add("dialect: %s needs a fleet with that dialect, or no fleets at all", c.Dialect)
+	}
 }
 
 // DocumentLimit returns DocumentBytes or its default. Default leaves the key unset, since brokers without fleets would refuse it.

@@ -63,10 +63,10 @@ func IsServiceBus(listener string) bool {
 }
 
 // WithDialect returns the configuration with the listeners of its dialect. For servicebus, unless there is an sb or sbs listener, the
-// amqp listeners become sb listeners, and those on port 5672 get a second one on port 5300. For aws-iot, unless there is an iot or
-// iots listener, it adds iots listeners on ports 8883 and 8443.
+// amqp listeners become sb listeners, and those on port 5672 get a second one on port 5300. For a dialect of fleets, unless there is an
+// iot or iots listener, it adds such listeners on the dialect's ports.
 func (c Config) WithDialect() Config {
-	if c.Dialect == DialectAWSIoT {
+	if isFleetDialect(c.Dialect) {
 		return c.withFleetListeners()
 	}
 	if c.Dialect != DialectServiceBus || slices.ContainsFunc(c.Listeners, IsServiceBus) {

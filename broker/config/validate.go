@@ -79,7 +79,7 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.Dialect != "" {
-		oneOf("dialect", c.Dialect, DialectServiceBus, DialectAWSIoT)
+		oneOf("dialect", c.Dialect, append([]string{DialectServiceBus}, fleetDialects()...)...)
 	}
 	oneOf("serviceBus.emulatorKey", c.EmulatorKey(), EmulatorKeyNever, EmulatorKeyLoopback, EmulatorKeyAlways)
 	c.ServiceBus.validate(&errs)

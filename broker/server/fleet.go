@@ -5,11 +5,27 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/awsiot"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 )
+
+// fleetDialects has a row for each dialect that the configuration accepts for a fleet. A row and its functions are in a file of their own.
+var fleetDialects = map[string]fleetDialect{
+	config.DialectAWSIoT: awsIoT,
+}
+
+// A fleetDialect is how a dialect starts, and how a trial of it does.
+type fleetDialect struct {
+	new func(*fleet.Service, config.Fleet) fleet.Dialect
+
+	// hostNames returns further names for the generated certificate. It may be nil.
+	hostNames func(config.Fleet) []string
+	// begin creates the first credentials unless an earlier start has, and returns the variables of client.env.
+	begin func(context.Context, *fleetTrial) (_ []clientVariable, isFirst bool, err error)
+	// hint is a command that works with those variables.
+	hint string
+}
 
 // startFleets starts the registries, documents and jobs of devices, with the dialects of the configured fleets.
 func (s *Server) startFleets(ctx context.Context) error {
@@ -25,8 +41,8 @@ func (s *Server) startFleets(ctx context.Context) error {
 }
 
 func newDialect(fleets *fleet.Service, f config.Fleet) fleet.Dialect {
-	if f.Dialect == config.DialectAWSIoT {
-		return awsiot.New(fleets, f)
+	if d, ok := fleetDialects[f.Dialect]; ok {
+		return d.new(fleets, f)
 	}
 	return &deviceapi.Native{Fleets: fleets, VirtualHost: f.VirtualHost}
 }

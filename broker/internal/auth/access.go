@@ -21,6 +21,7 @@ type Access struct {
 	mqtt       bool          // see OverMQTT
 	presumes   bool          // see Presuming
 	modes      Modes         // see InMode
+	instance   bool          // see IsInstance
 	hasAccount bool          // see Account
 	account    *rate.Limiter // of the user
 	recorder   Recorder
@@ -43,6 +44,9 @@ func (a *Access) VirtualHost() string { return a.host }
 
 // ClientID returns the client id of MQTT; empty for other protocols.
 func (a *Access) ClientID() string { return a.clientID }
+
+// IsInstance reports whether the client id serves only one connection, so that no later one could resume its session.
+func (a *Access) IsInstance() bool { return a.instance }
 
 // Tags returns the user's tags now. A login source for some virtual hosts gives no tag that applies to the others.
 func (a *Access) Tags() []string {

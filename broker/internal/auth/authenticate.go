@@ -28,6 +28,7 @@ type Credentials struct {
 	// VirtualHost is where the peer wants to enter; empty for the admin API, which covers all virtual hosts.
 	VirtualHost string
 	ClientID    string // of MQTT
+	Instance    bool   // a dialect has made the client id up for this connection
 	// PathHost is the virtual host in the path of a request to RabbitMQ's HTTP API. A web service is told of it, and it restricts nothing.
 	PathHost string
 	// Notes is nil unless an administrator checks the credentials.
@@ -88,7 +89,7 @@ func (a *Authority) admit(p Principal, c Credentials) (*Access, error) {
 	if !a.mayBe(p, c.ClientID) {
 		return nil, ErrClientID
 	}
-	access := &Access{authority: a, principal: p, host: c.VirtualHost, clientID: c.ClientID, certified: attributesOf(c.Certificate)}
+	access := &Access{authority: a, principal: p, host: c.VirtualHost, clientID: c.ClientID, instance: c.Instance, certified: attributesOf(c.Certificate)}
 	if err := access.CheckBans(c); err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ type Device struct {
 }
 
 // AuthenticateDevice is Authenticate for a peer that a registry judges. The error of lookUp is ErrCredentials unless the registry has failed.
-// A credential cannot be guessed, so refusals delay no other peer at the address.
+// Certificates and tokens cannot be guessed, so their refusals delay no other peer at the address.
 func (a *Authority) AuthenticateDevice(ctx context.Context, c Credentials, lookUp func(context.Context) (Device, error)) (_ *Access, err error) {
 	defer func() { a.countFailure(err) }()
 	if err := a.bans.check(0, "", c); err != nil {

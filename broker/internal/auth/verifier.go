@@ -32,6 +32,8 @@ type verifier struct {
 	decoy string        // a hash of no password, for users who do not exist
 	done  atomic.Uint64 // verifications
 
+	devices deviceProofs
+
 	width       int // of the gates of an address and of all
 	sources     gates[Source]
 	late, slots gates[struct{}]

@@ -23,8 +23,11 @@ type eventSource struct {
 
 // EventEnabled reports whether events of a kind are published in the virtual host.
 func (v *VirtualHost) EventEnabled(k object.EventKind) bool {
-	_, ofDialect := v.Dialect().(dialect.Presence)
-	return ofDialect || v.hasOwnEvent(k)
+	switch v.Dialect().(type) {
+	case dialect.Presence, dialect.Reporter:
+		return true
+	}
+	return v.hasOwnEvent(k)
 }
 
 // hasOwnEvent is EventEnabled for the topics below $events.
@@ -83,17 +86,29 @@ func (v *VirtualHost) announce(e *events.Event) {
 		v.announcer = v.NewAnnouncer()
 	}
 	defer v.hub.Stats().EventsPublished.Add(1)
-	if d, ok := v.Dialect().(dialect.Presence); ok {
-		if topic, payload := d.Event(e); topic != "" {
-			v.announcer.PublishDurably(topic, payload)
-		}
-		if !v.hasOwnEvent(e.Kind) {
-			return
-		}
+	if v.announceInDialect(e) && !v.hasOwnEvent(e.Kind) {
+		return
 	}
 	payload, err := json.Marshal(e)
 	if err != nil {
 		panic(fmt.Sprintf("event %+v is not plain data: %v", *e, err))
 	}
 	v.announcer.Publish(e.Topic(), string(payload), v.hub.jsonProperties)
+}
+
+// announceInDialect publishes an event in the form of the dialect, and reports whether that has one.
+func (v *VirtualHost) announceInDialect(e *events.Event) bool {
+	switch d := v.Dialect().(type) {
+	case dialect.Presence:
+		if topic, payload := d.Event(e); topic != "" {
+			v.announcer.Send(dialect.Message{Topic: topic, Payload: payload, QoS: 1})
+		}
+	case dialect.Reporter:
+		for _, m := range d.Report(e) {
+			v.announcer.Send(m)
+		}
+	default:
+		return false
+	}
+	return true
 }

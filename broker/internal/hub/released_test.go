@@ -174,7 +174,11 @@ func (b *bench) contents(sessions []string) string {
 		s := newSink()
 		st, present := b.connects(b.access.User(), client, s)
 		synctest.Wait()
-		fmt.Fprintf(&text, "Session %s present %t, subscriptions %v, took packet 7 %t, messages %q\n", client, present, st.Subscriptions(), st.HasPacketID(7), s.bodies)
+		var subs []string
+		for _, sub := range st.Subscriptions() {
+			subs = append(subs, fmt.Sprintf("{%s {%d %t %t %d}}", sub.Filter, sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.SubscriptionID))
+		}
+		fmt.Fprintf(&text, "Session %s present %t, subscriptions %v, took packet 7 %t, messages %q\n", client, present, subs, st.HasPacketID(7), s.bodies)
 		if err := st.Close(b.Context()); err != nil {
 			b.Fatal(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -55,7 +56,7 @@ type Request struct {
 	dialect Dialect
 }
 
-// A Response has a body in JSON.
+// A Response has a body in JSON, unless its header has a Content-Type.
 type Response struct {
 	Status int // zero is 200
 	Header http.Header
@@ -235,10 +236,8 @@ func (r *Request) respond(w http.ResponseWriter, response Response) {
 	status := max(response.Status, http.StatusOK)
 	r.handler.responses[status/100].Add(1)
 	header := w.Header()
-	for name, values := range response.Header {
-		header[name] = values
-	}
 	header.Set("Content-Type", "application/json")
+	maps.Copy(header, response.Header)
 	header.Set("Content-Length", strconv.Itoa(len(response.Body)))
 	header.Set("Cache-Control", "no-store") // a response may have a private key
 	header.Set("X-Content-Type-Options", "nosniff")

@@ -32,8 +32,16 @@ func (r *Request) Publish(levels []string, m message.Message) error {
 	if int64(len(m.Payload)) > h.Limits().MessageBytes {
 		return errcode.Wrapf(errcode.Invalid, ErrTooLarge, "a message can have at most %d bytes", h.Limits().MessageBytes)
 	}
-	if service, _ := r.dialect.Resolve(m.Key); service != nil { // the publisher refuses a reserved topic
-		if err := r.mayPublish(m.Key); err != nil {
+	canonical := m.Key
+	if d, ok := r.dialect.(dialect.Publishing); ok {
+		in, err := d.Inbound(r.Access, m.Key)
+		if err != nil {
+			return err
+		}
+		canonical = in.Topic
+	}
+	if service, _ := r.dialect.Resolve(canonical); service != nil { // the publisher refuses a reserved topic
+		if err := r.mayPublish(canonical); err != nil {
 			return err
 		}
 		return service(r.Context(), &dialect.Request{Access: r.Access, Payload: m.Payload, Respond: func(string, []byte) {}})

@@ -242,8 +242,8 @@ enqueue 7 3 qos 1 closes until 1700000005000 key abc "hello"
 enqueue 9223372036854775811 901 qos 2 retained shared "hello"
 settle 7 [{4 6} {2 2} {9 9}]
 receive 7 [{4 4}]
-session / c 5 map[x/#:{1 true false 0}]
-change / c 9 map[y:{2 false false 0}] without [x/# z]
+session / c 5 map[x/#:{1 true false 0 0}]
+change / c 9 map[y:{2 false false 0 0}] without [x/# z]
 end / c
 retain tenant a/b undecided true
 retain tenant a/b undecided false

@@ -52,13 +52,16 @@ func (s SessionState) Append(dst []byte) []byte {
 		}
 		dst = codec.AppendText(dst, filter)
 		dst = append(dst, o.QoS, flags)
-		dst = binary.AppendUvarint(dst, uint64(o.SubscriptionID))
+		dst = binary.AppendUvarint(dst, uint64(o.Views)<<viewsShift|uint64(o.SubscriptionID))
 	}
 	for _, filter := range s.FormerShares {
 		dst = append(codec.AppendText(dst, filter), 0, flagFormer, 0)
 	}
 	return dst
 }
+
+// viewsShift puts the views of a subscription above its identifier, into bits that versions without views ignore.
+const viewsShift = 32
 
 var errShortSession = errors.New("session record is cut short")
 
@@ -80,6 +83,7 @@ func DecodeSession(src []byte) (s SessionState, rest []byte, err error) {
 			QoS:               qos,
 			NoLocal:           flags&flagNoLocal != 0,
 			RetainAsPublished: flags&flagRetainAsPublished != 0,
+			Views:             uint8(id >> viewsShift),
 			SubscriptionID:    uint32(id),
 		}
 	}

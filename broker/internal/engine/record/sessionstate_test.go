@@ -9,7 +9,7 @@ import (
 
 func exampleSession() SessionState {
 	return SessionState{ClientID: "sensor-1", QueueID: 1<<63 | 5, Subscriptions: map[string]router.Options{
-		"a/+/c": {QoS: 1, NoLocal: true}, "#": {QoS: 2, RetainAsPublished: true, SubscriptionID: 1 << 27},
+		"a/+/c": {QoS: 1, NoLocal: true}, "#": {QoS: 2, RetainAsPublished: true, Views: 0x82, SubscriptionID: 1 << 27},
 	}}
 }
 

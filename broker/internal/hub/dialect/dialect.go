@@ -1,5 +1,7 @@
 // Package dialect has the hooks by which a virtual host speaks another system's conventions. Publishers ask a Dialect when they make a
 // route, and keep the answer with it, so a message to an ordinary topic costs nothing more.
+//
+// The other interfaces are optional. Like those of Dialect, their methods are safe for concurrent use and do not wait.
 package dialect
 
 import (
@@ -22,6 +24,21 @@ type Presence interface {
 	Event(e *events.Event) (topic string, payload []byte)
 }
 
+// A Reporter is a Presence that needs several messages for an event, retained ones, or QoS 0. A dialect is at most one of the two.
+type Reporter interface {
+	// Report returns the messages for an event, in their order.
+	Report(e *events.Event) []Message
+}
+
+// A Message is a message of the broker.
+type Message struct {
+	Topic   string
+	Payload []byte
+	QoS     uint8 // 0 or 1
+	// Retain has it stored as the retained message of its topic, also over a restart. With an empty payload it clears that message.
+	Retain bool
+}
+
 // A Service carries out a request. The client's connection waits meanwhile, and acknowledges the message afterwards. A request that is
 // wrong gets a response; an error means that it has got none, and refuses the message.
 type Service func(ctx context.Context, r *Request) error
@@ -30,6 +47,7 @@ type Service func(ctx context.Context, r *Request) error
 type Request struct {
 	Access  *auth.Access
 	Payload []byte // valid during the call
-	// Respond sends a message to the client's connection alone, if the client may receive the topic. It needs no subscription.
+	// Respond sends a message to the client's connection alone, if the client may receive the topic. It needs no subscription, but
+	// has the views of those that match it.
 	Respond func(topic string, payload []byte)
 }

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
@@ -36,9 +37,9 @@ func (a *Announcer) Publish(topic, payload string, properties []byte) {
 	a.send(message.Message{Key: topic, Properties: properties, Payload: []byte(payload)}, false)
 }
 
-// PublishDurably is Publish with QoS 1, so that sessions keep the event while their clients are away.
-func (a *Announcer) PublishDurably(topic string, payload []byte) {
-	a.send(message.Message{Key: topic, QoS: 1, Durable: true, Payload: payload}, false)
+// Send is Publish for a message of a dialect. With QoS 1, sessions keep it while their clients are away.
+func (a *Announcer) Send(m dialect.Message) {
+	a.send(message.Message{Key: m.Topic, QoS: m.QoS, Durable: m.QoS > 0, Retain: m.Retain, Payload: m.Payload}, false)
 }
 
 func (a *Announcer) send(m message.Message, ownShare bool) {
@@ -47,7 +48,7 @@ func (a *Announcer) send(m message.Message, ownShare bool) {
 	if ownShare {
 		defer r.invalidate() // the router does not notice when a client or a leader moves
 	}
-	if err != nil || len(r.to) == 0 && !r.perMessage {
+	if err != nil || len(r.to) == 0 && !r.perMessage && !m.Retain {
 		return // the exchange does not exist, or has no subscribers
 	}
 	m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, message.MQTT

@@ -21,9 +21,9 @@ import (
 
 // A Route has the destinations of messages with one exchange and key. It belongs to its Publisher.
 type Route struct {
-	// Exchange and Key are interned copies of the requested ones, for use in the message. Topic policies may have renamed the key.
+	// Exchange and Key are interned copies of the requested ones, for use in the message. The dialect and topic policies may have renamed the key.
 	Exchange, Key string
-	// Limits are the limits of topic policies for the key.
+	// Limits are the limits of the dialect and of topic policies for the key.
 	Limits auth.PublishLimits
 	// Delays means that the exchange delays messages whose headers ask for it.
 	Delays bool
@@ -35,9 +35,10 @@ type Route struct {
 	clears     uint64 // clears of the cache when the route was made
 	version    version
 	err        error
-	extraKeys  []string        // further keys
-	meter      *throttle.Meter // rate of the topic policy; nil if it has none
-	perMessage bool            // matched again for each message, by attributes, by rules or at random
+	extraKeys  []string         // further keys
+	meter      *throttle.Meter  // rate of the topic policy; nil if it has none
+	inbound    *dialect.Inbound // nil unless the dialect is dialect.Publishing
+	perMessage bool             // matched again for each message, by attributes, by rules or at random
 	cached     bool
 	unproven   auth.Modes // in which the topic is not known to be allowed; see Permit
 	refused    auth.Modes // the last mode that was refused
@@ -138,7 +139,7 @@ func (p *Publisher) resolve(r *Route, now version) {
 		p.examine(r.source, now)
 	}
 	r.version, r.to = now, r.to[:0]
-	r.unproven, r.refused, r.refusal, r.Service, r.perMessage = 0, 0, nil, nil, false
+	r.unproven, r.refused, r.refusal, r.Service, r.inbound, r.perMessage = 0, 0, nil, nil, nil, false
 	if r.Key, r.err = p.rename(r); r.err != nil {
 		return
 	}
@@ -164,11 +165,11 @@ func (p *Publisher) examine(s *source, now version) {
 	}
 }
 
-// rename returns the topic of a route as topic policies rename it. Keys of AMQP are not renamed.
+// rename returns the topic of a route as the dialect and then topic policies rename it. Keys of AMQP are not renamed.
 func (p *Publisher) rename(r *Route) (string, error) {
-	key := r.asked
-	if p.encoding != message.MQTT || r.source.unrestricted {
-		return key, nil
+	key, err := p.translate(r)
+	if err != nil || p.encoding != message.MQTT || r.source.unrestricted {
+		return key, err
 	}
 	renamed, err := p.access.RenameTopic(key)
 	if maximum := p.host.Node.Configuration().Limits.TopicLevels; err == nil && renamed != key && 1+strings.Count(renamed, "/") > maximum {
@@ -221,6 +222,7 @@ func (p *Publisher) allowed(r *Route) error {
 		return err
 	}
 	r.Limits = p.access.PublishLimits(name)
+	r.limitAsDialect()
 	r.meter = p.rateLimiter.PolicyMeter(&r.Limits)
 	switch {
 	case !r.source.byTopic:

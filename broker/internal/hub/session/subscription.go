@@ -28,6 +28,12 @@ type enforcement struct {
 // Subscriptions returns the client's subscriptions, in the order of their filters.
 func (s *Session) Subscriptions() []state.Subscription { return s.state.List() }
 
+// Subscription returns the subscription with a filter, in force or suspended.
+func (s *Session) Subscription(filter string) (_ state.Subscription, ok bool) {
+	o, ok := s.state.Subscription(filter)
+	return state.Subscription{Filter: filter, Options: o}, ok
+}
+
 // Subscribe adds or replaces subscriptions and returns for each whether one with its filter existed. When it returns,
 // they are in force, and durable if the session is persistent. The caller has checked its Access; filters are valid.
 func (s *Session) Subscribe(ctx context.Context, subs []state.Subscription) (existed []bool, err error) {

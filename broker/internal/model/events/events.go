@@ -29,10 +29,19 @@ type Event struct {
 	// credential. Only dialects publish them.
 	Began      int64  `json:"-"`
 	Credential string `json:"-"`
+	// Link is for dialects too. It is set only for the connections and disconnections of MQTT clients, unless their node was lost.
+	Link *Link `json:"-"`
 	// One of these has details, or none.
 	*Connected
 	*Disconnected
 	*Subscribed
+}
+
+// A Link has the details of a client's socket.
+type Link struct {
+	Local                    string // the broker's address
+	Secure                   bool
+	ReceivedBytes, SentBytes uint64
 }
 
 // Connected has the details of how an MQTT client connected.

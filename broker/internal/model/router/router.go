@@ -27,6 +27,8 @@ type Options struct {
 	NoLocal bool
 	// RetainAsPublished: with the RETAIN flag as the publisher set it.
 	RetainAsPublished bool
+	// Views are the forms in which a dialect shows its messages, with a bit for each; zero is as they are. Only the connection reads it.
+	Views uint8
 	// SubscriptionID comes back with each delivery; zero is none.
 	SubscriptionID uint32
 }
@@ -53,7 +55,7 @@ func (o Options) merge(p Options) Options {
 	if o.SubscriptionID == 0 || p.SubscriptionID != 0 && p.SubscriptionID < o.SubscriptionID {
 		o.SubscriptionID = p.SubscriptionID
 	}
-	o.QoS = max(o.QoS, p.QoS)
+	o.QoS, o.Views = max(o.QoS, p.QoS), 0
 	o.NoLocal = o.NoLocal && p.NoLocal
 	o.RetainAsPublished = o.RetainAsPublished || p.RetainAsPublished
 	return o

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 )
 
@@ -63,6 +64,11 @@ func (c *Conn) Describe() client.Connection {
 		d.TLSVersion, d.TLSCipher = tls.VersionName(s.Version), tls.CipherSuiteName(s.CipherSuite)
 	}
 	return d
+}
+
+// Link returns the details of the socket for an event.
+func (c *Conn) Link() *events.Link {
+	return &events.Link{Local: addressOf(c.In.conn.LocalAddr()), Secure: TLSState(c.In.conn) != nil, ReceivedBytes: c.In.read.Load(), SentBytes: c.Out.BytesWritten()}
 }
 
 // ListChannels returns nothing. The handler of a protocol with channels has its own.

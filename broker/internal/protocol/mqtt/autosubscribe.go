@@ -26,7 +26,7 @@ func (sub subscriber) autoSubscribe() {
 		}
 		was, there := has[s.Filter]
 		w := sub.grant(s, was.SubscriptionID)
-		if there && was == w.Options {
+		if w.Views = was.Views; there && was == w.Options {
 			continue
 		}
 		if refused := cmp.Or(sub.allowed(s)); refused != nil {

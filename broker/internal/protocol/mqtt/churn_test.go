@@ -107,7 +107,7 @@ func TestSelectionChurn(t *testing.T) {
 			Add: func(key int) {
 				sub := hub.Subscription{Filter: strconv.Itoa(key)}
 				sub.SubscriptionID = uint32(key)
-				out.follow([]hub.Subscription{sub})
+				out.follow([]hub.Subscription{sub}, nil)
 			},
 			Remove: func(key int) { out.leave([]string{strconv.Itoa(key)}) },
 			Has: func(key int) bool {

@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -175,6 +176,7 @@ func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Conn
 	if err := l.authenticate(ctx, p, ack); err != nil { // [MQTT5-3.1.4-2]
 		return err
 	}
+	l.adoptClientID(p, ack)
 	err = l.conn.Enter(l.conn.Access, connectBytes(p))
 	if errcode.CodeOf(err) == errcode.TooFast {
 		return &refusal{packet.ConnectionRateExceeded, err}
@@ -221,8 +223,8 @@ func (l *login) connect(ctx context.Context, p *packet.Connect, ack *packet.Conn
 		why := fmt.Errorf("subscriptions are %s, since the user may not have them: %s", fate, strings.Join(denied, ", "))
 		ack.Properties = append(ack.Properties, l.conn.fitting(l.conn.reasonText(why, true), len(ack.Properties))...)
 	}
-	if l.conn.version == packet.V5 {
-		l.conn.outgoing.follow(l.conn.session.Subscriptions())
+	if l.conn.mayFollow() {
+		l.conn.follow(l.conn.session.Subscriptions())
 	}
 	l.conn.queues.rejoin(slog.LevelWarn)
 	return nil
@@ -287,6 +289,19 @@ func (l *login) identify(p *packet.Connect) error {
 	}
 	l.conn.clientID = "auto-" + strings.ToLower(rand.Text()[:24]) // [MQTT-3.1.3-6], [MQTT5-3.1.3-7]
 	return nil
+}
+
+// adoptClientID applies what a dialect has made of the client id; see dialect.Login.
+func (l *login) adoptClientID(p *packet.Connect, ack *packet.Connack) {
+	c := l.conn
+	if c.clientID = cmp.Or(c.Access.ClientID(), c.clientID); !c.Access.IsInstance() {
+		return
+	}
+	if c.version == packet.V5 && c.expiry > 0 {
+		others := ack.Properties.Keep(func(id packet.PropertyID, _ packet.Value) bool { return id != packet.SessionExpiry })
+		ack.Properties = others.AppendNumber(packet.SessionExpiry, 0)
+	}
+	p.CleanStart, c.expiry = true, 0
 }
 
 // changeExpiry applies the session expiry of DISCONNECT. [MQTT 5 §3.14.2.2.2]

@@ -127,19 +127,14 @@ func (o *outgoing) appendDelivery(dst []byte, d *queue.Delivery, unsent *[]uint6
 // key of a message of another protocol is a topic name [MQTT-3.3.2-2]: the router passes over others for the filters of
 // MQTT. Shared means that it comes by a shared subscription.
 func (o *outgoing) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
-	payload := mapping.Payload(m)
-	if o.conn.version != packet.V5 {
-		f.Retain = f.Retain || o.conn.bridge && m.Retain
+	if o.selection != nil && o.selection.dialect != nil {
+		return o.appendViews(dst, f, id, m, shared)
+	}
+	at, payload := len(dst), mapping.Payload(m)
+	if o.conn.version != packet.V5 && !o.conn.bridge { // most deliveries, which save a call
 		dst = packet.AppendPublishHead(dst, o.conn.version, f, m.Topic(), id, nil, len(payload))
-	} else {
-		at, given := len(dst), len(o.extended.aliases.given)
-		if dst = o.appendExtendedHead(dst, f, id, m, shared, len(payload)); !o.fits(len(dst) - at + len(payload)) {
-			o.conn.endpoint.stats.TooLarge.Add(1) // [MQTT5-3.1.2-24], [MQTT5-3.1.2-25]
-			if len(o.extended.aliases.given) > given {
-				delete(o.extended.aliases.given, m.Topic()) // the client did not get it
-			}
-			return dst[:at]
-		}
+	} else if dst = o.appendHead(dst, f, id, m, shared, m.Topic(), len(payload)); len(dst) == at {
+		return dst
 	}
 	if len(payload) >= outbox.MinBody && m.CanLend(payload) {
 		return o.conn.Out.AppendBody(dst, payload)
@@ -147,9 +142,25 @@ func (o *outgoing) appendMessage(dst []byte, f packet.PublishFlags, id uint16, m
 	return append(dst, payload...)
 }
 
+// appendHead writes a PUBLISH with a topic up to its payload, or nothing when the client does not take one that is so large; outgoing is locked.
+func (o *outgoing) appendHead(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool, topic string, payloadSize int) []byte {
+	if o.conn.version != packet.V5 {
+		f.Retain = f.Retain || o.conn.bridge && m.Retain
+		return packet.AppendPublishHead(dst, o.conn.version, f, topic, id, nil, payloadSize)
+	}
+	at, given := len(dst), len(o.extended.aliases.given)
+	if dst = o.appendExtendedHead(dst, f, id, m, shared, topic, payloadSize); o.fits(len(dst) - at + payloadSize) {
+		return dst
+	}
+	o.conn.endpoint.stats.TooLarge.Add(1) // [MQTT5-3.1.2-24], [MQTT5-3.1.2-25]
+	if len(o.extended.aliases.given) > given {
+		delete(o.extended.aliases.given, topic) // the client did not get it
+	}
+	return dst[:at]
+}
+
 // appendExtendedHead writes a PUBLISH of version 5 and of any size, up to its payload; outgoing is locked.
-func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool, payloadSize int) []byte {
-	topic := m.Topic()
+func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool, topic string, payloadSize int) []byte {
 	alias, known := o.extended.aliases.of(topic)
 	if alias == 0 && o.selection == nil && m.Encoding == message.MQTT && m.Expiry == 0 {
 		return packet.AppendPublishHead(dst, o.conn.version, f, topic, id, packet.Properties(m.Properties), payloadSize) // [MQTT5-3.3.2-17], [MQTT5-3.3.2-18]
@@ -162,7 +173,7 @@ func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint
 		p = p.AppendNumber(packet.MessageExpiry, secondsLeft(m.Expiry))
 	}
 	if o.selection != nil {
-		s := o.selection.find(selectionKey{topic: topic, shared: shared, own: m.Origin == o.conn.Origin})
+		s := o.selection.find(o.keyOf(m, shared))
 		p = append(p, s.ids...)                          // [MQTT5-3.3.4-3], [MQTT5-3.3.4-4], [MQTT5-3.3.4-5]
 		f.Retain = f.Retain || s.asPublished && m.Retain // [MQTT5-3.3.1-13]
 	}

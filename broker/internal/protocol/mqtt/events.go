@@ -32,7 +32,7 @@ func (c *connection) emitConnected(d events.Connected) {
 	if c.End.Begun() { // it was taken over, and no event may follow that of its end
 		return
 	}
-	c.presence.began = cmp.Or(c.emit(object.EventConnected, func(e *events.Event) { e.Connected = new(d) }), -1)
+	c.presence.began = cmp.Or(c.emit(object.EventConnected, func(e *events.Event) { e.Connected, e.Link = new(d), c.Link() }), -1)
 }
 
 // emitDisconnected publishes the event that the client is disconnected, the first time it is called.
@@ -42,7 +42,7 @@ func (c *connection) emitDisconnected(err error) {
 	if !c.presence.isConnected() {
 		return
 	}
-	c.emit(object.EventDisconnected, func(e *events.Event) { e.Disconnected = c.disconnected(err) })
+	c.emit(object.EventDisconnected, func(e *events.Event) { e.Disconnected, e.Link = c.disconnected(err), c.Link() })
 	c.presence.began = 0
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -37,6 +38,7 @@ type broker struct {
 	config   config.Config
 	hub      *hub.Hub
 	endpoint *mqtt.Endpoint
+	dialect  dialect.Dialect // of all virtual hosts; nil for none
 	listener net.Listener
 	accepted sync.WaitGroup
 	ended    sync.Map // address of a peer -> chan struct{}, closed when the broker has done with the connection
@@ -65,6 +67,9 @@ func (b *broker) start() {
 		b.Fatal(err)
 	}
 	b.hub, b.endpoint = h, mqtt.New(endpoint.Options{Hub: h, Logger: logger})
+	if b.dialect != nil {
+		h.SetDialects(everywhere{b.dialect})
+	}
 }
 
 // listen accepts on the loopback interface, unless it does already. A test that owns the time cannot: it uses pipe.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -194,6 +195,9 @@ func (in *incoming) route(p *packet.Publish, m *message.Message, wait time.Durat
 	} else if route != nil && route.IsService(err) {
 		return in.request(route, p, m, wait)
 	}
+	if err == nil && route.NeedsPreparation() {
+		route, err = in.prepare(route, p, m)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -211,11 +215,16 @@ func (in *incoming) route(p *packet.Publish, m *message.Message, wait time.Durat
 	}
 	switch p.QoS {
 	case 0:
-		return in.publisher.Publish(route, m, a, 0)
+		routed, err = in.publisher.Publish(route, m, a, 0)
 	case 1:
-		return in.publisher.Publish(route, m, a, in.token) // a new message each time [MQTT5-4.3.2-5]
+		routed, err = in.publisher.Publish(route, m, a, in.token) // a new message each time [MQTT5-4.3.2-5]
+	default:
+		routed, err = in.publisher.PublishOnce(route, m, a, in.token, in.conn.session, p.PacketID) // [MQTT-4.3.3-2], [MQTT5-4.3.3-10]
 	}
-	return in.publisher.PublishOnce(route, m, a, in.token, in.conn.session, p.PacketID) // [MQTT-4.3.3-2], [MQTT5-4.3.3-10]
+	if err == nil && wait == 0 {
+		route.Observe(p.Payload)
+	}
+	return routed, err
 }
 
 // find returns the route of a topic. Clients often repeat a topic, so the most recent one needs no
@@ -253,10 +262,11 @@ func (in *incoming) answer(p *packet.Publish, routed int, err error) error {
 	dropped := false
 	if err != nil {
 		in.conn.AuditRefusal(err)
+		keepsConnection := in.conn.reportRefusal(dialect.Refusal{Topic: string(p.Topic), Err: err})
 		switch code := errcode.CodeOf(err); {
 		case code == errcode.TooFast && p.QoS == 0:
 			return nil // dropped, and counted
-		case in.drops(p, err):
+		case in.drops(p, err), keepsConnection && code != errcode.Excess && in.conn.version != packet.V5:
 			dropped = true
 		case errors.Is(err, hub.ErrClaimLost):
 			return errClaimLost

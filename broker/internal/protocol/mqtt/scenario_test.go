@@ -28,6 +28,7 @@ import (
 //	restart           the broker stops and starts on the same data
 //	restart watched   likewise; the packets that the clients received before come next
 //	reference SERVER  mqtt.serverReference from now on; with the word moved, the broker has moved there
+//	dialect           the virtual host has the dialect of dialect_test.go from now on
 //	outage            the node has had no quorum for a long time
 //	hashed NAME       a user whose password, which is its name, came as a hash
 //	queue NAME FILTER a durable queue is bound to the exchange of MQTT with a filter
@@ -97,6 +98,10 @@ func (s *scenario) line(words []string) {
 	case "reference":
 		s.config.MQTT.ServerReference, s.config.MQTT.ServerMoved = words[1], len(words) > 2
 		s.hub.Reconfigure(s.config)
+		return
+	case "dialect":
+		s.dialect = &homes{}
+		s.hub.SetDialects(everywhere{s.dialect})
 		return
 	case "outage":
 		s.endpoint.SetOutage(time.Minute, errors.New("no quorum"))

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
@@ -12,10 +14,11 @@ import (
 
 // selection determines how deliveries are marked: with the identifiers of the subscriptions that they match, and with the
 // RETAIN flag as it was published. It has the subscriptions with such options; the hub merges all of a session into one
-// delivery, which cannot distinguish them.
+// delivery, which cannot distinguish them. With a dialect it has all subscriptions, and also determines the views of deliveries.
 type selection struct {
-	subscriptions []selective // in the order of their filters as they are written
-	known         map[selectionKey]selected
+	dialect       dialect.Subscribing       // nil unless a subscription has had a view
+	subscriptions []selective               // in the order of their filters as they are written
+	known         map[selectionKey]selected // nil before the first delivery
 }
 
 // selective is a subscription with options that mark its deliveries.
@@ -36,24 +39,26 @@ type selectionKey struct {
 type selected struct {
 	ids         packet.Properties
 	asPublished bool
+	views       views
 }
 
 // maxKnown bounds the topics whose options are remembered.
 const maxKnown = 1024
 
-// follow updates the selection with subscriptions that are new or changed.
-func (o *outgoing) follow(subs []hub.Subscription) {
+// follow updates the selection with subscriptions that are new or changed. The dialect may be nil.
+func (o *outgoing) follow(subs []hub.Subscription, d dialect.Subscribing) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, sub := range subs {
 		kind, filter, _ := topic.Parse(sub.Filter)
-		if kind == topic.OfQueue || sub.SubscriptionID == 0 && !sub.RetainAsPublished {
+		if kind == topic.OfQueue || d == nil && sub.SubscriptionID == 0 && !sub.RetainAsPublished {
 			o.unfollow(sub.Filter)
 			continue
 		}
 		if o.selection == nil {
-			o.selection = &selection{known: make(map[selectionKey]selected)}
+			o.selection = new(selection)
 		}
+		o.selection.dialect = d
 		o.selection.put(selective{whole: sub.Filter, filter: filter, shared: kind == topic.Shared, Options: sub.Options})
 	}
 }
@@ -96,6 +101,10 @@ func (s *selection) put(sub selective) {
 	}
 }
 
+func (o *outgoing) keyOf(m *message.Message, shared bool) selectionKey {
+	return selectionKey{topic: m.Topic(), shared: shared, own: m.Origin == o.conn.Origin}
+}
+
 func (s *selection) find(k selectionKey) selected {
 	if found, ok := s.known[k]; ok {
 		return found
@@ -105,12 +114,15 @@ func (s *selection) find(k selectionKey) selected {
 		if sub.shared != k.shared || k.own && sub.NoLocal || !topic.Match(sub.filter, k.topic) {
 			continue
 		}
+		found.views |= viewsOf(hub.Subscription{Options: sub.Options})
 		found.asPublished = found.asPublished || sub.RetainAsPublished // [MQTT5-3.3.1-13]
 		if sub.SubscriptionID != 0 {
 			found.ids = found.ids.AppendNumber(packet.SubscriptionID, sub.SubscriptionID)
 		}
 	}
-	if len(s.known) >= maxKnown {
+	if s.known == nil {
+		s.known = make(map[selectionKey]selected)
+	} else if len(s.known) >= maxKnown {
 		clear(s.known)
 	}
 	k.topic = strings.Clone(k.topic)

@@ -19,9 +19,8 @@ func (in *incoming) request(route *hub.Route, p *packet.Publish, m *message.Mess
 	if wait > 0 || p.QoS == 2 {
 		return 0, errcode.Errorf(errcode.Invalid, "a request to '%s' needs QoS 0 or 1, and cannot be delayed", route.Key)
 	}
-	c, sent, kept := in.conn, *p, *m
-	c.submit() // earlier messages do not wait for the request
-	*p, *m = sent, kept
+	c := in.conn
+	in.submitEarlier(p, m)
 	m.Key, m.Retain = route.Key, false
 	if err := in.publisher.Permit(route, p.QoS, m.Retain); err != nil {
 		return 0, err
@@ -37,6 +36,26 @@ func (in *incoming) request(route *hub.Route, p *packet.Publish, m *message.Mess
 		in.publisher.Confirm(in.token)
 	}
 	return 1, nil
+}
+
+// submitEarlier hands the batch over, so that it does not wait with the current message.
+func (in *incoming) submitEarlier(p *packet.Publish, m *message.Message) {
+	sent, kept := *p, *m
+	in.conn.submit()
+	*p, *m = sent, kept
+}
+
+// prepare has the dialect prepare for the first message of a route, and returns the route as it is afterwards.
+func (in *incoming) prepare(route *hub.Route, p *packet.Publish, m *message.Message) (_ *hub.Route, err error) {
+	in.submitEarlier(p, m)
+	if err := route.Prepare(context.Background()); err != nil {
+		return nil, err
+	}
+	p.Known = p.Known[:0] // Submit may have dropped that route, and emptied the cache
+	if route, err = in.find(p.Topic); err != nil {
+		return nil, err
+	}
+	return route, in.publisher.Permit(route, p.QoS, p.Retain)
 }
 
 // respond is dialect.Request.Respond.

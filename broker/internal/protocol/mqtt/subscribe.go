@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
@@ -57,24 +58,20 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	id := p.Properties.Number(packet.SubscriptionID, 0)
 	granted := make([]grantedSubscription, 0, len(p.Subscriptions))
 	for i, s := range p.Subscriptions {
-		filter, refused := sub.renamed(s.Filter)
-		if s.Filter = filter; refused == nil {
-			var err error
-			refused, err = sub.allowed(s)
-			if err = cmp.Or(err, sub.outage(refused)); err != nil {
-				sub.abandon(granted)
-				return err
-			}
+		w, refused, err := sub.admit(s, id)
+		if err = cmp.Or(err, sub.outage(refused)); err != nil {
+			sub.abandon(granted)
+			return err
 		}
 		if refused != nil {
 			sub.conn.AuditRefusal(refused)
+			sub.conn.reportRefusal(dialect.Refusal{Subscribe: true, Topic: s.Filter, Err: refused})
 			ack.Reasons[i], ack.Properties = sub.subackReason(refused), sub.conn.fitting(sub.conn.reasonText(refused, false), len(ack.Reasons))
 			if len(granted) == i { // only the first refusal: a packet may have thousands of filters
 				sub.conn.log(slog.LevelInfo, "subscription was refused", refused)
 			}
 			continue
 		}
-		w := sub.grant(s, id)
 		ack.Reasons[i] = packet.ReasonCode(w.QoS) // [MQTT-3.9.3-1], [MQTT5-3.8.4-7]
 		granted = append(granted, w)
 	}
@@ -86,6 +83,7 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 		for i, r := range ack.Reasons {
 			if r < packet.Failure {
 				ack.Reasons[i] = sub.subackReason(err)
+				sub.conn.reportRefusal(dialect.Refusal{Subscribe: true, Topic: p.Subscriptions[i].Filter, Err: err})
 			}
 		}
 		ack.Properties = sub.conn.fitting(sub.conn.reasonText(err, false), len(ack.Reasons))
@@ -102,6 +100,29 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	sub.conn.replay.start(replayed)
 	sub.conn.runLoad.addSince(begin)
 	return nil
+}
+
+// admit returns the subscription that a client gets for one that it asks for. The errors are those of allowed.
+func (sub subscriber) admit(s packet.Subscription, id uint32) (w grantedSubscription, refused, err error) {
+	meant, refused := sub.canonical(s.Filter)
+	if refused != nil {
+		return w, refused, nil
+	}
+	if meant.Filter != s.Filter && router.IsShared(meant.Filter) && !router.IsShared(s.Filter) {
+		s.NoLocal = false // the client could not know that it must not ask for it
+	}
+	s.Filter = meant.Filter
+	if refused, err = sub.allowed(s); refused != nil || err != nil {
+		return w, refused, err
+	}
+	w = sub.grant(s, id)
+	w.Views = views(1 << meant.View).stored()
+	if meant.Prepare != nil && sub.conn.Host.MaySubscribe(sub.conn.Access.WithQoS(w.QoS), s.Filter) == nil { // allowed passes suspended ones
+		if refused = meant.Prepare(context.Background()); refused != nil {
+			sub.abandon([]grantedSubscription{w})
+		}
+	}
+	return w, refused, nil
 }
 
 // outage returns the error that ends the connection if a cluster or a login source has failed to serve a subscription; nil otherwise.
@@ -140,21 +161,21 @@ func (sub subscriber) renamed(filter string) (string, error) {
 	return strings.TrimSuffix(filter, rest) + renamed, nil
 }
 
-// renamedAll returns the filters of UNSUBSCRIBE as topic policies rename them. A filter of a subscription that is older
-// than the policy stays as it is.
-func (sub subscriber) renamedAll(filters []string) []string {
+// unsubscribed returns what a filter of UNSUBSCRIBE stands for. A filter of a subscription that is older than the dialect or a topic
+// policy stays as it is.
+func (sub subscriber) unsubscribed(filter string) dialect.Subscription {
 	has := sub.conn.session.Subscribes
-	out := slices.Clone(filters)
-	for i, f := range filters {
-		renamed, err := sub.renamed(f)
-		if err != nil || renamed == f {
-			continue
-		}
-		if has(renamed) || !has(f) {
-			out[i] = renamed
-		}
+	s, err := sub.translated(filter)
+	if err != nil {
+		return dialect.Subscription{Filter: filter}
 	}
-	return out
+	if renamed, err := sub.renamed(s.Filter); err == nil && (has(renamed) || !has(s.Filter)) {
+		s.Filter = renamed
+	}
+	if !has(s.Filter) && has(filter) {
+		return dialect.Subscription{Filter: filter}
+	}
+	return s
 }
 
 // grantedSubscription is an allowed subscription, with its option for retained messages.
@@ -183,14 +204,13 @@ func (sub subscriber) subscribe(granted []grantedSubscription) (replayed []hub.S
 	for i, w := range granted {
 		subs[i] = w.Subscription
 	}
-	if sub.conn.version == packet.V5 {
-		sub.conn.outgoing.follow(subs) // messages come before Subscribe returns [MQTT5-3.3.4-3]
-	}
+	sub.joinViews(subs)
+	sub.conn.follow(subs)                                                  // messages come before Subscribe returns [MQTT5-3.3.4-3]
 	existed, err := sub.conn.session.Subscribe(context.Background(), subs) // [MQTT-3.8.4-3], [MQTT5-3.8.4-4]
 	if err != nil {
 		defer sub.conn.runLoad.addSince(time.Now())
-		if sub.abandon(granted); sub.conn.version == packet.V5 {
-			sub.conn.outgoing.follow(sub.conn.session.Subscriptions())
+		if sub.abandon(granted); sub.conn.mayFollow() {
+			sub.conn.follow(sub.conn.session.Subscriptions())
 			sub.conn.outgoing.leave(slices.DeleteFunc(filtersOf(subs), sub.conn.session.Subscribes))
 		}
 		return nil, err
@@ -252,14 +272,23 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 		return err
 	}
 	reasons := make([]packet.ReasonCode, len(p.Filters)) // [MQTT5-3.11.3-1]
-	asked := sub.renamedAll(p.Filters)
+	asked := slices.Clone(p.Filters)
+	var places []int // of the remaining filters in the packet
 	p.Filters = p.Filters[:0]
 	for i, f := range asked {
-		if err := sub.conn.Access.Unsubscribe(f); err != nil {
+		s := sub.unsubscribed(f)
+		if err := sub.conn.Access.Unsubscribe(s.Filter); err != nil {
 			sub.conn.AuditRefusal(err)
 			reasons[i] = packet.NotAuthorized
-		} else {
-			p.Filters = append(p.Filters, f)
+			continue
+		}
+		switch goesOn, had, err := sub.leaveView(s.Filter, s.View); {
+		case err != nil:
+			return fmt.Errorf("unsubscribe: %w", err)
+		case !goesOn:
+			p.Filters, places = append(p.Filters, s.Filter), append(places, i)
+		case !had:
+			reasons[i] = packet.NoSubscriptionExisted
 		}
 	}
 	existed, err := sub.conn.session.Unsubscribe(context.Background(), p.Filters) // [MQTT-3.10.4-1], [MQTT-3.10.4-2]
@@ -272,21 +301,14 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 		sub.conn.queues.leave(f, queue.Release)
 		if existed[i] {
 			ended = append(ended, hub.Subscription{Filter: f})
+		} else {
+			reasons[places[i]] = packet.NoSubscriptionExisted // [MQTT5-3.11.3-2]
 		}
 	}
 	sub.conn.emitSubscriptions(object.EventUnsubscribed, ended)
 	ack := packet.Unsuback{PacketID: p.PacketID} // [MQTT-2.3.1-7]
+	sub.conn.outgoing.leave(p.Filters)
 	if sub.conn.version == packet.V5 {
-		sub.conn.outgoing.leave(p.Filters)
-		for i, reason := range reasons {
-			if reason == packet.NotAuthorized {
-				continue
-			}
-			if !existed[0] {
-				reasons[i] = packet.NoSubscriptionExisted // [MQTT5-3.11.3-2]
-			}
-			existed = existed[1:]
-		}
 		ack.Reasons = reasons
 	}
 	sub.conn.Out.Cork()

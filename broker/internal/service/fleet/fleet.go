@@ -10,6 +10,7 @@ package fleet
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"maps"
@@ -74,6 +75,12 @@ type Dialect interface {
 	job.Notifier
 }
 
+// A Runner is a Dialect with work of its own, on every node.
+type Runner interface {
+	// Run returns when ctx has ended. The hub is open until then.
+	Run(ctx context.Context)
+}
+
 // A Service has the fleets of a node. It is safe for concurrent use, and implements hub.Dialects.
 type Service struct {
 	Reviews *registry.Reviews
@@ -105,11 +112,16 @@ func New(h *hub.Hub, logger *slog.Logger, newDialect func(*Service, config.Fleet
 // Hub returns the broker of the fleets.
 func (s *Service) Hub() *hub.Hub { return s.hub }
 
-// Run reviews logins and advances jobs until ctx ends.
+// Run reviews logins, advances jobs and runs the dialects until ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	var reviews crash.Group
-	defer reviews.Wait()
-	reviews.Go(func() { s.Reviews.Run(ctx) }) // ends when ctx does
+	var running crash.Group
+	defer running.Wait()
+	running.Go(func() { s.Reviews.Run(ctx) }) // ends when ctx does
+	for _, d := range s.dialects {
+		if r, ok := d.(Runner); ok {
+			running.Go(func() { r.Run(ctx) }) // ends when ctx does
+		}
+	}
 	(&job.Runner{All: s.allJobs, Changed: &s.jobChanged, Logger: s.logger}).Run(ctx)
 }
 
@@ -193,18 +205,32 @@ func (s *Service) VirtualHostAt(hostName string) (string, error) {
 }
 
 // LogIn is auth.Authority.Authenticate for the peers of iot and iots listeners. A token, or a certificate without a password, makes the
-// peer a device. Others are users, and none is anonymous. The host name decides about the virtual host.
+// peer a device. Others are users, and none is anonymous. The host name decides about the virtual host, whose dialect may
+// be dialect.Logins.
 func (s *Service) LogIn(ctx context.Context, c auth.Credentials) (_ *auth.Access, err error) {
 	if c.VirtualHost, err = s.VirtualHostAt(c.HostName); err != nil {
 		return nil, err
 	}
 	c.User, _, _ = strings.Cut(c.User, "?") // SDKs append their name and version
-	switch isDevice := registry.IsToken(c.Password) || c.Password == "" && c.Unverified != nil; {
+	var device string
+	if d, ok := s.dialects[c.VirtualHost].(dialect.Logins); ok {
+		l, err := d.Login(c)
+		if err != nil {
+			return nil, err
+		}
+		if device, c.User, c.ClientID, c.Instance = l.Device, l.User, l.ClientID, l.Instance; l.Instance {
+			c.ClientID += ":" + strings.ToLower(rand.Text())
+		}
+	}
+	switch isDevice := device != "" || registry.IsToken(c.Password) || c.Password == "" && c.Unverified != nil; {
 	case isDevice:
 		access, err := s.hub.Authority().AuthenticateDevice(ctx, c, func(ctx context.Context) (auth.Device, error) {
 			f, err := s.In(c.VirtualHost)
 			if err != nil {
 				return auth.Device{}, auth.Refusal("the fleet has no registry: %v", err)
+			}
+			if device != "" {
+				return f.Registry.AdmitAs(ctx, s.hub.Authority(), c, device)
 			}
 			return f.Registry.Admit(ctx, c)
 		})

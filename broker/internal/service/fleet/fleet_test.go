@@ -32,6 +32,7 @@ type site struct {
 	*fleet.Fleet
 	service *fleet.Service
 	disk    vfs.FS
+	dialect fleet.Dialect // nil for none
 
 	stopRunner, stop func()
 }
@@ -49,7 +50,7 @@ func (s *site) start() {
 	c, logger := config.Default(), slog.New(slog.DiscardHandler)
 	c.Fleets, c.Storage.Shards, c.Storage.SegmentBytes, c.Limits.MessageBytes = []config.Fleet{{}}, 3, 4<<20, 1<<20
 	h := must(hub.Open(hub.Options{Config: c, FS: s.disk, Dir: "journal", Logger: logger}))
-	s.service = fleet.New(h, logger, func(*fleet.Service, config.Fleet) fleet.Dialect { return nil })
+	s.service = fleet.New(h, logger, func(*fleet.Service, config.Fleet) fleet.Dialect { return s.dialect })
 	s.Fleet = must(s.service.In("/"))
 	ctx, cancel := context.WithCancel(s.Context())
 	ended := make(chan struct{})

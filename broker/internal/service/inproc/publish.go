@@ -39,6 +39,7 @@ func (c *Client) CheckAlarms() error {
 // A Batch collects messages and publishes them together. The messages must not change until Publish returns, which empties the batch
 // for further messages. A message whose addition fails is not in the batch.
 type Batch struct {
+	ctx       context.Context
 	client    *Client
 	publisher *hub.Publisher
 	published uint64             // messages so far; the next message has the next number as its token
@@ -51,7 +52,7 @@ func (c *Client) NewBatch(ctx context.Context, keys message.Encoding) *Batch {
 	if c.limiter == nil {
 		c.limiter = c.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access, MayDrop: func(*message.Message) bool { return true }})
 	}
-	b := &Batch{client: c, confirmed: make(chan []hub.Refusal, 1)}
+	b := &Batch{ctx: ctx, client: c, confirmed: make(chan []hub.Refusal, 1)}
 	b.publisher = c.host.NewPublisher(hub.PublisherOptions{
 		Access: c.access, Encoding: keys, Ended: ctx.Done(), ReportsUnretained: true, RateLimiter: c.limiter,
 		Confirmed: func(c hub.Confirmation) { b.confirmed <- slices.Clone(c.Refused) },
@@ -79,8 +80,16 @@ func (b *Batch) Add(o *Outgoing) (queues int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if route.NeedsPreparation() {
+		if err := route.Prepare(b.ctx); err != nil {
+			return 0, err
+		}
+	}
 	m.Key = route.Key
-	return b.add(route, m, o.Attributes)
+	if queues, err = b.add(route, m, o.Attributes); err == nil {
+		route.Observe(m.Payload)
+	}
+	return queues, err
 }
 
 // AddToQueue is Add through the default exchange, for a message that keeps its own exchange and key. It reports whether the queue exists.

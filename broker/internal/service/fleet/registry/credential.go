@@ -9,18 +9,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// A Credential is a certificate or a token by which devices log in.
+// A Credential is a certificate, a token or a password by which devices log in.
 type Credential struct {
-	// ID is the SHA-256, in hexadecimal digits, of the certificate's DER form or of the token.
+	// ID is the SHA-256, in hexadecimal digits, of the certificate's DER form or of the token. That of a password is random.
 	ID string `json:"id"`
 	Meta
-	Certificate []byte   `json:"certificate,omitempty"` // in DER form; nil for a token
-	Status      Status   `json:"status"`
-	Policies    []string `json:"policies,omitempty"`
+	Certificate  []byte   `json:"certificate,omitempty"`  // in DER form; nil for a token and a password
+	PasswordHash string   `json:"passwordHash,omitempty"` // see NewPassword
+	Status       Status   `json:"status"`
+	Policies     []string `json:"policies,omitempty"`
 	// Devices have the credential. With Exclusive there is one, which it stands for whatever the client id is. Attach and Detach change both.
 	Devices   []string `json:"devices,omitempty"`
 	Exclusive bool     `json:"exclusive,omitempty"`
@@ -64,6 +66,13 @@ func NewToken() string { return TokenPrefix + rand.Text() + rand.Text() }
 
 // IsToken reports whether a password has the form of a token.
 func IsToken(password string) bool { return strings.HasPrefix(password, TokenPrefix) }
+
+// NewPassword returns an active credential for a secret that a person has chosen. That may be weak, and other devices may have it too. So it
+// gets a salt and a slow hash, and only AdmitAs finds it.
+func NewPassword(password string) (Credential, error) {
+	hash, err := auth.Hash(password)
+	return Credential{ID: Fingerprint([]byte(NewToken())), PasswordHash: hash, Status: Active}, err
+}
 
 // Fingerprint returns the ID of a certificate in DER form, or of a token.
 func Fingerprint(secret []byte) string {

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -20,7 +21,7 @@ const maxClientID = 128
 // Admit is the function that auth.Authority.AuthenticateDevice needs, for a peer with an unverified certificate or with a token as its
 // password. It sees all changes that were committed before the call.
 func (r *Registry) Admit(ctx context.Context, c auth.Credentials) (auth.Device, error) {
-	l := &login{registry: r, values: devicepolicy.Login{ClientID: c.ClientID, Peer: c.Peer, HostName: c.HostName}}
+	l := r.newLogin(c)
 	switch now := time.Now(); {
 	case len(c.ClientID) > maxClientID:
 		return auth.Device{}, auth.ErrClientID
@@ -31,16 +32,67 @@ func (r *Registry) Admit(ctx context.Context, c auth.Credentials) (auth.Device, 
 	default:
 		l.values.Credential, l.values.Certificate = Fingerprint(c.Unverified.Raw), c.Unverified
 	}
-	err := r.o.Store.CatchUp(ctx)
-	var d auth.Device
-	if err == nil {
-		d, err = l.judge()
+	if err := r.o.Store.CatchUp(ctx); err != nil {
+		return auth.Device{}, unlessRefusal(err)
 	}
-	if err != nil && !errors.Is(err, auth.ErrCredentials) {
-		return d, errcode.Wrapf(errcode.Unavailable, auth.ErrBusy, "the registry cannot be read: %v", err)
+	return l.admit()
+}
+
+// AdmitAs is Admit for a peer that names its device, and has a token or a password of it.
+func (r *Registry) AdmitAs(ctx context.Context, a *auth.Authority, c auth.Credentials, device string) (_ auth.Device, err error) {
+	if len(c.ClientID) > maxClientID {
+		return auth.Device{}, auth.ErrClientID
 	}
-	l.given, d.Review = digestOf(d), l.review
+	l := r.newLogin(c)
+	if l.values.Credential, err = r.credentialOf(ctx, a, c, device); err != nil {
+		return auth.Device{}, unlessRefusal(err)
+	}
+	d, err := l.admit()
+	if err == nil && d.Name != device {
+		return auth.Device{}, auth.Refusal("credential %s is not attached to device %q", d.Credential, device)
+	}
 	return d, err
+}
+
+// credentialOf returns the ID of the device's token or password that a peer has. A device has one password in force: the newest.
+func (r *Registry) credentialOf(ctx context.Context, a *auth.Authority, c auth.Credentials, device string) (id string, err error) {
+	if err := r.o.Store.CatchUp(ctx); err != nil {
+		return "", err
+	}
+	d, err := r.Devices.Peek(device)
+	if d == nil {
+		return "", cmp.Or(err, auth.Refusal("device %q is not in the registry of vhost %q", device, r.o.VirtualHost))
+	}
+	if id = Fingerprint([]byte(c.Password)); slices.Contains(d.Credentials, id) {
+		return id, nil
+	}
+	for _, id := range slices.Backward(d.Credentials) {
+		switch has, err := r.Credentials.Peek(id); {
+		case err != nil:
+			return "", err
+		case has != nil && has.PasswordHash != "":
+			return id, a.VerifyDevicePassword(ctx, c, device, has.PasswordHash)
+		}
+	}
+	return "", auth.Refusal("device %q has no such token", device)
+}
+
+// unlessRefusal returns a refusal as it is, and any other error as one after which the peer tries again.
+func unlessRefusal(err error) error {
+	if err == nil || errors.Is(err, auth.ErrCredentials) || errors.Is(err, auth.ErrBusy) {
+		return err
+	}
+	return errcode.Wrapf(errcode.Unavailable, auth.ErrBusy, "the registry cannot be read: %v", err)
+}
+
+func (r *Registry) newLogin(c auth.Credentials) *login {
+	return &login{registry: r, values: devicepolicy.Login{ClientID: c.ClientID, Peer: c.Peer, HostName: c.HostName}}
+}
+
+func (l *login) admit() (auth.Device, error) {
+	d, err := l.judge()
+	l.given, d.Review = digestOf(d), l.review
+	return d, unlessRefusal(err)
 }
 
 // Nameless begins the name of a login whose credential stands for no device.

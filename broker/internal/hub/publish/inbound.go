@@ -1,0 +1,60 @@
+package publish
+
+import (
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// translate returns the canonical topic of a route, and keeps the rest of the dialect's answer in it.
+func (p *Publisher) translate(r *Route) (string, error) {
+	d, ok := r.source.dialect.(dialect.Publishing)
+	if !ok || p.encoding != message.MQTT || r.Exchange != p.host.Node.Configuration().MQTT.Exchange {
+		return r.asked, nil
+	}
+	in, err := d.Inbound(p.access, r.asked)
+	if err != nil {
+		return r.asked, err
+	}
+	if in.Topic != r.asked {
+		if err := topic.CheckName(in.Topic, p.host.Node.Limits().TopicLevels); err != nil {
+			return r.asked, errcode.Errorf(errcode.BadTopic, "%.256q stands for %.256q, and that %v", r.asked, in.Topic, err)
+		}
+	}
+	r.inbound = &in
+	return in.Topic, nil
+}
+
+// limitAsDialect adds the dialect's limits to those of topic policies.
+func (r *Route) limitAsDialect() {
+	if r.inbound == nil {
+		return
+	}
+	l, most := &r.Limits, r.inbound.MaxPayload
+	l.RetainForbidden = l.RetainForbidden || r.inbound.ClearsRetain
+	if most > 0 && (l.MaxPayloadBytes == 0 || most < l.MaxPayloadBytes) {
+		l.MaxPayloadBytes = most
+	}
+}
+
+// NeedsPreparation reports whether the publisher must call Prepare before it publishes a permitted message.
+func (r *Route) NeedsPreparation() bool { return r.inbound != nil && r.inbound.Prepare != nil }
+
+// Prepare calls dialect.Inbound.Prepare, which may wait.
+func (r *Route) Prepare(ctx context.Context) error {
+	err := r.inbound.Prepare(ctx)
+	if err == nil {
+		r.inbound.Prepare = nil
+	}
+	return err
+}
+
+// Observe calls dialect.Inbound.Observe, if the route has that.
+func (r *Route) Observe(payload []byte) {
+	if r.inbound != nil && r.inbound.Observe != nil {
+		r.inbound.Observe(payload)
+	}
+}

@@ -1,0 +1,36 @@
+package mqtt
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+)
+
+// reportRefusal sends the dialect's notice about a refusal, and returns its KeepsConnection. It completes the refusal.
+func (c *connection) reportRefusal(r dialect.Refusal) (keepsConnection bool) {
+	d, ok := c.Host.Dialect().(dialect.Refusals)
+	if !ok || !isFinal(r.Err) {
+		return false
+	}
+	r.Access, r.Address = c.Access, c.Address()
+	n := d.Refused(new(r))
+	matches := func(s hub.Subscription) bool {
+		kind, filter, _ := topic.Parse(s.Filter)
+		return kind != topic.OfQueue && topic.Match(filter, n.Topic)
+	}
+	if n.Topic != "" && slices.ContainsFunc(c.session.Subscriptions(), matches) {
+		c.respond(n.Topic, n.Payload)
+	}
+	return n.KeepsConnection
+}
+
+// isFinal reports whether an error is a judgement about a request, which the client need not repeat.
+func isFinal(err error) bool {
+	code := errcode.CodeOf(err)
+	return code != 0 && code != errcode.Unavailable || errors.As(err, new(*packet.Error))
+}

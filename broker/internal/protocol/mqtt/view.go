@@ -1,0 +1,120 @@
+package mqtt
+
+import (
+	"context"
+	"math/bits"
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+)
+
+// views is a set of dialect.View, with a bit for each; see dialect.Subscribing.
+type views uint8
+
+const plainView views = 1 << dialect.Plain
+
+// viewsOf returns the views of a subscription, which has at least one.
+func viewsOf(s hub.Subscription) views { return max(views(s.Views), plainView) }
+
+// stored returns the set as router.Options.Views has it.
+func (v views) stored() uint8 {
+	if v == plainView {
+		return 0
+	}
+	return uint8(v)
+}
+
+func hasViews(s hub.Subscription) bool { return s.Views != 0 }
+
+// canonical returns what a client's filter stands for, by the dialect and then by topic policies.
+func (sub subscriber) canonical(filter string) (s dialect.Subscription, err error) {
+	if s, err = sub.translated(filter); err == nil {
+		s.Filter, err = sub.renamed(s.Filter)
+	}
+	return s, err
+}
+
+func (sub subscriber) translated(filter string) (dialect.Subscription, error) {
+	if d, ok := sub.conn.Host.Dialect().(dialect.Subscribing); ok {
+		return d.Subscription(sub.conn.Access, filter)
+	}
+	return dialect.Subscription{Filter: filter}, nil
+}
+
+// joinViews gives new subscriptions the views that their filters have already, in the session or earlier in the list.
+func (sub subscriber) joinViews(subs []hub.Subscription) {
+	if _, ok := sub.conn.Host.Dialect().(dialect.Subscribing); !ok {
+		return
+	}
+	joined := make(map[string]views, len(subs))
+	for i, s := range subs {
+		if before, ok := sub.conn.session.Subscription(s.Filter); ok {
+			joined[s.Filter] |= viewsOf(before)
+		}
+		joined[s.Filter] |= viewsOf(s)
+		subs[i].Views = joined[s.Filter].stored()
+	}
+}
+
+// leaveView takes a view from a subscription that has others. It reports whether the subscription goes on, and then whether it had the view.
+func (sub subscriber) leaveView(filter string, v dialect.View) (goesOn, had bool, err error) {
+	s, ok := sub.conn.session.Subscription(filter)
+	others := viewsOf(s) &^ (1 << v)
+	if !ok || others == 0 || others == viewsOf(s) {
+		return ok && others != 0, false, nil
+	}
+	s.Views = others.stored()
+	if _, err = sub.conn.session.Subscribe(context.Background(), []hub.Subscription{s}); err == nil {
+		sub.conn.follow([]hub.Subscription{s})
+	}
+	return true, true, err
+}
+
+// follow updates the selection with subscriptions that are new or changed. The first one with a view brings all others into it, since a
+// message may match those too.
+func (c *connection) follow(subs []hub.Subscription) {
+	d, ok := c.Host.Dialect().(dialect.Subscribing)
+	switch o := &c.outgoing; {
+	case ok && o.renders():
+		o.follow(subs, d)
+	case ok && slices.ContainsFunc(subs, hasViews):
+		o.follow(slices.Concat(c.session.Subscriptions(), subs), d)
+	case c.version == packet.V5:
+		o.follow(subs, nil)
+	}
+}
+
+// mayFollow returns false if the connection never has a selection.
+func (c *connection) mayFollow() bool {
+	_, ok := c.Host.Dialect().(dialect.Subscribing)
+	return ok || c.version == packet.V5
+}
+
+func (o *outgoing) renders() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.selection != nil && o.selection.dialect != nil
+}
+
+// appendViews is appendMessage for a selection with a dialect.
+func (o *outgoing) appendViews(dst []byte, f packet.PublishFlags, id uint16, m *message.Message, shared bool) []byte {
+	key := o.keyOf(m, shared)
+	for rest := max(o.selection.find(key).views, plainView); rest != 0; rest &= rest - 1 {
+		topic, payload := key.topic, mapping.Payload(m)
+		if v := dialect.View(bits.TrailingZeros8(uint8(rest))); v != dialect.Plain {
+			if topic, payload = o.selection.dialect.Render(v, topic, payload); topic == "" {
+				continue
+			}
+		}
+		at := len(dst)
+		if dst = o.appendHead(dst, f, id, m, shared, topic, len(payload)); len(dst) > at {
+			dst = append(dst, payload...)
+			f.QoS, f.Dup, id = 0, false, 0
+		}
+	}
+	return dst
+}
