@@ -9,8 +9,8 @@ type Fleet struct {
 	// +kubebuilder:validation:MaxLength=255
 	// +optional
 	VHost string `json:"vhost,omitempty"`
-	// Dialect aws-iot serves the SDKs of AWS IoT Core; unset, Turnstone's own.
-	// +kubebuilder:validation:Enum=aws-iot
+	// Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own.
+	// +kubebuilder:validation:Enum=aws-iot;watson-iot
 	// +optional
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.
@@ -27,6 +27,9 @@ type Fleet struct {
 	// Account in ARNs; unset, 000000000000.
 	// +optional
 	Account string `json:"account,omitempty"`
+	// Organization in the client ids of watson-iot; unset, 000000.
+	// +optional
+	Organization string `json:"organization,omitempty"`
 }
 
 // DeviceService describes the Service of the fleets.

@@ -13,12 +13,14 @@ import (
 
 // The values of Config.Dialect and Fleet.Dialect for the topics and APIs of other systems.
 const (
-	DialectAWSIoT = "aws-iot" // AWS IoT Core
+	DialectAWSIoT    = "aws-iot"    // AWS IoT Core
+	DialectWatsonIoT = "watson-iot" // the Watson IoT Platform
 )
 
 // dialectListeners has the dialects of fleets, each with the listeners that Config.Dialect adds for it.
 var dialectListeners = map[string][]dialectListener{
-	DialectAWSIoT: {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
+	DialectAWSIoT:    {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
+	DialectWatsonIoT: {{SecureFleetScheme, FleetMQTTPort}},
 }
 
 type dialectListener struct{ scheme, port string }
@@ -33,7 +35,7 @@ const (
 	SecureFleetScheme = "iots" // only with TLS
 )
 
-// The ports of the dialect aws-iot.
+// The ports of dialects.
 const (
 	FleetMQTTPort  = "8883"
 	FleetHTTPSPort = "8443"
@@ -43,7 +45,7 @@ const (
 type Fleet struct {
 	// VirtualHost has the fleet's devices, documents, jobs and topics. The default is "/".
 	VirtualHost string `json:"virtualHost,omitempty"`
-	// Dialect is "aws-iot", or empty for Turnstone's own topics and requests.
+	// Dialect is "aws-iot", "watson-iot", or empty for Turnstone's own topics and requests.
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames are the names by which the fleet's clients reach the broker, in lower case and without a port. The one fleet without
 	// names gets all other clients.
@@ -53,6 +55,8 @@ type Fleet struct {
 	// Region and Account stand in the ARNs of the dialect aws-iot. The defaults are us-east-1 and 000000000000.
 	Region  string `json:"region,omitempty"`
 	Account string `json:"account,omitempty"`
+	// Organization stands in the client ids of the dialect watson-iot. The default is 000000.
+	Organization string `json:"organization,omitempty"`
 }
 
 // IsFleetListener reports whether an entry of Config.Listeners has the scheme iot or iots.
@@ -72,6 +76,7 @@ func (c *Config) AllFleets() []Fleet {
 	for i := range all {
 		f := &all[i]
 		f.VirtualHost, f.Region, f.Account = cmp.Or(f.VirtualHost, object.DefaultVirtualHost), cmp.Or(f.Region, "us-east-1"), cmp.Or(f.Account, "000000000000")
+		f.Organization = cmp.Or(f.Organization, "000000")
 	}
 	return all
 }
@@ -107,8 +112,9 @@ func (c *Config) generatesCertificateFor(scheme string) bool {
 }
 
 var (
-	regionName = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
-	accountID  = regexp.MustCompile(`^[0-9]{12}$`)
+	regionName     = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
+	organizationID = regexp.MustCompile(`^[a-z0-9]{6}$`)
+	accountID      = regexp.MustCompile(`^[0-9]{12}$`)
 )
 
 func (c *Config) validateFleets(errs *problems) {
@@ -123,6 +129,7 @@ func (c *Config) validateFleets(errs *problems) {
 		wrong(f.Dialect != "" && !isFleetDialect(f.Dialect), "dialect must be %s or empty", strings.Join(fleetDialects(), ", "))
 		wrong(!regionName.MatchString(f.Region), "%q is no region such as eu-west-1", f.Region)
 		wrong(!accountID.MatchString(f.Account), "account must be 12 digits, in quotes")
+		wrong(!organizationID.MatchString(f.Organization), "organization must be 6 digits or letters in lower case")
 		wrong(len(f.HostNames) == 0 && names[""], "it needs hostNames, since another fleet has none")
 		hosts[f.VirtualHost], names[""] = true, names[""] || len(f.HostNames) == 0
 		for _, name := range f.HostNames {

@@ -40,6 +40,7 @@ const (
 	authorityKeyFile   = "authority.key"
 	issuedFile         = "server.crt"
 	issuedKeyFile      = "server.key"
+	firstSecretsFile   = "first-secrets.json"
 	firstDeviceFile    = firstDevice + ".crt"
 	firstDeviceKeyFile = firstDevice + ".key"
 )

@@ -12,7 +12,8 @@ import (
 
 // fleetDialects has a row for each dialect that the configuration accepts for a fleet. A row and its functions are in a file of their own.
 var fleetDialects = map[string]fleetDialect{
-	config.DialectAWSIoT: awsIoT,
+	config.DialectAWSIoT:    awsIoT,
+	config.DialectWatsonIoT: watsonIoT,
 }
 
 // A fleetDialect is how a dialect starts, and how a trial of it does.
@@ -89,5 +90,6 @@ func (m *monitor) exposeFleets() {
 	m.Counter("turnstone_document_commits_total", "Transactions of this node that have changed documents.", totals.Commits.Load)
 	m.Counter("turnstone_document_conflicts_total", "Transactions on documents that were repeated because another node had changed them.", totals.Conflicts.Load)
 	m.Counter("turnstone_device_logins_withdrawn_total", "Connections of devices that were ended because their credential or their policies changed.", m.server.fleets.Reviews.Withdrawn.Load)
+	m.Counter("turnstone_device_last_values_dropped_total", "Last values of devices that were not kept, because too many waited or the documents had no room.", m.server.fleets.LastValues.Dropped.Load)
 	m.Group(m.server.deviceAPI.Metrics())
 }

@@ -2,8 +2,11 @@ package server
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -77,6 +80,39 @@ func (t *fleetTrial) generateCertificate(fleets []config.Fleet) (*listener.Certi
 	certificates := listener.NewCertificates(files)
 	_, err := certificates.Load()
 	return certificates, err
+}
+
+// createOnce is for first credentials of which the broker keeps only hashes. It returns their secrets, which it keeps in a file. At the first
+// start these are the fresh ones, and it calls create. That must be repeatable, since the next start calls it again after an interruption.
+// There are no secrets for a fleet that had documents before.
+func (t *fleetTrial) createOnce(fresh map[string]string, create func(secrets map[string]string) error) (_ map[string]string, isFirst bool, err error) {
+	var file struct {
+		Secrets map[string]string `json:"secrets"`
+		Created bool              `json:"created"`
+	}
+	save := func() error {
+		text, _ := json.Marshal(file) // it is plain data
+		return writeFile(t.dir, firstSecretsFile, text, privateFile)
+	}
+	switch text, err := os.ReadFile(filepath.Join(t.dir, firstSecretsFile)); {
+	case errors.Is(err, fs.ErrNotExist) && t.hasDocumentsIn(t.fleet.VirtualHost):
+		return nil, false, nil
+	case errors.Is(err, fs.ErrNotExist):
+		file.Secrets = fresh
+	case err != nil:
+		return nil, false, err
+	case json.Unmarshal(text, &file) != nil:
+		return nil, false, fmt.Errorf("%s is damaged: delete it", firstSecretsFile)
+	case file.Created:
+		return file.Secrets, false, nil
+	}
+	if err = save(); err == nil {
+		err = create(file.Secrets)
+	}
+	if file.Created = true; err == nil {
+		err = save()
+	}
+	return file.Secrets, true, err
 }
 
 // createUser creates a user who may do everything in the fleet. It is no administrator, so guest goes on working until there is one.

@@ -1290,9 +1290,10 @@ spec:
                       description: Account in ARNs; unset, 000000000000.
                       type: string
                     dialect:
-                      description: Dialect aws-iot serves the SDKs of AWS IoT Core; unset, Turnstone's own.
+                      description: Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own.
                       enum:
                       - aws-iot
+                      - watson-iot
                       type: string
                     endpoint:
                       description: Endpoint that clients are told; unset, the address that they used.
@@ -1304,6 +1305,9 @@ spec:
                       maxItems: 16
                       type: array
                       x-kubernetes-list-type: set
+                    organization:
+                      description: Organization in the client ids of watson-iot; unset, 000000.
+                      type: string
                     region:
                       description: Region in ARNs; unset, us-east-1.
                       type: string

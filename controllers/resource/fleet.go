@@ -50,6 +50,7 @@ func fleetsOf(b *v1alpha1.MessageBroker) (all []config.Fleet) {
 	for _, f := range b.Spec.Fleets {
 		all = append(all, config.Fleet{
 			VirtualHost: f.VHost, Dialect: f.Dialect, HostNames: slices.Clone(f.HostNames), Endpoint: f.Endpoint, Region: f.Region, Account: f.Account,
+			Organization: f.Organization,
 		})
 	}
 	if len(all) > 0 && !slices.ContainsFunc(all, func(f config.Fleet) bool { return isAtService(b, f) }) {

@@ -4,8 +4,9 @@
 //	registry    devices, credentials, groups, types and policies, and the login of a device
 //	devicedoc   the documents of devices
 //	job         jobs and their executions
+//	lastvalue   the last values that devices have sent
 //
-// All three keep their state in hub/document, and know no dialect: a dialect translates requests, and words their notifications.
+// They keep their state in hub/document, and know no dialect: a dialect translates requests, and words their notifications.
 package fleet
 
 import (
@@ -30,6 +31,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/devicedoc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/lastvalue"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -37,10 +39,11 @@ import (
 
 // A Fleet is the devices of one virtual host. It is safe for concurrent use.
 type Fleet struct {
-	Host      *hub.VirtualHost
-	Registry  *registry.Registry
-	Documents *devicedoc.Documents
-	Jobs      *job.Jobs
+	Host       *hub.VirtualHost
+	Registry   *registry.Registry
+	Documents  *devicedoc.Documents
+	Jobs       *job.Jobs
+	LastValues *lastvalue.Values
 
 	work *semaphore.Weighted // the bytes of the large requests that are being served
 }
@@ -83,7 +86,8 @@ type Runner interface {
 
 // A Service has the fleets of a node. It is safe for concurrent use, and implements hub.Dialects.
 type Service struct {
-	Reviews *registry.Reviews
+	Reviews    *registry.Reviews
+	LastValues *lastvalue.Writer
 
 	hub        *hub.Hub
 	logger     *slog.Logger
@@ -99,7 +103,7 @@ type Service struct {
 // New returns the service for the configured fleets, and gives the hub their dialects. The caller must Run it.
 func New(h *hub.Hub, logger *slog.Logger, newDialect func(*Service, config.Fleet) Dialect) *Service {
 	s := &Service{
-		Reviews: registry.NewReviews(), hub: h, logger: logger, settings: h.Configuration().AllFleets(), changes: document.NewChanges(),
+		Reviews: registry.NewReviews(), LastValues: lastvalue.NewWriter(), hub: h, logger: logger, settings: h.Configuration().AllFleets(), changes: document.NewChanges(),
 		dialects: make(map[string]Dialect), byHost: make(map[*hub.VirtualHost]*Fleet),
 	}
 	for _, f := range s.settings {
@@ -112,11 +116,12 @@ func New(h *hub.Hub, logger *slog.Logger, newDialect func(*Service, config.Fleet
 // Hub returns the broker of the fleets.
 func (s *Service) Hub() *hub.Hub { return s.hub }
 
-// Run reviews logins, advances jobs and runs the dialects until ctx ends.
+// Run reviews logins, advances jobs, writes last values and runs the dialects until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	var running crash.Group
 	defer running.Wait()
-	running.Go(func() { s.Reviews.Run(ctx) }) // ends when ctx does
+	running.Go(func() { s.Reviews.Run(ctx) })    // ends when ctx does
+	running.Go(func() { s.LastValues.Run(ctx) }) // ends soon after ctx
 	for _, d := range s.dialects {
 		if r, ok := d.(Runner); ok {
 			running.Go(func() { r.Run(ctx) }) // ends when ctx does
@@ -180,6 +185,7 @@ func (s *Service) newFleet(v *hub.VirtualHost) *Fleet {
 	store, d := v.Documents(), s.dialects[v.Name()]
 	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: d}, work: semaphore.NewWeighted(maxWorkBytes)}
 	f.Registry = registry.New(registry.Options{VirtualHost: v.Name(), Store: store, Changes: s.changes, Reviews: s.Reviews, OnDelete: f.clear})
+	f.LastValues = &lastvalue.Values{Registry: f.Registry, Writer: s.LastValues}
 	f.Jobs = job.New(job.Options{VirtualHost: v.Name(), Store: store, Registry: f.Registry, Changes: s.changes, Changed: &s.jobChanged, Notifier: d})
 	return f
 }
@@ -187,6 +193,9 @@ func (s *Service) newFleet(v *hub.VirtualHost) *Fleet {
 // clear is registry.Options.OnDelete.
 func (f *Fleet) clear(ctx context.Context, device string) error {
 	if err := f.Jobs.DeleteAllOf(ctx, device); err != nil {
+		return err
+	}
+	if err := f.LastValues.Delete(ctx, device); err != nil {
 		return err
 	}
 	return f.Documents.DeleteAll(ctx, device)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"maps"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -19,6 +20,8 @@ type Device struct {
 	// Version begins at 1, and the registry raises it with each change of Type or Attributes.
 	Version uint64   `json:"version"`
 	Groups  []string `json:"groups,omitempty"`
+	// Gateway is the device that has registered it, and speaks for it; empty for none.
+	Gateway string `json:"gateway,omitempty"`
 	// Credentials are the IDs of its credentials. Attach and Detach change them.
 	Credentials []string `json:"credentials,omitempty"`
 }
@@ -26,10 +29,11 @@ type Device struct {
 const (
 	maxGroups      = 10 // of a device
 	maxCredentials = 100
+	maxBehind      = 2000 // devices that a gateway has registered
 )
 
 func (d *Device) indexes() []string {
-	return append(prefixed(membersOf, d.Groups...), prefixed(devicesOfType, d.Type)...)
+	return slices.Concat(prefixed(membersOf, d.Groups...), prefixed(devicesOfType, d.Type), prefixed(devicesBehind, d.Gateway))
 }
 
 func (r *Registry) prepareDevice(ctx context.Context, tx *document.Tx, before, d *Device) error {
@@ -88,4 +92,18 @@ func (r *Registry) DeleteDevice(ctx context.Context, name string, version *uint6
 // DevicesOfType yields the devices of a type behind a name.
 func (r *Registry) DevicesOfType(ctx context.Context, name, after string) iter.Seq2[*Device, error] {
 	return r.Devices.In(ctx, devicesOfType+name, after)
+}
+
+// CheckRoomBehind returns an error if a gateway may register no further device.
+func (r *Registry) CheckRoomBehind(ctx context.Context, gateway string) error {
+	n := 0
+	for _, err := range r.o.Store.Keys(ctx, devicesBehind+gateway, "") {
+		if err != nil {
+			return err
+		}
+		if n++; n == maxBehind {
+			return errcode.Errorf(errcode.TooMany, "gateway %q has registered %d devices already: delete some, or register further ones yourself", gateway, maxBehind)
+		}
+	}
+	return nil
 }

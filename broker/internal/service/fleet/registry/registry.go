@@ -51,6 +51,7 @@ const (
 	// Indexes, each followed by a name.
 	membersOf     = "member/"      // devices, by group
 	devicesOfType = "typed/"       // devices, by type
+	devicesBehind = "behind/"      // devices, by gateway
 	childrenOf    = "subgroup/"    // groups, by their parent
 	holdersOf     = "holder/"      // credentials, by policy
 	groupsWith    = "with-policy/" // groups, by policy

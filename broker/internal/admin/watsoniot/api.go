@@ -1,0 +1,247 @@
+package watsoniot
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"iter"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+)
+
+// A route is an operation below /api/v0002. In its pattern, * is one segment.
+type route struct {
+	pattern string
+	status  int
+	serve   func(*call) (any, error)
+	// byTopic has the rights on topics decide, instead of fleet.MayManage.
+	byTopic bool
+}
+
+const devicePath = "device/types/*/devices/*"
+
+var routes = []route{
+	{"POST " + devicePath + "/events/*", http.StatusOK, publishing(ofEvents), true},
+	{"POST application/types/*/devices/*/events/*", http.StatusOK, publishing(ofEvents), true},
+	{"POST application/types/*/devices/*/commands/*", http.StatusOK, publishing(ofCommands), true},
+	{"GET " + devicePath + "/events", http.StatusOK, lastEvents, true},
+	{"GET " + devicePath + "/events/*", http.StatusOK, lastEvents, true},
+
+	{"GET device/types", http.StatusOK, listTypes, false},
+	{"POST device/types", http.StatusCreated, createType, false},
+	{"GET device/types/*", http.StatusOK, getType, false},
+	{"PUT device/types/*", http.StatusOK, updateType, false},
+	{"DELETE device/types/*", http.StatusNoContent, deleteType, false},
+
+	{"GET device/types/*/devices", http.StatusOK, listDevices, false},
+	{"POST device/types/*/devices", http.StatusCreated, createDevice, false},
+	{"GET " + devicePath, http.StatusOK, getDevice, false},
+	{"PUT " + devicePath, http.StatusOK, updateDevice, false},
+	{"DELETE " + devicePath, http.StatusNoContent, deleteDevice, false},
+	{"GET bulk/devices", http.StatusOK, listDevices, false},
+	{"POST bulk/devices/add", http.StatusCreated, addDevices, false},
+	{"POST bulk/devices/remove", http.StatusCreated, removeDevices, false},
+
+	{"GET " + devicePath + "/mgmt", http.StatusOK, getManagement, false},
+	{"GET " + devicePath + "/location", http.StatusOK, getLocation, false},
+	{"PUT " + devicePath + "/location", http.StatusOK, putLocation, false},
+	{"GET " + devicePath + "/diag/logs", http.StatusOK, logs.list, false},
+	{"POST " + devicePath + "/diag/logs", http.StatusCreated, logs.post, false},
+	{"DELETE " + devicePath + "/diag/logs", http.StatusNoContent, logs.delete, false},
+	{"GET " + devicePath + "/diag/logs/*", http.StatusOK, logs.list, false},
+	{"DELETE " + devicePath + "/diag/logs/*", http.StatusNoContent, logs.delete, false},
+	{"GET " + devicePath + "/diag/errorCodes", http.StatusOK, errorCodes.list, false},
+	{"POST " + devicePath + "/diag/errorCodes", http.StatusCreated, errorCodes.post, false},
+	{"DELETE " + devicePath + "/diag/errorCodes", http.StatusNoContent, errorCodes.delete, false},
+
+	{"GET mgmt/requests", http.StatusOK, listRequests, false},
+	{"POST mgmt/requests", http.StatusAccepted, createRequest, false},
+	{"GET mgmt/requests/*", http.StatusOK, getRequest, false},
+	{"DELETE mgmt/requests/*", http.StatusNoContent, deleteRequest, false},
+	{"GET mgmt/requests/*/deviceStatus", http.StatusOK, listOutcomes, false},
+	{"GET mgmt/requests/*/deviceStatus/*/*", http.StatusOK, getOutcome, false},
+}
+
+// match returns the route of a request, and the segments that stand for its asterisks; nil if there is none.
+func match(r *deviceapi.Request) (_ *route, args []string) {
+	path := r.Path
+	if path[len(path)-1] == "" {
+		path = path[:len(path)-1]
+	}
+	if len(path) < 2 || path[0] != "api" || path[1] != "v0002" {
+		return nil, nil
+	}
+	fits := func(segment, want string) bool {
+		if want == "*" {
+			args = append(args, segment)
+		}
+		return want == "*" || want == segment
+	}
+	for i := range routes {
+		args = nil
+		if pattern, ok := strings.CutPrefix(routes[i].pattern, r.Method+" "); ok && slices.EqualFunc(path[2:], strings.Split(pattern, "/"), fits) {
+			return &routes[i], args
+		}
+	}
+	return nil, nil
+}
+
+// A call is a request with its route.
+type call struct {
+	*deviceapi.Request
+	dialect *Dialect
+	ctx     context.Context
+	args    []string
+	status  int // of success
+}
+
+// device returns the device that the path begins with.
+func (c *call) device() deviceID { return deviceID{c.args[0], c.args[1]} }
+
+// arg returns an argument; an empty text if the route has fewer.
+func (c *call) arg(i int) string {
+	if i >= len(c.args) {
+		return ""
+	}
+	return c.args[i]
+}
+
+func (c *call) decode(into any) error {
+	if err := deviceapi.DecodeStrictly(c.Content, into); err != nil {
+		return registry.Invalid("cannot use the request: %v", err)
+	}
+	return nil
+}
+
+// Prove implements deviceapi.Dialect. The user name of a device leaves it to the path which device it is. That of a gateway is g/ORG/TYPE/ID.
+func (d *Dialect) Prove(r *deviceapi.Request) (endpoint.LogIn, error) {
+	user, token, _ := r.BasicAuth()
+	id := strings.ReplaceAll(user, "/", ":")
+	if user == tokenUser {
+		route, args := match(r)
+		if route == nil || !route.byTopic {
+			return nil, errcode.Errorf(errcode.Refused, "the token of a device serves only to post its events")
+		}
+		id = d.clientID(ofDevice, deviceID{args[0], args[1]})
+	} else if parseClient(id).class != ofGateway {
+		return nil, nil
+	}
+	return func(ctx context.Context, c auth.Credentials) (*auth.Access, error) {
+		c.User, c.Password, c.ClientID = tokenUser, token, id
+		return d.fleets.LogIn(ctx, c)
+	}, nil
+}
+
+// Serve implements deviceapi.Dialect.
+func (d *Dialect) Serve(r *deviceapi.Request) (response deviceapi.Response, err error) {
+	route, args := match(r)
+	if route == nil {
+		return response, errcode.Errorf(errcode.NotFound, "Turnstone does not serve %.16s %.256s", r.Method, r.URL.Path)
+	}
+	changes := r.Method != http.MethodGet && !route.byTopic
+	if !route.byTopic {
+		if err := fleet.MayManage(r.Access, changes); err != nil {
+			return response, err
+		}
+	}
+	c := &call{r, d, r.Context(), args, route.status}
+	out, err := route.serve(c)
+	if err != nil {
+		return response, err
+	}
+	if changes {
+		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", route.pattern, "names", strings.Join(c.args, " "))
+	}
+	if response.Status = c.status; out != nil {
+		response.Body = deviceapi.Marshal(out)
+	}
+	return response, nil
+}
+
+// A failure is an error as the API has it.
+type failure struct {
+	Message   string `json:"message"`
+	Exception struct {
+		ID string `json:"id"`
+	} `json:"exception"`
+}
+
+func failureOf(err error) (f *failure, status int) {
+	f, status = &failure{Message: err.Error()}, deviceapi.StatusOf(err)
+	if errors.Is(err, auth.ErrCredentials) || errors.Is(err, auth.ErrClientID) {
+		status = http.StatusUnauthorized
+	}
+	f.Exception.ID = strings.ReplaceAll(http.StatusText(status), " ", "")
+	return f, status
+}
+
+// Refuse implements deviceapi.Dialect.
+func (*Dialect) Refuse(err error) deviceapi.Response {
+	f, status := failureOf(err)
+	response := deviceapi.Response{Status: status, Body: deviceapi.Marshal(f)}
+	if status == http.StatusUnauthorized {
+		response.Header = http.Header{"Www-Authenticate": {`Basic realm="turnstone"`}}
+	}
+	return response
+}
+
+// A page ends after its limit of items, or when it has maxPageBytes.
+const (
+	usualPage    = 25
+	maxPage      = 100
+	maxPageBytes = 256 << 10
+)
+
+// orders are the values of _sort that mean the order of names, which is the only one.
+var orders = []string{"", "id", "deviceId", "typeId,deviceId"}
+
+// page returns the page of a list that a request asks for. Items yields those behind a name. Show returns an item's name, and what the page
+// has for it. The request may have some further parameters.
+func page[T any](c *call, items func(after string) iter.Seq2[T, error], show func(T) (string, any, error), parameters ...string) (any, error) {
+	query := c.URL.Query()
+	for name := range query {
+		if name != "_limit" && name != "_bookmark" && !slices.Contains(parameters, name) && (name != "_sort" || !slices.Contains(orders, query.Get(name))) {
+			return nil, registry.Invalid("the parameter %.100s=%.100s is not supported", name, query.Get(name))
+		}
+	}
+	after, err := base64.RawURLEncoding.DecodeString(query.Get("_bookmark"))
+	if err != nil {
+		return nil, registry.Invalid("the bookmark is none that an earlier page has had")
+	}
+	limit, err := strconv.Atoi(cmp.Or(query.Get("_limit"), strconv.Itoa(usualPage)))
+	if err != nil || limit < 1 {
+		return nil, registry.Invalid("_limit must be 1 to %d", maxPage)
+	}
+	out := struct {
+		Results  []json.RawMessage `json:"results"`
+		Bookmark string            `json:"bookmark,omitempty"`
+	}{Results: []json.RawMessage{}}
+	last, size := "", 0
+	for item, err := range items(string(after)) {
+		if err != nil {
+			return nil, err
+		}
+		if len(out.Results) == min(limit, maxPage) || size >= maxPageBytes {
+			out.Bookmark = base64.RawURLEncoding.EncodeToString([]byte(last))
+			break
+		}
+		var shown any
+		if last, shown, err = show(item); err != nil {
+			return nil, err
+		}
+		text := deviceapi.Marshal(shown)
+		out.Results, size = append(out.Results, text), size+len(text)
+	}
+	return out, nil
+}
