@@ -77,11 +77,11 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 	return out
 }
 
-// declaredLink returns the Link that a broker's link belongs to; nil for other objects, and if it cannot be read.
-func declaredLink(ctx context.Context, c *cluster.Cluster, o object.Object) *v1alpha1.Link {
+// declaredLink returns the Link or the Rule that a broker's object belongs to; nil for other objects, and if it cannot be read.
+func declaredLink(ctx context.Context, c *cluster.Cluster, o object.Object) v1alpha1.Runner {
 	namespace, name, ok := strings.Cut(o.Ref, "/")
-	l := &v1alpha1.Link{}
-	if o.Kind != object.KindLink || !ok || c.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, l) != nil {
+	l := map[object.Kind]v1alpha1.Runner{object.KindLink: &v1alpha1.Link{}, object.KindRule: &v1alpha1.Rule{}}[o.Kind]
+	if l == nil || !ok || c.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, l) != nil {
 		return nil
 	}
 	return l

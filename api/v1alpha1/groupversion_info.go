@@ -30,6 +30,7 @@ func AddToScheme(s *runtime.Scheme) error {
 		&Permission{}, &PermissionList{},
 		&Role{}, &RoleList{},
 		&Link{}, &LinkList{},
+		&Rule{}, &RuleList{},
 	)
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil

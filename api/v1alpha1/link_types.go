@@ -304,7 +304,7 @@ type LinkFederation struct {
 	KeepUpstream bool `json:"keepUpstream,omitempty"`
 }
 
-// LinkStatus is the observed state of a Link. Its conditions also have Running. Ready is False while the link keeps retrying.
+// LinkStatus is the observed state of a Link or a Rule. Its conditions also have Running. Ready is False while it keeps retrying.
 type LinkStatus struct {
 	TopologyStatus `json:",inline"`
 	LinkProgress   `json:",inline"`
@@ -313,9 +313,9 @@ type LinkStatus struct {
 	SecretsVersion string `json:"secretsVersion,omitempty"`
 }
 
-// LinkProgress is what a link does in its broker. It is read every 30 seconds, and is absent while it is unknown.
+// LinkProgress is what a link or a rule does in its broker. It is read every 30 seconds, and is absent while it is unknown.
 type LinkProgress struct {
-	// State is starting, running, idle, retrying, paused, or completed for a link of mode once.
+	// State is starting, running, idle, retrying, paused, or completed for a link of mode once. A rule is disabled in place of paused.
 	// +optional
 	State string `json:"state,omitempty"`
 	// Rate is how many messages the target confirms per second. It is updated when it changes by a tenth.

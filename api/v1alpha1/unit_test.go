@@ -57,6 +57,7 @@ func (f unitField) with(value any) *unstructured.Unstructured {
 	spec := map[string]string{
 		"MessageBroker": "{configuration: {flapping: {maxDisconnects: 1}}}",
 		"Link":          "{brokerRef: {name: b}, user: u}",
+		"Rule":          "{brokerRef: {name: b}, user: u, sql: s}",
 		"TopicPolicy":   "{brokerRef: {name: b}, filter: a, queues: {pattern: a, maxLength: 1}}",
 	}[f.kind]
 	if spec == "" {

@@ -19,8 +19,9 @@ func AsWebhookError(err error) error {
 	return errors.New(text)
 }
 
-// changeWebhooks replaces each webhook by a changed copy. It does not change what the spec shares with others.
-func (s *RuleSpec) changeWebhooks(change func(action int, e *LinkEnd) error) error {
+// ChangeWebhooks replaces each webhook by a changed copy, which has one URL. The index is that in AllActions. It does not change what the
+// spec shares with others.
+func (s *RuleSpec) ChangeWebhooks(change func(action int, e *LinkEnd) error) error {
 	if s.Actions = slices.Clone(s.Actions); s.ErrorAction != nil {
 		s.ErrorAction = new(*s.ErrorAction)
 	}
@@ -39,7 +40,7 @@ func (s *RuleSpec) changeWebhooks(change func(action int, e *LinkEnd) error) err
 
 // HideSecrets replaces the secrets of the rule's webhooks by HiddenSecret.
 func (s *RuleSpec) HideSecrets() {
-	s.changeWebhooks(func(_ int, e *LinkEnd) error { //nolint:errcheck // the change has no error
+	s.ChangeWebhooks(func(_ int, e *LinkEnd) error { //nolint:errcheck // the change has no error
 		e.hideSecrets()
 		return nil
 	})
@@ -48,7 +49,7 @@ func (s *RuleSpec) HideSecrets() {
 // RestoreSecrets is LinkSpec.RestoreSecrets. A webhook gets the secrets of the stored one with the same URL: the first of the first, and so on.
 func (s *RuleSpec) RestoreSecrets(stored RuleSpec) error {
 	unused := stored.AllActions()
-	return s.changeWebhooks(func(action int, e *LinkEnd) error {
+	return s.ChangeWebhooks(func(action int, e *LinkEnd) error {
 		before := new(LinkEnd)
 		if i := slices.IndexFunc(unused, func(a *RuleAction) bool { return a.Webhook != nil && a.Webhook.URL == e.URLs[0] }); i >= 0 {
 			before, unused = unused[i].Webhook.End(), slices.Delete(unused, i, i+1)

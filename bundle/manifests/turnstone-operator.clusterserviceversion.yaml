@@ -173,6 +173,35 @@ metadata:
         },
         {
           "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "kind": "Rule",
+          "metadata": {
+            "name": "hot"
+          },
+          "spec": {
+            "actions": [
+              {
+                "republish": {
+                  "topic": "alerts/${clientid}"
+                }
+              }
+            ],
+            "brokerRef": {
+              "name": "broker"
+            },
+            "disabled": true,
+            "errorAction": {
+              "republish": {
+                "topic": "alerts/errors"
+              }
+            },
+            "sql": "SELECT payload.temp AS t, clientid FROM \"sensors/#\" WHERE t \u003e 30",
+            "userRef": {
+              "name": "shop"
+            }
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1alpha1",
           "kind": "TopicPolicy",
           "metadata": {
             "name": "legacy"
@@ -347,6 +376,18 @@ spec:
       displayName: Role
       kind: Role
       name: roles.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1alpha1
+    - description: Rule selects and reshapes messages with a statement in SQL, and
+        sends the results to topics, queues, the documents of devices and web services.
+      displayName: Rule
+      kind: Rule
+      name: rules.messaging.turnstone.dev
       statusDescriptors:
       - description: Current state of the object.
         displayName: Conditions
@@ -641,6 +682,7 @@ spec:
           - policies
           - queues
           - roles
+          - rules
           - topicpolicies
           - users
           - virtualhosts
@@ -661,6 +703,7 @@ spec:
           - policies/status
           - queues/status
           - roles/status
+          - rules/status
           - topicpolicies/status
           - users/status
           - virtualhosts/status

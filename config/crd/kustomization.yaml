@@ -8,6 +8,7 @@ resources:
 - bases/messaging.turnstone.dev_policies.yaml
 - bases/messaging.turnstone.dev_queues.yaml
 - bases/messaging.turnstone.dev_roles.yaml
+- bases/messaging.turnstone.dev_rules.yaml
 - bases/messaging.turnstone.dev_topicpolicies.yaml
 - bases/messaging.turnstone.dev_users.yaml
 - bases/messaging.turnstone.dev_virtualhosts.yaml

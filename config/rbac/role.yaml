@@ -143,6 +143,7 @@ rules:
   - policies
   - queues
   - roles
+  - rules
   - topicpolicies
   - users
   - virtualhosts
@@ -163,6 +164,7 @@ rules:
   - policies/status
   - queues/status
   - roles/status
+  - rules/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status

@@ -13,3 +13,4 @@ resources:
 - user.yaml
 - permission.yaml
 - link.yaml
+- rule.yaml

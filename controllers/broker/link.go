@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -49,23 +50,31 @@ func linksPolicy(ctx context.Context, s *scope) (wait, error) {
 	return wait{}, s.apply(ctx, policy)
 }
 
-// linkURLs returns the URLs of all links. Older brokers do not know the kind, and have none.
+// linkURLs returns the URLs of all links and rules. Older brokers do not know the kinds, and have none.
 func (s *scope) linkURLs(ctx context.Context) (urls []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	list, err := s.admin.Objects(ctx, "", object.KindLink)
-	if hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list links: %w", err)
-	}
-	for _, o := range list.Objects {
-		var spec object.LinkSpec
-		if err := json.Unmarshal(o.Spec, &spec); err != nil { // unlike Decode, it takes the further fields of a newer broker
-			return nil, fmt.Errorf("read %s: %w", o.Key, err)
+	for _, kind := range []object.Kind{object.KindLink, object.KindRule} {
+		list, err := s.admin.Objects(ctx, "", kind)
+		if hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) {
+			continue
+		} else if err != nil {
+			return nil, fmt.Errorf("list the objects of kind %s: %w", kind, err)
 		}
-		urls = append(append(urls, spec.Source.URLs...), spec.Target.URLs...)
+		for _, o := range list.Objects {
+			var link object.LinkSpec
+			var rule object.RuleSpec
+			// Unlike Decode, this takes the further fields of a newer broker, and those of the other kind.
+			if err := errors.Join(json.Unmarshal(o.Spec, &link), json.Unmarshal(o.Spec, &rule)); err != nil {
+				return nil, fmt.Errorf("read %s: %w", o.Key, err)
+			}
+			urls = append(append(urls, link.Source.URLs...), link.Target.URLs...)
+			for _, a := range rule.AllActions() {
+				if a.Webhook != nil {
+					urls = append(urls, a.Webhook.URL)
+				}
+			}
+		}
 	}
 	return urls, nil
 }

@@ -19,7 +19,7 @@ const (
 	Stalled     = "Stalled"
 	// Drifted is present while the broker's object differs from the spec, and the object's driftPolicy leaves it so.
 	Drifted = "Drifted"
-	// Running is a condition of Links.
+	// Running is a condition of Links and Rules.
 	Running = "Running" // the link moves the messages that come; absent while that is unknown
 )
 
@@ -45,12 +45,12 @@ const (
 	InvalidConnection   = "InvalidConnection"   // the connection Secret lacks valid connection data
 )
 
-// The reasons of Links. They go with the condition Running.
+// The reasons of Links and Rules. They go with the condition Running.
 const (
 	LinkRunning   = "LinkRunning"   // it moves messages, or is healthy and has none to take
 	LinkStarting  = "LinkStarting"  // it makes its first attempt to connect
 	LinkRetrying  = "LinkRetrying"  // an end cannot be reached or refuses messages; after 30 seconds Ready is False for this reason too
-	LinkPaused    = "LinkPaused"    // its spec.paused is set
+	LinkPaused    = "LinkPaused"    // its spec.paused is set, or the spec.disabled of a Rule
 	LinkCompleted = "LinkCompleted" // the link has mode once, and has deleted itself in the broker
 )
 

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -95,7 +96,7 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 	if vhost := hostOf(o); !v.covers(vhost) {
 		return v.uncovered(vhost, remedy)
 	}
-	if l, ok := o.(*v1alpha1.Link); ok {
+	if l, ok := o.(v1alpha1.Runner); ok {
 		return v.refusesLink(l, remedy)
 	}
 	if !v.administrators && hostOf(o) == object.DefaultVirtualHost && mayGrantControl(o) {
@@ -106,12 +107,13 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 
 // refusesLink returns why a restricted namespace may not have a link in one of its virtual hosts. The link must act as a User of that
 // namespace, to which the namespace's limits have applied: applyUsersFirst sends it only after the broker has accepted that User.
-func (v verdict) refusesLink(l *v1alpha1.Link, remedy string) string {
-	if l.Spec.UserRef == nil {
-		return "a Link here may act only as a User of this namespace: name one in spec.userRef in place of spec.user"
+func (v verdict) refusesLink(l v1alpha1.Runner, remedy string) string {
+	if _, ref := l.ActsAs(); ref == nil {
+		return "a Link or a Rule here may act only as a User of this namespace: name one in spec.userRef in place of spec.user"
 	}
-	for _, e := range []*v1alpha1.LinkEnd{&l.Spec.Source, &l.Spec.Target} {
-		if e.IsLocal() && e.VHost != "" && !v.covers(e.VHost) {
+	ends := l.Ends()
+	for _, name := range slices.Sorted(maps.Keys(ends)) {
+		if e := ends[name]; e.IsLocal() && e.VHost != "" && !v.covers(e.VHost) {
 			return v.uncovered(e.VHost, remedy)
 		}
 	}
@@ -160,6 +162,8 @@ func hostOf(o v1alpha1.Topology) string {
 	case *v1alpha1.Binding:
 		return o.Spec.VHost
 	case *v1alpha1.Link:
+		return o.Spec.VHost
+	case *v1alpha1.Rule:
 		return o.Spec.VHost
 	}
 	return ""

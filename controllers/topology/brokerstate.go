@@ -72,6 +72,7 @@ type reconcileState struct {
 	depthsAt   time.Time     // when the queues are read again
 	changing   []*record     // queues whose statistics must be written, those that changed most first
 	knowsLinks bool          // its version has the kind
+	knowsRules bool          // the same
 	linksAt    time.Time     // when the links are read or written again
 	links      []linkReading // those that are not written yet
 }
@@ -401,7 +402,7 @@ func (x *index) due(m *brokerState, now time.Time) time.Duration {
 		next = append(next, m.next)
 	} else if m.state == reachable {
 		next = append(next, m.verifyAt, m.depthsAt)
-		if m.records[linkKind] > 0 {
+		if m.records[linkKind]+m.records[ruleKind] > 0 {
 			next = append(next, m.linksAt)
 		}
 	}

@@ -331,7 +331,7 @@ func (x *index) update(r, fresh *record) {
 		m.join(r)
 	}
 	// Without a key it keeps the old one until the next reconcile. The sum of a link depends on Secrets, which only a reconcile reads.
-	if fresh.key != (object.Sum{}) && (changed || int(r.id.kind) != linkKind) {
+	if fresh.key != (object.Sum{}) && (changed || !isRunner(int(r.id.kind))) {
 		r.wanted = fresh.wanted
 	}
 	r.traits = fresh.traits

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,36 +19,82 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
+// A Rule is handled like a Link, whose ends are its webhooks.
+//
 // The translation of a Link has object.HiddenSecret for every value that comes from a Secret, so whatever prints it prints no secret.
 // Only entry.link has the values, for one reconcile. Some of them, such as URLs, are part of the broker's digests, so only a reconcile
 // knows the sum of a Link. The others are not, so status.secretsVersion records which versions the broker has.
 
-// linkKind is the index of links in kinds.
-var linkKind = kindIndex(object.KindLink)
+// linkKind and ruleKind are indexes in kinds.
+var linkKind, ruleKind = kindIndex(object.KindLink), kindIndex(object.KindRule)
+
+// isRunner reports whether the objects of a kind are of the type v1alpha1.Runner.
+func isRunner(kind int) bool { return kind == linkKind || kind == ruleKind }
 
 func link(o v1alpha1.Topology, sc *scope) (object.Object, error) {
 	l := o.(*v1alpha1.Link)
-	var spec object.LinkSpec
-	text, err := json.Marshal(l.Spec) // the two specs have the same names, apart from references
+	return runner(l, sc, object.KindLink, l.Spec, func(s *object.LinkSpec) *string {
+		slices.Sort(s.Federation.Sets)
+		return &s.User
+	})
+}
+
+func rule(o v1alpha1.Topology, sc *scope) (object.Object, error) {
+	r := o.(*v1alpha1.Rule)
+	return runner(r, sc, object.KindRule, r.Spec, func(s *object.RuleSpec) *string { return &s.User })
+}
+
+// runner translates a Link or a Rule. The function finish completes the spec, and returns its user.
+func runner[S any](o v1alpha1.Runner, sc *scope, kind object.Kind, given any, finish func(*S) (user *string)) (object.Object, error) {
+	var spec S
+	text, err := json.Marshal(given) // the two specs have the same names, apart from references
 	if err == nil {
 		err = json.Unmarshal(text, &spec)
 	}
 	if err != nil {
 		return object.Object{}, fmt.Errorf("spec: %w", err)
 	}
-	if ref := l.Spec.UserRef; ref != nil {
-		switch u := sc.users[types.NamespacedName{Namespace: l.Namespace, Name: ref.Name}]; {
+	user := finish(&spec)
+	if _, ref := o.ActsAs(); ref != nil {
+		switch namespace, u := o.GetNamespace(), sc.users[types.NamespacedName{Namespace: o.GetNamespace(), Name: ref.Name}]; {
 		case u != nil:
-			spec.User = u.NameInBroker()
-		case l.DeletionTimestamp.IsZero(): // the broker keeps a link whose user is gone, so its deletion needs no User
-			return object.Object{}, &missingError{fmt.Sprintf("User %q does not exist in namespace %q", ref.Name, l.Namespace), userKey(l.Namespace, ref.Name)}
+			*user = u.NameInBroker()
+		case o.GetDeletionTimestamp().IsZero(): // the broker keeps a link whose user is gone, so its deletion needs no User
+			return object.Object{}, &missingError{fmt.Sprintf("User %q does not exist in namespace %q", ref.Name, namespace), userKey(namespace, ref.Name)}
 		}
 	}
-	slices.Sort(spec.Federation.Sets)
-	for _, f := range secretFields(l, &spec) {
-		f.set(object.HiddenSecret)
+	translated, err := object.New(kind, hostOf(o), o.NameInBroker(), spec)
+	if err != nil {
+		return translated, err
 	}
-	return object.New(object.KindLink, l.Spec.VHost, l.NameInBroker(), spec)
+	ends := o.Ends()
+	return ChangeEnds(translated, func(name string, e *object.LinkEnd) error {
+		for _, f := range secretFieldsOf(ends[name], e) {
+			f.set(object.HiddenSecret)
+		}
+		return nil
+	})
+}
+
+// ChangeEnds returns a link or a rule with changed ends. They come in a fixed order, with their names in v1alpha1.Runner.
+func ChangeEnds(o object.Object, change func(name string, e *object.LinkEnd) error) (_ object.Object, err error) {
+	var spec any
+	if o.Kind == object.KindLink {
+		var s object.LinkSpec
+		if s, err = object.Decode[object.LinkSpec](o); err == nil {
+			spec, err = &s, cmp.Or(change(v1alpha1.SourceEnd, &s.Source), change(v1alpha1.TargetEnd, &s.Target))
+		}
+	} else {
+		var s object.RuleSpec
+		if s, err = object.Decode[object.RuleSpec](o); err == nil {
+			spec, err = &s, s.ChangeWebhooks(func(i int, e *object.LinkEnd) error { return change(v1alpha1.ActionEnd(i), e) })
+		}
+	}
+	if err != nil {
+		return o, err
+	}
+	o.Spec, err = json.Marshal(spec)
+	return o, err
 }
 
 // A secretField is a field of a link whose value comes from a Secret.
@@ -56,12 +103,8 @@ type secretField struct {
 	set func(value string)
 }
 
-// secretFields returns the fields of a spec for which a Link names Secrets, in a fixed order.
-func secretFields(l *v1alpha1.Link, spec *object.LinkSpec) []secretField {
-	return append(secretFieldsOf(&l.Spec.Source, &spec.Source), secretFieldsOf(&l.Spec.Target, &spec.Target)...)
-}
-
-func secretFieldsOf(given *v1alpha1.LinkEnd, e *object.LinkEnd) (fields []secretField) {
+// secretFieldsOf returns the fields of an end for which a Link names Secrets, in a fixed order.
+func secretFieldsOf(given v1alpha1.LinkEnd, e *object.LinkEnd) (fields []secretField) {
 	add := func(ref *v1alpha1.SecretKeyReference, to *string) {
 		if ref != nil {
 			fields = append(fields, secretField{*ref, func(value string) { *to = value }})
@@ -92,10 +135,15 @@ var nextAMQP = regexp.MustCompile(`,\s*(amqps?://)`)
 // SplitURLs returns the URLs in the value of a urlSecretRef.
 func SplitURLs(value string) []string { return strings.Fields(nextAMQP.ReplaceAllString(value, " $1")) }
 
-// SecretsOf returns the keys of Secrets that a Link names; none for other kinds.
+// SecretsOf returns the keys of Secrets that a Link or a Rule names; none for other kinds.
 func SecretsOf(o v1alpha1.Topology) (refs []v1alpha1.SecretKeyReference) {
-	if l, ok := o.(*v1alpha1.Link); ok {
-		for _, f := range secretFields(l, &object.LinkSpec{}) {
+	r, ok := o.(v1alpha1.Runner)
+	if !ok {
+		return nil
+	}
+	ends := r.Ends()
+	for _, name := range slices.Sorted(maps.Keys(ends)) {
+		for _, f := range secretFieldsOf(ends[name], new(object.LinkEnd)) {
 			refs = append(refs, f.ref)
 		}
 	}
@@ -105,23 +153,19 @@ func SecretsOf(o v1alpha1.Topology) (refs []v1alpha1.SecretKeyReference) {
 // Conceal returns a broker's object without the values that its Kubernetes object takes from Secrets. The result can be shown, and
 // compared with the result of Translate.
 func Conceal(o v1alpha1.Topology, there object.Object) object.Object {
-	l, ok := o.(*v1alpha1.Link)
+	r, ok := o.(v1alpha1.Runner)
 	if !ok {
 		return there
 	}
-	spec, err := object.Decode[object.LinkSpec](there)
-	if err != nil {
-		return there // it has no canonical form either, so it is not shown
-	}
-	conceal(&l.Spec.Source, &spec.Source)
-	conceal(&l.Spec.Target, &spec.Target)
-	if hidden, err := object.New(there.Kind, there.VirtualHost, there.Name, spec); err == nil {
-		there.Spec = hidden.Spec
-	}
-	return there
+	ends := r.Ends()
+	hidden, _ := ChangeEnds(there, func(name string, e *object.LinkEnd) error { // an invalid spec has no canonical form either, so it is not shown
+		conceal(ends[name], e)
+		return nil
+	})
+	return hidden
 }
 
-func conceal(given *v1alpha1.LinkEnd, e *object.LinkEnd) {
+func conceal(given v1alpha1.LinkEnd, e *object.LinkEnd) {
 	for _, text := range []*string{&e.TLS.CA, &e.TLS.Certificate} {
 		if *text != "" {
 			*text = object.HiddenSecret
@@ -141,15 +185,12 @@ func conceal(given *v1alpha1.LinkEnd, e *object.LinkEnd) {
 
 // concealChange hides the values of a planned change that may come from a Secret, or may have come from one under a former spec.
 func (e *entry) concealChange(c *v1alpha1.PlannedChange) {
-	l, ok := e.object.(*v1alpha1.Link)
+	r, ok := e.object.(v1alpha1.Runner)
 	if !ok {
 		return
 	}
 	side, field, _ := strings.Cut(c.Field, ".")
-	given := &l.Spec.Source
-	if side == "target" {
-		given = &l.Spec.Target
-	}
+	given := r.Ends()[side]
 	hide := func(values ...*string) {
 		for _, v := range values {
 			if *v != "" {
@@ -158,7 +199,9 @@ func (e *entry) concealChange(c *v1alpha1.PlannedChange) {
 		}
 	}
 	switch isURL := strings.HasPrefix(field, "urls"); {
-	case side != "source" && side != "target":
+	case e.kind.name == object.KindRule && strings.Contains(c.Field+c.Old+c.New, "webhook"):
+		hide(&c.Old, &c.New)
+	case side != v1alpha1.SourceEnd && side != v1alpha1.TargetEnd:
 	case field == "", field == "tls", field == "tls.ca", field == "tls.certificate", given.URLSecretRef != nil && (isURL || field == "username"):
 		hide(&c.Old, &c.New)
 	case isURL:
@@ -173,46 +216,44 @@ func (r *Reconciler) loadLinkSecrets(ctx context.Context, s *scope) {
 	}
 	read := make(map[types.NamespacedName]*corev1.Secret)
 	for _, e := range s.entries {
-		if l, ok := e.object.(*v1alpha1.Link); ok && (!e.decided || e.follows != nil) && !e.deleting && e.failed == nil {
+		if l, ok := e.object.(v1alpha1.Runner); ok && (!e.decided || e.follows != nil) && !e.deleting && e.failed == nil {
 			e.failed = r.resolve(ctx, e, l, read)
 		}
 	}
 }
 
 // resolve gives an entry the spec of its link with the values of its Secrets, and the sum of that spec.
-func (r *Reconciler) resolve(ctx context.Context, e *entry, l *v1alpha1.Link, read map[types.NamespacedName]*corev1.Secret) error {
-	spec, err := object.Decode[object.LinkSpec](e.wanted)
-	if err != nil {
-		return err
-	}
+func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1alpha1.Runner, read map[types.NamespacedName]*corev1.Secret) error {
 	refuse := func(why condition.State) { e.follows = nil; e.decide(why) }
 	var versions []string
-	for _, f := range secretFields(l, &spec) {
-		name := types.NamespacedName{Namespace: l.Namespace, Name: f.ref.Name}
+	values := make(map[v1alpha1.SecretKeyReference]string)
+	for _, ref := range SecretsOf(l) {
+		name := types.NamespacedName{Namespace: l.GetNamespace(), Name: ref.Name}
 		if read[name] == nil {
 			given := &corev1.Secret{}
 			if err := r.live.Get(ctx, name, given); err != nil && !apierrors.IsNotFound(err) {
-				return fmt.Errorf("get Secret %q of Link %s: %w", name.Name, e.ref(), err)
+				return fmt.Errorf("get Secret %q of %s %s: %w", name.Name, e.kind.name, e.ref(), err)
 			}
 			read[name] = given
 		}
 		given := read[name]
-		if why := unusable(given, name, f.ref.Key); why != nil {
+		if why := unusable(given, name, ref.Key); why != nil {
 			refuse(*why)
 			return nil
 		}
-		f.set(string(given.Data[f.ref.Key]))
-		versions = append(versions, sourceOf(fmt.Sprintf("%s/%s", given.UID, given.ResourceVersion), f.ref.Key, name.Name))
+		values[ref] = string(given.Data[ref.Key])
+		versions = append(versions, sourceOf(fmt.Sprintf("%s/%s", given.UID, given.ResourceVersion), ref.Key, name.Name))
 	}
-	for _, end := range []*object.LinkEnd{&spec.Source, &spec.Target} {
-		if err := end.SetURLs(end.URLs...); err != nil {
-			refuse(condition.Stuck(condition.Invalid, "urls or urlSecretRef: "+err.Error()))
-			return nil
+	ends := l.Ends()
+	resolved, err := ChangeEnds(e.wanted, func(name string, end *object.LinkEnd) error {
+		for _, f := range secretFieldsOf(ends[name], end) {
+			f.set(values[f.ref])
 		}
-	}
-	resolved := e.wanted
-	if resolved.Spec, err = json.Marshal(spec); err != nil {
-		return err
+		return end.SetURLs(end.URLs...)
+	})
+	if err != nil {
+		refuse(condition.Stuck(condition.Invalid, "urls or urlSecretRef: "+err.Error()))
+		return nil
 	}
 	if e.link = resolved.Spec; len(versions) > 0 {
 		e.secret.version = object.SumOf([]byte(strings.Join(versions, separator))).String()
@@ -228,7 +269,7 @@ func unusable(given *corev1.Secret, name types.NamespacedName, key string) *cond
 	case given.UID == "":
 		return new(condition.Waiting(condition.SecretNotFound, fmt.Sprintf("Secret %q does not exist in namespace %q", name.Name, name.Namespace)))
 	case given.Labels[labelShared] != "true":
-		return new(condition.Waiting(condition.SecretNotShared, fmt.Sprintf("a link can send Secret %q to any address: label it %s=true to allow that", name.Name, labelShared)))
+		return new(condition.Waiting(condition.SecretNotShared, fmt.Sprintf("a link or a rule can send Secret %q to any address: label it %s=true to allow that", name.Name, labelShared)))
 	case strings.TrimSpace(string(given.Data[key])) == "":
 		return new(condition.Waiting(condition.SecretNotFound, fmt.Sprintf("Secret %q has no key %q, or it is empty", name.Name, key)))
 	}
@@ -249,15 +290,12 @@ func driftPolicyOf(o v1alpha1.Topology) v1alpha1.DriftPolicy {
 	return o.Managed().DriftPolicy
 }
 
-// awaitLinkSupport keeps links from a broker that does not know the kind, which might refuse their whole batch.
+// awaitLinkSupport keeps links and rules from a broker that does not know their kind, which might refuse their whole batch.
 func (s *scope) awaitLinkSupport() {
-	if s.brokerState.knowsLinks {
-		return
-	}
 	for _, e := range s.entries {
-		if e.kind.name == object.KindLink && !e.decided {
+		if m := s.brokerState; !e.decided && (e.kind.name == object.KindLink && !m.knowsLinks || e.kind.name == object.KindRule && !m.knowsRules) {
 			e.released = e.deleting
-			e.decide(condition.Waiting(condition.BrokerUnavailable, "this version of the broker has no links: upgrade it"))
+			e.decide(condition.Waiting(condition.BrokerUnavailable, "this version of the broker has no "+e.kind.plural+": upgrade it"))
 		}
 	}
 }

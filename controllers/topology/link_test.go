@@ -81,6 +81,35 @@ var _ = Describe("A Link", func() {
 		Eventually(stored, waitTimeout).Should(BeEmpty())
 	})
 
+	It("is the model for a Rule, whose webhook follows a Secret, and whose statement the broker checks", func(ctx SpecContext) {
+		b := newBroker(ctx)
+		startOperator(nil)
+		stored := func() (specs string) {
+			for _, o := range b.node.Objects(object.KindRule) {
+				specs += string(o.Spec)
+			}
+			return specs
+		}
+		named := metav1.ObjectMeta{Namespace: b.namespace, Name: "hook"}
+		secret := &corev1.Secret{ObjectMeta: named, StringData: map[string]string{"token": "s3cr3t-1"}}
+		secret.Labels = map[string]string{"messaging.turnstone.dev/shared": "true"}
+		Expect(api.Create(ctx, secret)).To(Succeed())
+		webhook := &v1alpha1.RuleWebhook{URL: "https://far.example/${secret.token}"}
+		webhook.SecretRefs = map[string]v1alpha1.SecretKeyReference{"token": {Name: "hook", Key: "token"}}
+		r := &v1alpha1.Rule{ObjectMeta: named, Spec: v1alpha1.RuleSpec{
+			BrokerRef: v1alpha1.BrokerReference{Name: b.name}, User: "admin", SQL: `SELECT jq('.', payload) FROM "t"`, Actions: []v1alpha1.RuleAction{{Webhook: webhook}},
+		}}
+		create(ctx, r)
+		expectReason(ctx, condition.Invalid, r)
+		merge(ctx, r, `{"spec":{"sql":"SELECT * FROM \"t\""}}`)
+		expectReason(ctx, condition.Synced, r)
+		Expect(stored()).To(ContainSubstring(`"secrets":{"token":"s3cr3t-1"}`))
+		merge(ctx, secret, `{"stringData":{"token":"s3cr3t-2"}}`)
+		Eventually(stored, waitTimeout).Should(ContainSubstring("s3cr3t-2"))
+		Expect(api.Delete(ctx, r)).To(Succeed())
+		Eventually(stored, waitTimeout).Should(BeEmpty())
+	})
+
 	It("acts in a restricted namespace only as its own User and in its own virtual hosts", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "tenant-"}}

@@ -41,7 +41,7 @@ func (r *Reconciler) updateLinkStatuses(ctx context.Context, s *scope) error {
 	if s.admin == nil || m.err != nil {
 		return nil
 	}
-	if slices.ContainsFunc(s.entries, func(e *entry) bool { return e.kind.name == object.KindLink && e.state.Ready }) {
+	if slices.ContainsFunc(s.entries, func(e *entry) bool { return isRunner(kindIndex(e.kind.name)) && e.state.Ready }) {
 		if m.links = nil; m.linksAt.After(now.Add(linkStartInterval)) { // the last reading is older than the change
 			m.linksAt = now.Add(linkStartInterval)
 		}
@@ -78,14 +78,16 @@ func (r *Reconciler) readLinks(ctx context.Context, s *scope) (readings []linkRe
 	}
 	ctx, cancel := context.WithTimeout(ctx, linksTimeout)
 	defer cancel()
-	links, err := s.admin.Links(ctx, admin.Query{})
-	if err != nil {
-		return nil, fmt.Errorf("list links: %w", err)
-	}
-	byKey := make(map[object.Sum]*admin.Link, len(links))
-	for i, l := range links {
-		if l.Owner == s.owner {
-			byKey[object.Key{Kind: object.KindLink, VirtualHost: l.VirtualHost, Name: l.Name}.Sum()] = &links[i]
+	byKey := make(map[object.Sum]*admin.Link)
+	for kind, list := range map[object.Kind]func(context.Context, *scope) ([]admin.Link, error){object.KindLink: listLinks, object.KindRule: listRules} {
+		links, err := list(ctx, s)
+		if err != nil {
+			return nil, fmt.Errorf("list the objects of kind %s: %w", kind, err)
+		}
+		for i, l := range links {
+			if l.Owner == s.owner {
+				byKey[object.Key{Kind: kind, VirtualHost: l.VirtualHost, Name: l.Name}.Sum()] = &links[i]
+			}
 		}
 	}
 	for record, key := range keys {
@@ -94,16 +96,33 @@ func (r *Reconciler) readLinks(ctx context.Context, s *scope) (readings []linkRe
 	return readings, nil
 }
 
-// linksOf returns the records of a broker's Links with their keys.
+func listLinks(ctx context.Context, s *scope) ([]admin.Link, error) {
+	return s.admin.Links(ctx, admin.Query{})
+}
+
+// listRules returns the rules as the links that they run as.
+func listRules(ctx context.Context, s *scope) (links []admin.Link, err error) {
+	if !s.brokerState.knowsRules {
+		return nil, nil
+	}
+	rules, err := s.admin.Rules(ctx, admin.Query{})
+	for _, r := range rules {
+		progress := admin.LinkProgress{State: admin.LinkState(r.State), Error: r.Error, ErrorAt: r.ErrorAt, Rate: r.Rate, Lag: r.Lag}
+		links = append(links, admin.Link{VirtualHost: r.VirtualHost, Name: r.Name, Owner: r.Owner, Node: r.Node, LinkProgress: progress})
+	}
+	return links, err
+}
+
+// linksOf returns the records of a broker's Links and Rules with their keys.
 func (x *index) linksOf(m *brokerState) map[*record]object.Sum {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if m.records[linkKind] == 0 {
+	if m.records[linkKind]+m.records[ruleKind] == 0 {
 		return nil
 	}
 	keys := make(map[*record]object.Sum)
 	for r := range x.records.all {
-		if r.brokerState == m && int(r.id.kind) == linkKind {
+		if r.brokerState == m && isRunner(int(r.id.kind)) {
 			keys[r] = r.key
 		}
 	}
@@ -123,20 +142,20 @@ func (r *Reconciler) writeProgress(ctx context.Context, reading linkReading, now
 	if err != nil {
 		return false, err
 	}
-	before := o.(*v1alpha1.Link)
-	if !r.index.isCurrent(reading.record) || !showsProgress(before) || !before.DeletionTimestamp.IsZero() {
+	before := o.(v1alpha1.Runner)
+	if !r.index.isCurrent(reading.record) || !showsProgress(before) || !before.GetDeletionTimestamp().IsZero() {
 		return true, nil
 	}
-	l := before.DeepCopy()
+	l := before.DeepCopyObject().(v1alpha1.Runner)
 	setProgress(l, reading.seen, now.Add(-r.options.Refresh))
-	if equality.Semantic.DeepEqual(l.Status, before.Status) {
+	if equality.Semantic.DeepEqual(l.Progress(), before.Progress()) {
 		return true, nil
 	}
 	if !r.budget.Allow() {
 		return false, nil
 	}
 	if err := r.calling(func() error { return r.Status().Patch(ctx, l, client.MergeFrom(before)) }); err != nil {
-		return true, client.IgnoreNotFound(fmt.Errorf("status of Link %s/%s: %w", l.Namespace, l.Name, err))
+		return true, client.IgnoreNotFound(fmt.Errorf("status of %s %s: %w", kinds[reading.record.id.kind].name, client.ObjectKeyFromObject(l), err))
 	}
 	if ready := readyOf(l); ready.Reason == condition.LinkRetrying && readyOf(before).Reason != ready.Reason {
 		r.event(&entry{object: l}, corev1.EventTypeWarning, ready.Reason, ready.Message)
@@ -161,20 +180,20 @@ func isInBroker(ready metav1.Condition) bool {
 var keepsRunning = []string{condition.SecretNotFound, condition.SecretNotShared, condition.Invalid, condition.Missing, condition.Drifted, condition.Planned}
 
 // showsProgress reports whether the broker's link of that name is the object's own. Other objects learn nothing about it.
-func showsProgress(l *v1alpha1.Link) bool {
+func showsProgress(l v1alpha1.Runner) bool {
 	ready := readyOf(l)
-	return isInBroker(ready) || l.Status.Applied != nil && slices.Contains(keepsRunning, ready.Reason)
+	return isInBroker(ready) || l.Progress().Applied != nil && slices.Contains(keepsRunning, ready.Reason)
 }
 
-func clearProgress(l *v1alpha1.Link) {
-	l.Status.LinkProgress = v1alpha1.LinkProgress{}
-	meta.RemoveStatusCondition(&l.Status.Conditions, condition.Running)
+func clearProgress(l v1alpha1.Runner) {
+	l.Progress().LinkProgress = v1alpha1.LinkProgress{}
+	meta.RemoveStatusCondition(&l.Progress().Conditions, condition.Running)
 }
 
 // setProgress sets the status of a Link to what its link does. Running follows at once. Ready becomes False only for a link that has not
 // run since the time patience, so that a reconnect does not change it.
-func setProgress(l *v1alpha1.Link, seen *admin.Link, patience time.Time) {
-	st := &l.Status
+func setProgress(l v1alpha1.Runner, seen *admin.Link, patience time.Time) {
+	st := l.Progress()
 	switch {
 	case seen != nil:
 		st.LinkProgress = progressOf(st.LinkProgress, seen)
@@ -191,7 +210,7 @@ func setProgress(l *v1alpha1.Link, seen *admin.Link, patience time.Time) {
 		running.Reason = condition.LinkStarting
 	case admin.LinkRetrying:
 		running.Reason, running.Message = condition.LinkRetrying, st.LastError
-	case admin.LinkPaused:
+	case admin.LinkPaused, admin.LinkState(admin.RuleDisabled):
 		running.Reason = condition.LinkPaused
 	case linkCompleted:
 		running.Reason = condition.LinkCompleted

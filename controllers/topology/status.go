@@ -173,9 +173,9 @@ func (e *entry) details(o v1alpha1.Topology) {
 		o.Status.Username = o.NameInBroker()
 		o.Status.PasswordVersion = e.passwordVersion()
 		o.Status.Binding = &v1alpha1.LocalReference{Name: CredentialsSecret(o.Name)}
-	case *v1alpha1.Link:
+	case v1alpha1.Runner:
 		if e.state.Ready {
-			o.Status.SecretsVersion = e.secret.version
+			o.Progress().SecretsVersion = e.secret.version
 		}
 		if !showsProgress(o) {
 			clearProgress(o)

@@ -194,8 +194,8 @@ func (e *entry) newSecrets() bool {
 	switch o := e.object.(type) {
 	case *v1alpha1.User:
 		return o.Status.PasswordVersion != e.passwordVersion() || e.accessKey.removed
-	case *v1alpha1.Link:
-		return o.Status.SecretsVersion != e.secret.version
+	case v1alpha1.Runner:
+		return o.Progress().SecretsVersion != e.secret.version
 	}
 	return false
 }

@@ -1,5 +1,5 @@
 // Package topology keeps the objects in brokers (virtual hosts, users, permissions, policies, exchanges, queues,
-// bindings, links) equal to their Kubernetes objects.
+// bindings, links, rules) equal to their Kubernetes objects.
 //
 // There is one reconciler for all kinds, and its unit of work is a broker, not an object. The index (index.go) holds
 // all objects, fed by the API server (feed.go), and the known state of each broker, fed by its change stream
@@ -43,8 +43,8 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/metrics"
 )
 
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links,verbs=get;list;watch;patch
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status,verbs=patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links;rules,verbs=get;list;watch;patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status;rules/status,verbs=patch
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get;list;watch;create;patch
 
 // Finalizer holds an object until its resource in the broker is deleted or retained.

@@ -41,6 +41,7 @@ var kinds = []kind{
 	{object.KindQueue, "queues", &v1alpha1.Queue{}, &v1alpha1.QueueList{}, queue},
 	{object.KindBinding, "bindings", &v1alpha1.Binding{}, &v1alpha1.BindingList{}, binding},
 	{object.KindLink, "links", &v1alpha1.Link{}, &v1alpha1.LinkList{}, link},
+	{object.KindRule, "rules", &v1alpha1.Rule{}, &v1alpha1.RuleList{}, rule},
 }
 
 func virtualHost(o v1alpha1.Topology, _ *scope) (object.Object, error) {

@@ -51,13 +51,14 @@ func (e *entry) userRef() (types.NamespacedName, bool) {
 	return types.NamespacedName{Namespace: e.object.GetNamespace(), Name: ref.Name}, true
 }
 
-// userRefOf returns the userRef of a Permission or a Link; nil for none.
+// userRefOf returns the userRef of a Permission, a Link or a Rule; nil for none.
 func userRefOf(o v1alpha1.Topology) *v1alpha1.LocalReference {
 	switch o := o.(type) {
 	case *v1alpha1.Permission:
 		return o.Spec.UserRef
-	case *v1alpha1.Link:
-		return o.Spec.UserRef
+	case v1alpha1.Runner:
+		_, ref := o.ActsAs()
+		return ref
 	}
 	return nil
 }

@@ -34,6 +34,7 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 	}
 	s.revision = digests.Revision
 	_, m.knowsLinks = digests.Kinds[object.KindLink]
+	_, m.knowsRules = digests.Kinds[object.KindRule]
 	r.index.begin(m, digests.Incarnation)
 	s.incarnation = digests.Incarnation
 	for i, d := range r.index.differing(m, digests) {
@@ -224,7 +225,7 @@ func (x *index) observe(m *brokerState, e admin.Event) {
 	if kind < 0 {
 		return
 	}
-	if kind == linkKind && x.onLinkChange != nil {
+	if isRunner(kind) && x.onLinkChange != nil {
 		x.onLinkChange(m.key)
 	}
 	key := o.Key.Sum()
@@ -291,7 +292,7 @@ func kindIndex(k object.Kind) int {
 var userKind = kindIndex(object.KindUser)
 
 // hasSecrets reports whether the objects of a kind have secrets, which digests do not include.
-func hasSecrets(kind int) bool { return kind == userKind || kind == linkKind }
+func hasSecrets(kind int) bool { return kind == userKind || isRunner(kind) }
 
 // needs returns the keys of the objects that must exist in the broker before an object.
 func needs(o object.Object) []object.Sum {

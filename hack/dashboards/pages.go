@@ -20,9 +20,12 @@ func rate(metric string) string  { return `rate(` + metric + ours + `[$__rate_in
 
 const byPod = "{{namespace}}/{{pod}}"
 
-// perLink shows a figure for the links that have the highest.
-func perLink(expr string) []query {
-	return []query{{`topk(20, sum by (namespace, broker, vhost, link) (` + expr + `))`, "{{broker}} {{vhost}} {{link}}"}}
+// perLink shows a figure for the links that have the highest, and perRule for the rules.
+func perLink(expr string) []query { return highestBy("link", expr) }
+func perRule(expr string) []query { return highestBy("rule", expr) }
+
+func highestBy(label, expr string) []query {
+	return []query{{`topk(20, sum by (namespace, broker, vhost, ` + label + `) (` + expr + `))`, "{{broker}} {{vhost}} {{" + label + "}}"}}
 }
 
 // highest returns the maximum of a gauge over the pods, by broker.
@@ -86,6 +89,9 @@ var dashboards = []dashboard{
 		{title: "Messages moved by links", unit: "cps", queries: perLink(rate("turnstone_link_moved_total"))},
 		{title: "Lag of links", unit: "none", help: "As far as their sources tell.", queries: perLink("turnstone_link_lag_messages" + ours)},
 		{title: "Retrying links", unit: "none", queries: perLink("turnstone_link_retrying" + ours + " > 0")},
+		{title: "Messages matched by rules", unit: "cps", queries: perRule(rate("turnstone_rule_matched_total"))},
+		{title: "Failed messages of rules", unit: "cps", queries: perRule(rate("turnstone_rule_failed_total"))},
+		{title: "Lag of rules", unit: "none", queries: perRule("turnstone_rule_lag_messages" + ours)},
 	}},
 	{file: "clients", title: "Clients", brokers: true, panels: []panel{
 		{title: "Connections", unit: "none", queries: one(total("turnstone_connections"))},

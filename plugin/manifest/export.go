@@ -25,8 +25,8 @@ type Target struct {
 type Source struct {
 	object.Object
 	At string
-	// Declared is the Kubernetes object of a link, whose references to Secrets are kept; nil for none.
-	Declared *v1alpha1.Link
+	// Declared is the Kubernetes object of a link or a rule, whose references to Secrets are kept; nil for none.
+	Declared v1alpha1.Runner
 }
 
 // Export returns manifests for a broker's objects, in the order of keys. Objects that every broker has by default
@@ -55,7 +55,7 @@ func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admi
 		if u, ok := made.(*v1alpha1.User); ok {
 			users[s.Name] = u
 		}
-		if l, ok := made.(*v1alpha1.Link); ok {
+		if l, ok := made.(v1alpha1.Runner); ok {
 			if why := missingSecret(l, s); why != "" {
 				skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()) + " secrets", Why: why})
 			}
@@ -97,9 +97,10 @@ func (t Target) make(s Source, name string, users map[string]*v1alpha1.User) (v1
 		p.Spec.User, p.Spec.UserRef = "", &v1alpha1.LocalReference{Name: u.Name}
 		byName[u.Name] = u
 	}
-	if l, ok := made.(*v1alpha1.Link); ok {
-		if u := users[l.Spec.User]; u != nil {
-			l.Spec.User, l.Spec.UserRef = "", &v1alpha1.LocalReference{Name: u.Name}
+	if l, ok := made.(v1alpha1.Runner); ok {
+		user, _ := l.ActsAs()
+		if u := users[user]; u != nil {
+			l.ActAs(&v1alpha1.LocalReference{Name: u.Name})
 			byName[u.Name] = u
 		}
 		if err := referToSecrets(l, s); err != nil {

@@ -94,6 +94,16 @@ func sample(t *testing.T) []object.Object {
 		make2(t, object.KindLink, "/", "upstream", object.LinkSpec{
 			User: "app", Mode: object.LinkFederate, Source: object.LinkEnd{URLs: []string{"amqp://far.example/v"}}, Federation: object.LinkFederation{Sets: []string{"a", "b"}},
 		}),
+		make2(t, object.KindRule, "/", "hot", object.RuleSpec{
+			User: "app", Description: "d", SQL: "SELECT t FROM 's/+'", Grammar: object.GrammarPayload, IngestTopic: "in", QueueArguments: object.Arguments{"x-max-length": int64(9)},
+			Actions: []object.RuleAction{
+				{Name: "again", Republish: &object.RuleRepublish{Topic: "out/${t}", QoS: new(uint8(0)), Properties: object.RuleProperties{Keep: true}}},
+				{Document: &object.RuleDocument{Device: "${topic(2)}"}}, {Webhook: &object.RuleWebhook{URL: "https://far.example", Username: "u"}},
+			},
+			ErrorAction: &object.RuleAction{Queue: &object.RuleEnqueue{Name: "dead"}}, Disabled: true, MaxAttempts: 2, MaxHops: 3, Concurrency: 4,
+			Annotations: map[string]string{"a": "b"},
+		}),
+		make2(t, object.KindRule, "/", "drain", object.RuleSpec{User: "admin", SQL: "SELECT *", Queue: "orders"}),
 	}
 }
 
@@ -105,6 +115,7 @@ func TestSampleIsWhole(t *testing.T) {
 		object.KindRole: reflect.TypeFor[object.RoleSpec](), object.KindPolicy: reflect.TypeFor[object.PolicySpec](), object.KindOperatorPolicy: reflect.TypeFor[object.PolicySpec](),
 		object.KindExchange: reflect.TypeFor[object.ExchangeSpec](), object.KindQueue: reflect.TypeFor[object.QueueSpec](),
 		object.KindBinding: reflect.TypeFor[object.BindingSpec](), object.KindLink: reflect.TypeFor[object.LinkSpec](),
+		object.KindRule: reflect.TypeFor[object.RuleSpec](),
 	}
 	secret := []string{ // of a user: nothing that export writes
 		"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous", "primaryKey", "secondaryKey", "noKeys", "sealedKeys",
@@ -150,16 +161,18 @@ func TestLinksAreExportedWithoutSecrets(t *testing.T) {
 	far := object.LinkSpec{User: "app", Source: object.LinkEnd{Queue: "q"}, Target: object.LinkEnd{URLs: []string{"amqp://" + secret}, Username: secret, Password: secret}}
 	declared, orphan := make2(t, object.KindLink, "/", "declared", far), make2(t, object.KindLink, "/", "orphan", far)
 	declared.Ref, orphan.Ref = "n/declared", "n/orphan"
+	webhook := &object.RuleWebhook{URL: "https://hooks.example/" + secret, LinkWebhook: object.LinkWebhook{Secrets: map[string]string{"token": secret}}}
+	ruled := make2(t, object.KindRule, "/", "ruled", object.RuleSpec{User: "app", SQL: `SELECT * FROM "t"`, ErrorAction: &object.RuleAction{Webhook: webhook}})
 	buffer := make2(t, object.KindQueue, "/", "buffer", object.QueueSpec{Durable: true})
 	buffer.Owner = "turnstone-links"
-	made, skipped := Export(append(sources([]object.Object{hook, orphan, buffer}), Source{Object: declared, Declared: &v1alpha1.Link{
+	made, skipped := Export(append(sources([]object.Object{hook, orphan, ruled, buffer}), Source{Object: declared, Declared: &v1alpha1.Link{
 		Spec: v1alpha1.LinkSpec{Target: v1alpha1.LinkEnd{URLSecretRef: &v1alpha1.SecretKeyReference{Name: "own", Key: "uri"}}},
 	}}), Target{Broker: "broker"})
 	text, err := written(made)
 	for _, s := range skipped {
 		text = fmt.Appendf(text, "# %s: %s\n", s.What, s.Why)
 	}
-	if err != nil || len(made) != 3 || bytes.Contains(text, []byte(secret)) {
+	if err != nil || len(made) != 4 || bytes.Contains(text, []byte(secret)) {
 		t.Errorf("%v\n%s", err, text)
 	}
 	golden.Equal(t, filepath.Join("testdata", "links.yaml"), text)

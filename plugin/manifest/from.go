@@ -30,6 +30,7 @@ var kinds = map[object.Kind]func(object.Object) (v1alpha1.Topology, error){
 	object.KindQueue:          from(queue),
 	object.KindBinding:        from(binding),
 	object.KindLink:           from(link),
+	object.KindRule:           from(rule),
 }
 
 func from[S any](f func(object.Object, S) (v1alpha1.Topology, error)) func(object.Object) (v1alpha1.Topology, error) {

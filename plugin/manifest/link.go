@@ -19,36 +19,48 @@ func link(o object.Object, s object.LinkSpec) (v1alpha1.Topology, error) {
 
 // Link returns the Kubernetes object for the spec of a link, without its passwords, keys and certificates.
 func Link(vhost string, s object.LinkSpec) (*v1alpha1.Link, error) {
-	text, err := json.Marshal(s) // the two specs have the same names, apart from those
-	if err != nil {
-		return nil, err
-	}
 	out := &v1alpha1.Link{}
-	if err := json.Unmarshal(text, &out.Spec); err != nil {
-		return nil, err
-	}
+	err := convert(s, &out.Spec)
 	out.Spec.VHost = vhost
-	return out, nil
+	return out, err
 }
 
-// linkSecret returns the name of the Secret that an exported Link needs.
-func linkSecret(l *v1alpha1.Link) string { return l.Name + "-link" }
+func rule(o object.Object, s object.RuleSpec) (v1alpha1.Topology, error) {
+	out := &v1alpha1.Rule{}
+	err := convert(s, &out.Spec)
+	out.Spec.VHost = o.VirtualHost
+	return out, err
+}
 
-// referToSecrets gives a Link a reference for each secret of its source: the one that is declared in Kubernetes, or else a key of
-// linkSecret.
-func referToSecrets(l *v1alpha1.Link, s Source) error {
-	spec, err := object.Decode[object.LinkSpec](s.Object)
+// convert copies the fields of a spec. The two specs have the same names, apart from secrets.
+func convert(from, to any) error {
+	text, err := json.Marshal(from)
 	if err != nil {
 		return err
 	}
-	var declared v1alpha1.LinkSpec
+	return json.Unmarshal(text, to)
+}
+
+// linkSecret returns the name of the Secret that an exported Link or Rule needs.
+func linkSecret(l v1alpha1.Runner, s Source) string {
+	return l.GetName() + "-" + strings.ToLower(string(s.Kind))
+}
+
+// referToSecrets gives a Link or a Rule a reference for each secret of its source: the one that is declared in Kubernetes, or else a key
+// of linkSecret.
+func referToSecrets(l v1alpha1.Runner, s Source) error {
+	var declared map[string]v1alpha1.LinkEnd
 	if s.Declared != nil {
-		declared = s.Declared.Spec
+		declared = s.Declared.Ends()
 	}
-	unknown := s.Ref != "" && s.Declared == nil // its URLs may come from a Secret
-	secretEnd{linkSecret(l), "source", &spec.Source, &declared.Source, unknown}.refer(&l.Spec.Source)
-	secretEnd{linkSecret(l), "target", &spec.Target, &declared.Target, unknown}.refer(&l.Spec.Target)
-	return nil
+	unknown, ends := s.Ref != "" && s.Declared == nil, l.Ends() // its URLs may come from a Secret
+	_, err := topology.ChangeEnds(s.Object, func(name string, has *object.LinkEnd) error {
+		out := ends[name]
+		secretEnd{linkSecret(l, s), name, has, new(declared[name]), unknown}.refer(&out)
+		l.SetEnd(name, out)
+		return nil
+	})
+	return err
 }
 
 // A secretEnd is an end of a link whose secrets become references.
@@ -101,7 +113,7 @@ func mayHaveToken(text string) bool {
 }
 
 // missingSecret returns what the user must create for an exported Link; empty if it needs nothing.
-func missingSecret(l *v1alpha1.Link, s Source) string {
+func missingSecret(l v1alpha1.Runner, s Source) string {
 	var declared []v1alpha1.SecretKeyReference
 	if s.Declared != nil {
 		declared = topology.SecretsOf(s.Declared)
@@ -116,5 +128,5 @@ func missingSecret(l *v1alpha1.Link, s Source) string {
 		return ""
 	}
 	return fmt.Sprintf("secrets are not written into manifests: create Secret %s with the label messaging.turnstone.dev/shared=true and the keys %s",
-		linkSecret(l), strings.Join(keys, ", "))
+		linkSecret(l, s), strings.Join(keys, ", "))
 }

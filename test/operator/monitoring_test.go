@@ -209,6 +209,10 @@ var _ = Describe("Monitoring", func() {
 		l.Namespace, l.Name = n, "measured"
 		Expect(api.Create(ctx, l)).To(Succeed())
 		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"))
+		r := &v1alpha1.Rule{Spec: v1alpha1.RuleSpec{BrokerRef: l.Spec.BrokerRef, User: "default", SQL: `SELECT * FROM "unused"`}}
+		r.Namespace, r.Name = n, "measured"
+		Expect(api.Create(ctx, r)).To(Succeed())
+		Eventually(func() string { return reread(ctx, r).Status.State }).Should(Equal("running"))
 
 		change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) { s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", S3: store} })
 		Eventually(func() metav1.Condition { return note(reread(ctx, b), condition.BackupSucceeded) }).Should(because(metav1.ConditionFalse, condition.SecretNotFound))

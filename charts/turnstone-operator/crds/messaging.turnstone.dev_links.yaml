@@ -751,7 +751,7 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: LinkStatus is the observed state of a Link. Its conditions also have Running. Ready is False while the link keeps retrying.
+            description: LinkStatus is the observed state of a Link or a Rule. Its conditions also have Running. Ready is False while it keeps retrying.
             properties:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
@@ -895,7 +895,7 @@ spec:
                 description: SecretsVersion identifies the versions of the Secrets whose values the broker has.
                 type: string
               state:
-                description: State is starting, running, idle, retrying, paused, or completed for a link of mode once.
+                description: State is starting, running, idle, retrying, paused, or completed for a link of mode once. A rule is disabled in place of paused.
                 type: string
             type: object
         required:

@@ -62,6 +62,15 @@ groups:
     annotations:
       summary: Link {{ $labels.link }} in virtual host {{ $labels.vhost }} of broker {{ $labels.namespace }}/{{ $labels.broker }} moves no messages
       description: It cannot reach an end, or its target refuses messages.
+  - alert: TurnstoneRuleFails
+    expr: >-
+      max by (namespace, broker, vhost, rule) (max_over_time(turnstone_rule_retrying[1m])) == 1
+      or sum by (namespace, broker, vhost, rule) (rate(turnstone_rule_unhandled_total[5m]) + rate(turnstone_rule_dropped_total[5m])) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: Rule {{ $labels.rule }} in virtual host {{ $labels.vhost }} of broker {{ $labels.namespace }}/{{ $labels.broker }} is stuck or loses messages
+      description: It tries an action again and again, fails without an error action, or its queue overflows.
   - alert: TurnstoneLinkLagGrows
     expr: >-
       max by (namespace, broker, vhost, link) (turnstone_link_lag_messages) > 10000

@@ -10,7 +10,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [messagebrokers, virtualhosts, users, permissions, roles, policies, operatorpolicies, topicpolicies, exchanges, queues, bindings, links]
+  resources: [messagebrokers, virtualhosts, users, permissions, roles, policies, operatorpolicies, topicpolicies, exchanges, queues, bindings, links, rules]
   verbs: [get, list, watch]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]
@@ -25,7 +25,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [{{ if $roles.messageBrokers }}messagebrokers, {{ end }}virtualhosts, users, permissions, roles, policies, operatorpolicies, topicpolicies, exchanges, queues, bindings, links]
+  resources: [{{ if $roles.messageBrokers }}messagebrokers, {{ end }}virtualhosts, users, permissions, roles, policies, operatorpolicies, topicpolicies, exchanges, queues, bindings, links, rules]
   verbs: [create, update, patch, delete, deletecollection]
 {{- if $roles.messageBrokers }}
 - apiGroups: [messaging.turnstone.dev]

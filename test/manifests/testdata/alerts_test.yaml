@@ -130,6 +130,22 @@ tests:
       exp_annotations:
         summary: 'Link down in virtual host / of broker n/b moves no messages'
         description: 'It cannot reach an end, or its target refuses messages.'
+- name: TurnstoneRuleFails
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_rule_unhandled_total{namespace="n",broker="b",pod="b-0",vhost="/",rule="losing"}', values: '0+5x30'}
+  - {series: 'turnstone_rule_dropped_total{namespace="n",broker="b",pod="b-0",vhost="/",rule="losing"}', values: '0x30'}
+  - {series: 'turnstone_rule_unhandled_total{namespace="n",broker="b",pod="b-0",vhost="/",rule="once"}', values: '0 1x30'}
+  - {series: 'turnstone_rule_dropped_total{namespace="n",broker="b",pod="b-0",vhost="/",rule="once"}', values: '0x30'}
+  alert_rule_test:
+  - {eval_time: 9m, alertname: TurnstoneRuleFails, exp_alerts: []}
+  - eval_time: 15m
+    alertname: TurnstoneRuleFails
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, vhost: /, rule: losing, severity: warning}
+      exp_annotations:
+        summary: 'Rule losing in virtual host / of broker n/b is stuck or loses messages'
+        description: 'It tries an action again and again, fails without an error action, or its queue overflows.'
 - name: TurnstoneLinkLagGrows
   interval: 1m
   input_series:

@@ -165,7 +165,7 @@ func (r *Runner) fillProperties(a *Action, out *Output) error {
 			}
 			out.ExpirySeconds = uint32(seconds)
 		case p.id == packet.PayloadFormat:
-			if text := string(r.line); (text == "1" || text == "UTF8_DATA") && utf8.Valid(out.Payload) { // [MQTT5-3.3.2-4]
+			if text := string(r.line); (text == "1" || text == "UTF8_DATA") && utf8.Valid(out.Payload) {
 				all = all.AppendNumber(p.id, 1)
 			}
 		case p.id == packet.CorrelationData && a.decodesCorrelation:
@@ -191,7 +191,7 @@ func (a *Action) keeps(id packet.PropertyID, v packet.Value) bool {
 	return id != packet.PayloadFormat && !slices.ContainsFunc(a.properties, func(p property) bool { return p.id == id && p.name == string(v.Name) })
 }
 
-// isPropertyText reports whether a text is a string of MQTT. [MQTT-1.5.4-1], [MQTT-1.5.4-2]
+// isPropertyText reports whether a text is a string of MQTT.
 func isPropertyText(text []byte) bool { return utf8.Valid(text) && bytes.IndexByte(text, 0) < 0 }
 
 // A Failure is a part of the report for the error action.

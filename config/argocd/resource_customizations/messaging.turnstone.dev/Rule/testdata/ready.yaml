@@ -1,0 +1,28 @@
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Rule
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  actions:
+  - republish:
+      topic: alerts/${clientid}
+  brokerRef:
+    name: broker
+  disabled: true
+  errorAction:
+    republish:
+      topic: alerts/errors
+  sql: SELECT payload.temp AS t, clientid FROM "sensors/#" WHERE t > 30
+  userRef:
+    name: shop
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: ""
+    observedGeneration: 1
+    reason: Synced
+    status: "True"
+    type: Ready
+  observedGeneration: 1
