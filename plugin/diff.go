@@ -115,7 +115,7 @@ func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.Mes
 		out = append(out, d)
 	}
 	for _, o := range list.Objects {
-		if _, left := has[o.Key]; left && o.Kind != object.KindBan && !manifest.OfLink(o) {
+		if _, left := has[o.Key]; left && !o.Kind.IsPassing() && !manifest.OfLink(o) {
 			out = append(out, leftOver(broker, o))
 		}
 	}

@@ -69,7 +69,7 @@ func (p *plugin) exportCommand() *cobra.Command {
 func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (out []manifest.Source) {
 	for _, o := range objects {
 		in := o.VirtualHost == vhost || o.Kind == object.KindVirtualHost && o.Name == vhost
-		if vhost != "" && !in || unmanaged && o.Owner != "" || o.Kind == object.KindBan {
+		if vhost != "" && !in || unmanaged && o.Owner != "" || o.Kind.IsPassing() {
 			continue
 		}
 		out = append(out, manifest.Source{Object: o})

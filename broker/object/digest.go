@@ -33,6 +33,7 @@ var canonicalForms = map[Kind]func(Object) ([]byte, error){
 	KindRule:            canonical[RuleSpec],
 	KindGlobalParameter: canonical[GlobalParameterSpec],
 	KindBan:             canonical[BanSpec],
+	KindTrace:           canonical[TraceSpec],
 }
 
 func canonical[T any](o Object) ([]byte, error) {

@@ -35,13 +35,14 @@ const (
 
 	KindGlobalParameter Kind = "GlobalParameter"
 	KindBan             Kind = "Ban"
+	KindTrace           Kind = "Trace"
 )
 
 // Kinds lists the kinds that Kubernetes has too, in dependency order.
 var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding, KindLink, KindRule}
 
 // AllKinds lists every kind in dependency order.
-var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter, KindBan})
+var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter, KindBan, KindTrace})
 
 // InVirtualHost reports whether the objects of a kind belong to a virtual host.
 func (k Kind) InVirtualHost() bool {
@@ -50,6 +51,9 @@ func (k Kind) InVirtualHost() bool {
 
 // HasSecrets reports whether the specs of a kind have secrets that HiddenSecret stands for.
 func (k Kind) HasSecrets() bool { return k == KindLink || k == KindRule }
+
+// IsPassing reports whether the objects of a kind concern the running broker for a while, and are no part of its declared state.
+func (k Kind) IsPassing() bool { return k == KindBan || k == KindTrace }
 
 // Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
 func (k Kind) Rank() int {

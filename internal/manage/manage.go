@@ -62,7 +62,7 @@ type Broker struct {
 func (p Program) Commands() (all []*cobra.Command) {
 	for _, v := range []verb{
 		status(), queues(), exchanges(), bindings(), connections(), channels(), consumers(), sessions(), retained(),
-		vhosts(), users(), permissions(), roles(), bans(), policies(), topicPolicies(), links(), sqlRules(), members(),
+		vhosts(), users(), permissions(), roles(), bans(), policies(), topicPolicies(), links(), sqlRules(), traces(), members(),
 		devices(), credentials(), deviceGroups(), devicePolicies(), documents(), jobs(), pub(), sub(), watch(),
 	} {
 		all = append(all, p.command(v))

@@ -21,8 +21,12 @@ type eventSource struct {
 	claim *client.Claim // of the client id; nil for none
 }
 
-// EventEnabled reports whether events of a kind are published in the virtual host.
+// EventEnabled reports whether events of a kind are published or traced in the virtual host.
 func (v *VirtualHost) EventEnabled(k object.EventKind) bool {
+	return v.Traces.On() || v.publishesEvent(k)
+}
+
+func (v *VirtualHost) publishesEvent(k object.EventKind) bool {
 	switch v.Dialect().(type) {
 	case dialect.Presence, dialect.Reporter:
 		return true
@@ -30,7 +34,7 @@ func (v *VirtualHost) EventEnabled(k object.EventKind) bool {
 	return v.hasOwnEvent(k)
 }
 
-// hasOwnEvent is EventEnabled for the topics below $events.
+// hasOwnEvent is publishesEvent for the topics below $events.
 func (v *VirtualHost) hasOwnEvent(k object.EventKind) bool {
 	enabled := v.eventDemand.enabled.Load()
 	return enabled != 0 && enabled&events.Mask(k) != 0
@@ -55,6 +59,12 @@ func (v *VirtualHost) publishLost(clientID, user string) {
 }
 
 func (h *Hub) putEvent(from eventSource, e events.Event) (version int64) {
+	if from.host.Traces.On() {
+		from.host.traceEvent(&e)
+	}
+	if !from.host.publishesEvent(e.Kind) {
+		return 0
+	}
 	now := h.now()
 	e.VirtualHost, e.Time = from.host.Name(), time.UnixMilli(now).UTC()
 	version, ok := h.events.Put(now+h.node.MaxClockAhead(), events.Queued[eventSource]{Host: from, Event: e})

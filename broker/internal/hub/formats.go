@@ -16,6 +16,8 @@ type Formats interface {
 	ReadFields(*message.Message, *rule.Fields)
 	// Change gives a message new properties, with the changes of an action. It returns false if it cannot.
 	Change(*message.Message, []rule.Change) bool
+	// Payload returns the payload of a message as a client of MQTT gets it.
+	Payload(*message.Message) []byte
 	// Header returns a header of a message as text; nil when it has none of that name.
 	Header(m *message.Message, name string) []byte
 	// Group returns the group of a message, nil for none, and whether the message is the group's last.
@@ -36,6 +38,7 @@ type Formats interface {
 type PlainFormats struct{}
 
 func (PlainFormats) Attributes(*message.Message) router.Attributes { return nil }
+func (PlainFormats) Payload(m *message.Message) []byte             { return m.Payload }
 func (PlainFormats) ReadFields(*message.Message, *rule.Fields)     {}
 func (PlainFormats) Change(*message.Message, []rule.Change) bool   { return false }
 func (PlainFormats) Header(*message.Message, string) []byte        { return nil }

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session/producer"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/trace"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -22,6 +23,8 @@ import (
 type VirtualHost struct {
 	Exchanges Exchanges
 	Queues    Queues
+
+	Traces trace.Set
 
 	created    uint64 // the revision of the catalogue that created it
 	state      *client.Host
@@ -64,12 +67,12 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v.publishers = &publish.Host{
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
 		DeadLetter: h.formats.DeadLetter, Attributes: h.formats.Attributes, ReadFields: h.formats.ReadFields, Change: h.formats.Change,
-		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect,
+		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect, Traces: &v.Traces, Payload: h.formats.Payload,
 	}
 	v.documents = document.NewStore(v.publishers, &h.documentTotals)
 	v.producers = producer.NewRegistry(v.state, h.logger)
 	v.sessions = session.New(session.Options{
-		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger,
+		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger, Traces: &v.Traces,
 		Running: h.running, Done: h.store.Done(), Unbound: v.Exchanges.unbound, Forward: v.publishers.Forward,
 		Created: created, AwaitLease: h.node.AwaitLease, OnLost: v.publishLost, ReportsLost: func() bool { return v.EventEnabled(object.EventDisconnected) },
 	})

@@ -69,6 +69,8 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 		return v.Exchanges.installBinding(c, o)
 	case object.KindTopicPolicy, object.KindPolicy, object.KindOperatorPolicy:
 		policies[v] = append(policies[v], c)
+	case object.KindTrace:
+		v.installTrace(c)
 	case object.KindRule:
 		v.eventDemand.set(o.Key, eventsOfRule(c.After)...)
 	}

@@ -50,6 +50,8 @@ func storedSize(o *object.Object) int64 {
 	case object.KindTopicPolicy:
 		s := catalog.Stored[object.TopicPolicySpec](o)
 		size, expressions = size+s.QueueArguments.Size(), []string{s.QueuePattern}
+	case object.KindTrace:
+		size += object.MaxTraceBytes
 	case object.KindRule:
 		size += ruleBytes + compiledFactor*int64(len(o.Spec))
 	case object.KindRole:

@@ -13,6 +13,7 @@ interface Specs {
   OperatorPolicy: Schema["PolicySpec"];
   Link: Schema["LinkSpec"];
   Rule: Schema["RuleSpec"];
+  Trace: Schema["TraceSpec"];
   VirtualHost: Schema["VirtualHostSpec"];
 }
 

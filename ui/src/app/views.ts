@@ -30,6 +30,8 @@ import { Queue } from "../views/queues/Queue";
 import { Queues } from "../views/queues/Queues";
 import { Rule } from "../views/rules/Rule";
 import { Rules } from "../views/rules/Rules";
+import { Trace } from "../views/traces/Trace";
+import { Traces } from "../views/traces/Traces";
 import type { Tag } from "./context";
 
 export interface View {
@@ -57,6 +59,8 @@ export const views: View[] = [
   { id: "connections", title: "Connections", component: Connections, group: "Clients" },
   { id: "connection", title: "Connection", component: Connection, parent: "connections" },
   { id: "channels", title: "Channels", component: Channels, group: "Clients" },
+  { id: "traces", title: "Traces", component: Traces, group: "Clients", tags: ["administrator"] },
+  { id: "trace", title: "Trace", component: Trace, parent: "traces", tags: ["administrator"] },
   { id: "sessions", title: "Sessions", component: Sessions, group: "MQTT" },
   { id: "session", title: "Session", component: Session, parent: "sessions" },
   { id: "retained", title: "Retained messages", component: Retained, group: "MQTT" },

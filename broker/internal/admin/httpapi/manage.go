@@ -70,6 +70,7 @@ func (s *Server) managementRoutes() []route {
 		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish))},
 		{post, "/v1/policy/preview", policymaker, nil, withBody(ObjectBody, byTag, withCaller(m.PreviewPolicy))},
 		{post, "/v1/rule/test", anyTag, nil, withBody(ObjectBody, byTag, withCaller(m.TestRule))},
+		{get, "/v1/trace", administrator, []string{"vhost", "name", "after"}, call(h.trace)},
 		{get, "/v1/connection", anyTag, []string{"id"}, call(h.connection)},
 		{del, "/v1/connection", administrator, []string{"id", "reason"}, call(h.closeConnection)},
 		{del, "/v1/connections", administrator, []string{"id", "vhost", "user", "name", "all", "reason"}, call(h.closeConnections)},
@@ -234,4 +235,8 @@ func (h managed) listObjects(c *management.Caller, q management.Query) (manageme
 	l, err := h.service.Objects(c, q)
 	l.Items = management.Map(l.Items, management.WithoutPasswords)
 	return l, err
+}
+
+func (h managed) trace(r *request) (client.TracePage, error) {
+	return h.service.Trace(r.context(), r.caller, r.VirtualHost, r.Name, r.parameters.Get("after"))
 }

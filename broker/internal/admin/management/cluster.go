@@ -164,6 +164,8 @@ type peerRequest struct {
 	Rules  bool `json:"rules,omitempty"`
 	// Consumed asks whether a queue has consumers that want messages from its upstreams.
 	Consumed object.Key `json:"consumed,omitzero"`
+	// Trace asks for the records of a trace.
+	Trace *traceRequest `json:"trace,omitempty"`
 	// Presence asks for the connections of some devices.
 	Presence *presenceRequest `json:"presence,omitempty"`
 }
@@ -180,6 +182,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 			response, _ = json.Marshal(s.Cluster.presenceHere(r.Presence))
 		case r.Links:
 			response, _ = json.Marshal(s.options.Links())
+		case r.Trace != nil:
+			response, _ = json.Marshal(s.Cluster.traceHere(r.Trace))
 		case r.Rules:
 			response, _ = json.Marshal(s.options.Rules())
 		case r.Consumed.Name != "":

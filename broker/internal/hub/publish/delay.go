@@ -64,14 +64,17 @@ func milliseconds(v any) int64 {
 func (p *Publisher) publishDelayed(r *Route, m *message.Message, token uint64) (routed int, err error) {
 	due := p.delayUntil
 	p.delayUntil = 0
-	if err := p.access.MayDelay(r.Key); err != nil {
-		return 0, err
+	if err = p.access.MayDelay(r.Key); err == nil {
+		err = p.limit(r, m)
 	}
-	if err := p.limit(r, m); err != nil {
-		return 0, err
+	if err == nil {
+		err = p.batch.Delay(m, r.Key, due, r.extraKeys, token)
 	}
-	if err := p.batch.Delay(m, r.Key, due, r.extraKeys, token); err != nil {
-		return 0, err
+	if err != nil {
+		return 0, p.refused(r, err)
+	}
+	if p.host.Traces.On() {
+		p.traceDelay(r, m, due)
 	}
 	return 1, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/trace"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
@@ -29,7 +30,9 @@ type Host struct {
 	ReadFields func(*message.Message, *rule.Fields)       // see hub.Formats
 	Change     func(*message.Message, []rule.Change) bool // see hub.Formats
 	Dialect    func() dialect.Dialect                     // returns nil for none; it may be nil itself
-	Closing    <-chan struct{}                            // closed when the hub begins to stop, before the node does
+	Payload    func(*message.Message) []byte              // see hub.Formats
+	Traces     *trace.Set
+	Closing    <-chan struct{} // closed when the hub begins to stop, before the node does
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
 	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable.
 	AwaitLease func(ended <-chan struct{}) error

@@ -4,6 +4,8 @@
 package publish
 
 import (
+	"sync/atomic"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
@@ -23,9 +25,9 @@ type Publisher struct {
 	access   *auth.Access
 	origin   uint64
 	encoding message.Encoding
-	hasModes bool     // see Options
-	peer     Peer     // nil for none
-	stamper  *stamper // nil until a message goes to a rule
+	hasModes bool                    // see Options
+	peer     Peer                    // nil for none
+	stamper  atomic.Pointer[stamper] // nil until a message goes to a rule, or is traced
 
 	routes   cache
 	leasedAt uint64 // the generation of the router when awaitLease last found a lease
@@ -80,7 +82,9 @@ var internal = new(auth.Access)
 func (h *Host) NewPublisher(o Options) *Publisher {
 	p := &Publisher{
 		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, hasModes: o.HasModes, peer: o.Peer, rateLimiter: o.RateLimiter,
-		batch: batch.New(h.State, o.Confirmed),
+	}
+	if p.batch = batch.New(h.State, o.Confirmed); o.Confirmed != nil {
+		p.batch.SetObserver((*observer)(p))
 	}
 	p.batch.Blockage, p.batch.Ended, p.batch.Account, p.batch.Drains = o.Blockage, o.Ended, o.Account, o.Drains
 	p.batch.OnBlock, p.batch.ReportsUnretained, p.batch.Rerouter = o.OnBlock, o.ReportsUnretained, h
@@ -135,7 +139,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	if p.batch.Empty() && p.access != internal {
 		if err := p.batch.Admit(); err != nil {
 			p.delayUntil = 0
-			return 0, err
+			return 0, p.refused(r, err)
 		}
 	}
 	if r.Delays && p.delayUntil == 0 && !p.byClient { // a due message is published by client, and not delayed again
@@ -145,7 +149,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 		return p.publishDelayed(r, m, token)
 	}
 	if err := p.limit(r, m); err != nil {
-		return 0, err
+		return 0, p.refused(r, err)
 	}
 	i := p.batch.Add(m)
 	published := p.batch.Message(i)
@@ -155,10 +159,13 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	}
 	if r.perMessage || m.Retain && r.version.router != p.host.Router.Generation() {
 		if i, routed, err = p.routeMessage(r, i, a, token); err != nil {
-			return 0, err
+			return 0, p.refused(r, err)
 		}
 	}
-	if p.batch.SetToken(token); r.stamps {
+	if p.batch.SetToken(token); p.host.Traces.On() {
+		p.stamp(p.batch.Message(i))
+		p.traceRoute(r, p.batch.Message(i), routed, token)
+	} else if r.stamps {
 		p.stamp(p.batch.Message(i))
 	}
 	for k := range r.to { // [MQTT-4.5.0-1]

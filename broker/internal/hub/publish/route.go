@@ -42,6 +42,7 @@ type Route struct {
 	perMessage bool             // matched again for each message, by attributes, by rules or at random
 	cached     bool
 	stamps     bool       // a destination is the queue of a rule
+	withholds  bool       // some matches are no destinations
 	unproven   auth.Modes // in which the topic is not known to be allowed; see Permit
 	refused    auth.Modes // the last mode that was refused
 	refusal    error      // of that mode
@@ -106,7 +107,10 @@ func (p *Publisher) fresh(r *Route) (*Route, error) {
 	if now := p.version(); r.version != now {
 		p.resolve(r, now)
 	}
-	return r, r.err
+	if r.err != nil {
+		return r, p.refused(r, r.err)
+	}
+	return r, nil
 }
 
 // RouteKeys is Route for a message that has further keys: it goes once to each queue that any of them matches. The
@@ -126,7 +130,10 @@ func (p *Publisher) RouteKeys(exchange, key []byte, also []string) (*Route, erro
 			r.err = p.allowed(&Route{Exchange: r.Exchange, source: from, Key: k})
 		}
 	}
-	return r, r.err
+	if r.err != nil {
+		return r, p.refused(r, r.err)
+	}
+	return r, nil
 }
 
 func (p *Publisher) form() topic.Form {
@@ -254,11 +261,11 @@ func (p *Publisher) permitSlow(r *Route, qos uint8, retain bool) error {
 	case r.unproven&mode == 0:
 		return nil
 	case r.refused == mode:
-		return r.refusal
+		return p.refused(r, r.refusal)
 	}
 	if err := p.access.InMode(mode).PublishTo(r.Exchange, p.topicOf(r)); err != nil {
 		r.refused, r.refusal = mode, err
-		return err
+		return p.refused(r, err)
 	}
 	r.unproven &^= mode
 	return nil
@@ -277,7 +284,7 @@ func (p *Publisher) find(r *Route, m *message.Message, a router.Attributes) ([]*
 	if r.to = p.appendDestinations(r.to[:0], r, p.match); r.cached {
 		p.routes.bytes += (cap(r.to) - before) * destinationBytes
 	}
-	r.stamps = slices.ContainsFunc(r.to, goesToRule)
+	r.stamps, r.withholds = slices.ContainsFunc(r.to, goesToRule), len(r.to) < len(p.match)
 	if len(effects.Copies) == 0 || m == nil {
 		return nil, nil
 	}

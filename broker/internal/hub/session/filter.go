@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // A session can have subscriptions that match more than its user may read; see auth.Access.NeedsFilter. Its messages are
@@ -76,7 +77,23 @@ func (s *Session) screenIfNeeded(filters func() []string) {
 
 // permitted returns a copy of the deliveries without those that the client may not have.
 func (s *Session) permitted(ds []queue.Delivery) []queue.Delivery {
-	allowed := slices.DeleteFunc(slices.Clone(ds), func(d queue.Delivery) bool { return !s.state.mayHave(s.access, d.Message.Topic()) })
+	allowed := slices.DeleteFunc(slices.Clone(ds), func(d queue.Delivery) bool {
+		if s.state.mayHave(s.access, d.Message.Topic()) {
+			return false
+		}
+		s.traceWithheld(d.Message)
+		return true
+	})
 	s.state.host.o.Stats.Withheld.Add(uint64(len(ds) - len(allowed)))
 	return allowed
+}
+
+// WhyWithheld is the reason in a trace for a message that a session does not get.
+const WhyWithheld = "the subscriber's user has no permission to receive this topic"
+
+func (s *Session) traceWithheld(m *message.Message) {
+	if traces := s.state.host.o.Traces; traces.On() {
+		to := message.Sender{ClientID: s.state.ClientID(), User: s.access.User()}
+		traces.Select(m.Topic(), to, m.Sender()).Add(object.TraceWithheld, to, m.Topic(), nil, WhyWithheld)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/trace"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -58,6 +59,7 @@ type Options struct {
 	Authority *auth.Authority
 	Config    func() *config.Config
 	Stats     *counters.Totals
+	Traces    *trace.Set
 	Logger    *slog.Logger
 	Running   *crash.Group    // the broker's goroutines, for which its stop waits
 	Done      <-chan struct{} // closed when the broker stops

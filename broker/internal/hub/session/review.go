@@ -137,6 +137,7 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 			d.Received = true
 			allowed = append(allowed, d)
 		default:
+			held.traceWithheld(d.Message)
 			tags = append(tags, client.Range{From: d.Tag, To: d.Tag})
 			if d.Has(queue.Shared) && q.Rechecks(&d) { // screened members on two nodes would pass a new message back and forth
 				d.Message = d.Message.Clone() // it is valid only during the call

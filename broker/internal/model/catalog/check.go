@@ -114,6 +114,8 @@ func check(o object.Object, strict Strictness) (object.Object, error) {
 		err = checked(&o, checkLink)
 	case object.KindRule:
 		err = checked(&o, checkRule)
+	case object.KindTrace:
+		err = checked(&o, checkTrace)
 	case object.KindBan:
 		err = checked(&o, checkBan)
 	case object.KindGlobalParameter:

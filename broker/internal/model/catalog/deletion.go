@@ -101,18 +101,11 @@ func (d *Draft) cascade(k object.Key) {
 	if o.Kind == object.KindQueue && life == nil {
 		d.queues[o.VirtualHost]--
 	}
-	switch o.Kind {
-	case object.KindUser:
+	if n := d.countOf(o.Kind); n != nil {
+		*n--
+	}
+	if o.Kind == object.KindUser {
 		delete(d.admins, o.Name)
-		d.users--
-	case object.KindGlobalParameter:
-		d.globals--
-	case object.KindBan:
-		d.bans--
-	case object.KindLink:
-		d.links--
-	case object.KindRule:
-		d.rules--
 	}
 }
 

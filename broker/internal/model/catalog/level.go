@@ -22,6 +22,8 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 		return feature.Parameters, "a link"
 	case object.KindRule:
 		return feature.Rules, "a rule"
+	case object.KindTrace:
+		return feature.Rules, "a trace"
 	case object.KindExchange:
 		if bytes.Contains(o.Spec, []byte(`"`+object.ExchangeFederation+`"`)) {
 			return feature.Parameters, "an exchange of type " + object.ExchangeFederation

@@ -43,6 +43,7 @@ type Draft struct {
 	bans      int           // count
 	links     int           // count
 	rules     int           // count
+	traces    int           // count
 	users     int           // count
 	allowed   feature.Level // see Allow
 	needed    feature.Level // see Level
@@ -81,6 +82,7 @@ func (s *State) Draft(with Passwords) *Draft {
 		bans:      s.Count(object.KindBan),
 		links:     s.Count(object.KindLink),
 		rules:     s.Count(object.KindRule),
+		traces:    s.Count(object.KindTrace),
 		users:     s.Count(object.KindUser),
 		allowed:   feature.Supported,
 		revision:  s.revision,
@@ -196,7 +198,7 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 			return refused(o.Key, object.ReasonMissing, "%s refers to %s, which does not exist: create it first, or in the same request", o.Key, p), nil
 		}
 	}
-	if err := cmp.Or(d.checkWeight(&wanted), d.admitBan(&wanted), d.admitLink(&wanted), d.admitRule(&wanted)); err != nil {
+	if err := cmp.Or(d.checkWeight(&wanted), d.admitBan(&wanted), d.admitLink(&wanted), d.admitRule(&wanted), d.admitTrace(&wanted)); err != nil {
 		return refused(o.Key, object.ReasonInvalid, "%v", err), nil
 	}
 	if err := d.checkLevel(&wanted); err != nil {
@@ -404,20 +406,8 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	if d.get(o.Key) == nil && o.Kind == object.KindQueue && life == nil {
 		d.queues[o.VirtualHost]++
 	}
-	if o.Kind == object.KindGlobalParameter && d.get(o.Key) == nil {
-		d.globals++
-	}
-	if o.Kind == object.KindBan && d.get(o.Key) == nil {
-		d.bans++
-	}
-	if o.Kind == object.KindLink && d.get(o.Key) == nil {
-		d.links++
-	}
-	if o.Kind == object.KindRule && d.get(o.Key) == nil {
-		d.rules++
-	}
-	if o.Kind == object.KindUser && d.get(o.Key) == nil {
-		d.users++
+	if n := d.countOf(o.Kind); n != nil && d.get(o.Key) == nil {
+		*n++
 	}
 	level, _ := LevelOf(&o)
 	d.needed = max(d.needed, level)
@@ -435,4 +425,23 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	if administrates(&o) {
 		d.admins[o.Name] = struct{}{}
 	}
+}
+
+// countOf returns the number of objects of a kind with the draft's changes; nil if the draft does not count them.
+func (d *Draft) countOf(kind object.Kind) *int {
+	switch kind {
+	case object.KindUser:
+		return &d.users
+	case object.KindGlobalParameter:
+		return &d.globals
+	case object.KindBan:
+		return &d.bans
+	case object.KindLink:
+		return &d.links
+	case object.KindRule:
+		return &d.rules
+	case object.KindTrace:
+		return &d.traces
+	}
+	return nil
 }

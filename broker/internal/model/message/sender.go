@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A Sender is who has published a message, and when. Most messages have only the client id. Those on their way to a rule have a stamp as
+// A Sender is who has published a message, and when. Most messages have only the client id. Those for a rule or a trace have a stamp as
 // their Publisher, which is the client id and then the other fields, each behind a zero byte. No client id has that byte.
 type Sender struct {
 	ClientID   string

@@ -205,13 +205,17 @@ type Failure struct {
 // StatementLabel stands for the statement in a Failure.
 const StatementLabel = "sql"
 
-// Failure returns the failure of an action. The path of a URL may have a token, and is left out.
-func (a *Action) Failure(out *Output, err error) Failure {
-	f := Failure{Action: a.Label(), Resource: out.Target, Error: err.Error()}
+// Resource returns the target of an output. The path of a URL may have a token, and is left out.
+func (a *Action) Resource(out *Output) string {
 	if a.Webhook != nil {
-		f.Resource = a.Webhook.End().Location()
+		return a.Webhook.End().Location()
 	}
-	return f
+	return out.Target
+}
+
+// Failure returns the failure of an action.
+func (a *Action) Failure(out *Output, err error) Failure {
+	return Failure{Action: a.Label(), Resource: a.Resource(out), Error: err.Error()}
 }
 
 // FillReport is Fill for the error action, whose payload is a report of the failures unless it has a template.

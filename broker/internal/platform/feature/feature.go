@@ -27,7 +27,7 @@ const (
 	Locks Level = 5
 	// Documents adds the record and the request for documents, in which devices and their jobs are kept too.
 	Documents Level = 6
-	// Rules adds rules, and the stamps in the messages on their way to one.
+	// Rules adds rules and traces, and the stamps in the messages that they see.
 	Rules Level = 7
 
 	// Supported is the highest level that this program reads.

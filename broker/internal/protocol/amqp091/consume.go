@@ -180,8 +180,9 @@ func (ch *channel) cancel(m *frame.BasicCancel) {
 
 // Deliver encodes deliveries into the connection's outbox, which writes them to the socket. The lock is held over both, the tags and
 // the frames, so that tags rise on the wire.
-func (s *consumer) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
+func (s *consumer) Deliver(from *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(s.channel.conn)
+	s.channel.conn.TraceDeliveries(from, ds...)
 	return s.appendDeliveries(ds) && s.channel.conn.backpressure.Writable(s.hub, s.channel.conn.Out)
 }
 
@@ -306,6 +307,7 @@ func (ch *channel) get(m *frame.BasicGet) error {
 		ch.send(&frame.BasicGetEmpty{})
 		return nil
 	}
+	ch.conn.TraceDeliveries(s.hub, d)
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	ch.conn.Out.Append(func(dst []byte) []byte {

@@ -122,9 +122,10 @@ func (l *outgoing) sendPendingCredit() {
 
 // Deliver encodes deliveries into the connection's outbox, as far as the peer's window goes. The lock is held over the ids and
 // the frames, so that both rise on the wire.
-func (l *outgoing) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
+func (l *outgoing) Deliver(from *hub.Consumer, ds []queue.Delivery) bool {
 	c := l.session.conn
 	defer crash.ContainCallback(c)
+	c.TraceDeliveries(from, ds...)
 	return l.appendDeliveries(ds) && c.backpressure.Writable(l.hub, c.Out)
 }
 

@@ -31,14 +31,17 @@ func (c *Conn) Step(ctx context.Context, e *auth.Exchange, in []byte) ([]byte, *
 
 // AuditRefusedLogin records the error of a login, unless it is nil.
 func (c *Conn) AuditRefusedLogin(sent auth.Credentials, err error) {
-	if err != nil && c.endpoint.Audit.TakesRefusal(c.Peer()) {
+	if err == nil {
+		return
+	}
+	if c.traceRefusedLogin(sent, err); c.endpoint.Audit.TakesRefusal(c.Peer()) {
 		c.actor(c.Access).RefusedLogin(c.endpoint.Hub.Authority(), sent, err)
 	}
 }
 
-// AuditRefusal records the error of an operation, if it is a refusal of access.
+// AuditRefusal records the error of an operation, if it is a refusal of access. A trace records every error.
 func (c *Conn) AuditRefusal(err error) {
-	if c.endpoint.Audit != nil && c.Access != nil && errcode.CodeOf(err) == errcode.Refused {
+	if c.traceRefusal(err); c.endpoint.Audit != nil && c.Access != nil && errcode.CodeOf(err) == errcode.Refused {
 		c.auditRefusal("operation refused", c.Access, err)
 	}
 }

@@ -88,6 +88,9 @@ func Payload(m *message.Message) []byte {
 	return p
 }
 
+// Payload implements hub.Formats.
+func (Formats) Payload(m *message.Message) []byte { return Payload(m) }
+
 // bodyKind is the form of a body that Payload returns.
 type bodyKind uint8
 

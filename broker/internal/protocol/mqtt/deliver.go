@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -65,7 +66,7 @@ func (a *aliases) of(topic string) (alias uint16, known bool) {
 func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(c)
 	skip := !c.Live() || c.Out.Full() || !c.hasMemoryFor(ds)
-	dropped := uint64(0)
+	dropped, traced := uint64(0), c.IsTraced()
 	var unsent []uint64 // tags of deliveries that are too large for the client, or superseded
 	o := &c.outgoing
 	o.mu.Lock()
@@ -73,10 +74,15 @@ func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	c.Out.Append(func(dst []byte) []byte {
 		for i := range ds {
 			if ds[i].Tag == 0 && skip {
-				dropped++
+				if dropped++; traced {
+					c.TraceMessage(object.TraceWithheld, ds[i].Message, whyDropped)
+				}
 				continue
 			}
-			dst = c.outgoing.appendDelivery(dst, &ds[i], &unsent)
+			at := len(dst)
+			if dst = c.outgoing.appendDelivery(dst, &ds[i], &unsent); traced {
+				c.traceDelivery(&ds[i], len(dst) != at)
+			}
 		}
 		return dst
 	})

@@ -216,9 +216,10 @@ func (qs *queueConsumers) giveFlow(n int) {
 }
 
 // Deliver encodes deliveries of the queue. Those of QoS 0 are settled already: the queue pauses while there is no room.
-func (q *queueConsumer) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
+func (q *queueConsumer) Deliver(from *hub.Consumer, ds []queue.Delivery) bool {
 	c := q.connection
 	defer crash.ContainCallback(c)
+	c.TraceDeliveries(from, ds...)
 	c.outgoing.appendLocked(func(dst []byte) []byte {
 		for i := range ds {
 			dst = q.append(dst, &ds[i])

@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // replay sends the retained messages of new subscriptions, a page at a time and only while there is room: those of QoS 0
@@ -188,7 +189,9 @@ func (r *replay) sendRetained(page []*message.Message, qos uint8) (queued int) {
 			case min(m.QoS, qos) > 0:
 				acknowledged, queued = append(acknowledged, m), queued+m.Size()
 			case order == nil || !order.superseded.Replayed(m.Topic(), 0):
-				dst = r.conn.outgoing.appendMessage(dst, packet.PublishFlags{Retain: true}, 0, m, false)
+				if dst = r.conn.outgoing.appendMessage(dst, packet.PublishFlags{Retain: true}, 0, m, false); r.conn.IsTraced() {
+					r.conn.TraceMessage(object.TraceDelivered, m, asRetained)
+				}
 			}
 		}
 		if order != nil {

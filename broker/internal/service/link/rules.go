@@ -47,7 +47,7 @@ func (p *rulePlanner) follow(ctx context.Context) error {
 	}
 	f := p.newFlow(flowKey{direction: object.LinkForward}, source, nil)
 	target, err := rule.New(rule.Options{
-		Hub: p.Hub, Fleets: p.Fleets, Logger: p.Logger, Access: p.access, Plan: plan, Counts: p.counts, Turns: p.turns,
+		Hub: p.Hub, Host: p.host, Fleets: p.Fleets, Logger: p.Logger, Access: p.access, Plan: plan, Counts: p.counts, Turns: p.turns,
 		EndOptions: func(e *object.LinkEnd) (end.Options, error) { return p.endOptions(e, object.LinkReverse) },
 		OnRetry:    f.progress.fail, OnFailure: f.progress.note,
 	})
@@ -61,6 +61,7 @@ func (p *rulePlanner) follow(ctx context.Context) error {
 			v = skip
 		} else if mapping.Hops(m) >= p.spec.Hops() {
 			v = looped
+			target.Trace(m, "it has passed maxHops rules and links")
 		}
 		if v != send && !p.isCurrent() {
 			return send // which mayAct prevents: the message returns to the queue, for the rule's next revision

@@ -84,6 +84,12 @@ func New(v *client.Host, confirmed func(Confirmation)) Batch {
 	}
 }
 
+// An Observer gets each confirmation before the publisher does, under the same rules.
+type Observer interface{ Confirmed(Confirmation) }
+
+// SetObserver is called before the first message.
+func (b *Batch) SetObserver(o Observer) { b.order.observer = o }
+
 // ReportEachRefusal makes confirmations list a message once for each queue that refused it.
 func (b *Batch) ReportEachRefusal() { b.order.eachRefusal = true }
 
@@ -493,6 +499,7 @@ func (s *submission) Done() {
 
 // confirmOrder keeps the batches of one publisher in order: a batch is confirmed when it and all before it are done.
 type confirmOrder struct {
+	observer    Observer           // nil for none
 	confirmed   func(Confirmation) // nil for no confirmations
 	eachRefusal bool               // see Batch.ReportEachRefusal
 	totals      *counters.Messages // nil if no submission has tokens to count
@@ -542,7 +549,11 @@ func (o *confirmOrder) release() {
 			if n := int(f.tokens) - len(f.refused); n > 0 {
 				o.totals.Confirmed.Add(uint64(n))
 			}
-			o.confirmed(Confirmation{UpTo: f.upTo, Refused: f.refused})
+			c := Confirmation{UpTo: f.upTo, Refused: f.refused}
+			if o.observer != nil {
+				o.observer.Confirmed(c)
+			}
+			o.confirmed(c)
 		}
 	}
 	clear(o.batches[:n])

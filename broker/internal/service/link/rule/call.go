@@ -103,7 +103,7 @@ func (t *target) attempt(ctx context.Context, k *task, id string) error {
 	if err := fleet.MayManage(t.Access, true); err != nil {
 		return &end.Refusal{Err: err} // no message has caused it
 	}
-	f := t.Fleets.Of(t.client.Host())
+	f := t.Fleets.Of(t.Host)
 	return f.Serve(ctx, len(k.Payload), func() error {
 		patch, err := jsondoc.Parse(k.Payload, devicedoc.MaxDepth)
 		if err != nil {

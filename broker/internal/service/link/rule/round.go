@@ -151,10 +151,14 @@ func (t *target) inTurn(ctx context.Context, compute func() int) error {
 
 // evaluate makes the tasks of the first messages, and returns their number.
 func (t *target) evaluate(r *round, messages []*message.Message) (n int) {
-	selected, begun, maxCalls := 0, time.Now(), maxLaneCalls*t.concurrency()
+	selected, begun, maxCalls, traced := 0, time.Now(), maxLaneCalls*t.concurrency(), t.Host.Traces.On()
 	for n == 0 || n < len(messages) && len(r.tasks) < maxRoundTasks && r.calls < maxCalls && r.hasRoom(begun) {
 		m := messages[n]
-		if ok, err := t.run(r, m, begun); err != nil {
+		ok, err := t.run(r, m, begun)
+		if traced && err == nil && !ok {
+			t.Trace(m, "it does not pass WHERE")
+		}
+		if err != nil {
 			r.tasks = append(r.tasks, task{message: m, index: n, state: ended, err: err})
 		} else if ok {
 			selected++
@@ -217,8 +221,13 @@ func (t *target) perform(ctx context.Context, r *round, tasks []task) error {
 	if err := t.callAll(ctx, tasks); err != nil {
 		return err
 	}
+	traced := t.Host.Traces.On()
 	for i := range tasks {
-		if k := &tasks[i]; k.err == nil {
+		k := &tasks[i]
+		if traced {
+			t.Trace(k.message, k.outcome())
+		}
+		if k.err == nil {
 			t.Counts.actions[k.action.Index].succeeded.Add(1)
 		} else if k.action != nil {
 			t.Counts.actions[k.action.Index].failed.Add(1)
@@ -283,6 +292,14 @@ func (k *task) failure() ruleplan.Failure {
 		return ruleplan.Failure{Action: ruleplan.StatementLabel, Error: k.err.Error()}
 	}
 	return k.action.Failure(&k.Output, k.err)
+}
+
+// outcome returns the end of a task for a trace.
+func (k *task) outcome() string {
+	if k.err != nil {
+		return fmt.Sprintf("%s has failed: %v", k.failure().Action, k.err)
+	}
+	return fmt.Sprintf("%s to %q has succeeded", k.action.Label(), k.action.Resource(&k.Output))
 }
 
 // describe returns the error of a task for the rule's status.

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 
@@ -28,6 +29,7 @@ import (
 // Options configure New.
 type Options struct {
 	Hub    *hub.Hub
+	Host   *hub.VirtualHost
 	Fleets *fleet.Service
 	Logger *slog.Logger
 	// Access has the rights of the rule's user.
@@ -91,6 +93,14 @@ func (e *End) intakeOf(m *message.Message) ruleplan.Intake {
 		e.intake, e.seen = e.Plan.Intake(name)
 	}
 	return e.intake
+}
+
+// Trace records what the rule does with a message.
+func (e *End) Trace(m *message.Message, what string) {
+	by, name := m.Sender(), m.Topic()
+	if traces := e.Host.Traces.Select(name, by); traces.Any() {
+		traces.Add(object.TraceRule, by, name, e.Host.Payload(m), fmt.Sprintf("rule %q: %s", e.Plan.Name, what))
+	}
 }
 
 // OpenSource implements end.End.

@@ -100,6 +100,17 @@ scenario("a rule: dry run, create, test, disable and delete", async (tab) => {
   assert.equal(await object("Rule", "hot"), undefined);
 });
 
+scenario("a trace: start, read, stop and delete", async (tab) => {
+  await tab.go("traces");
+  await tab.act("New trace", { Name: "plant", "Topic filter": "plant/#" });
+  await tab.row("recording").getByRole("link").click();
+  await tab.row("published").first().waitFor();
+  await tab.act("Stop");
+  await tab.see("ended");
+  await tab.act("Delete");
+  assert.equal(await object("Trace", "plant"), undefined);
+});
+
 scenario("a policy: dry run, save, edit and delete", async (tab) => {
   await tab.go("policies");
   await tab.begin("New policy", { Name: "short", Pattern: "^notify", Definition: '{"max-length": 500}' });

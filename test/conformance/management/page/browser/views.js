@@ -37,6 +37,7 @@ const views = {
   },
   links: (tab) => tab.go("links"),
   rules: (tab) => tab.go("rules"),
+  traces: (tab) => tab.go("traces"),
   connections: (tab) => tab.go("connections"),
   connection: async (tab) =>
     tab.go("connection", { id: (await list("connections")).find((c) => c.name === "warehouse").id }),
