@@ -50,8 +50,8 @@ type Config struct {
 	MQTT          MQTT          `json:"mqtt,omitzero"`
 	AMQP          AMQP          `json:"amqp,omitzero"`
 	ServiceBus    ServiceBus    `json:"serviceBus,omitzero"`
-	// Fleets are the virtual hosts of the iot and iots listeners: a list of virtualHost, dialect, hostNames, endpoint, region and account.
-	// Without any, those listeners serve "/".
+	// Fleets are the virtual hosts of the iot and iots listeners: a list of virtualHost, dialect, hostNames, endpoint, region, account
+	// and organization. Without any, those listeners serve "/".
 	Fleets  []Fleet `json:"fleets,omitempty" hash:"set"`
 	Links   Links   `json:"links,omitzero" live:"true"`
 	Limits  Limits  `json:"limits,omitzero" live:"true"`

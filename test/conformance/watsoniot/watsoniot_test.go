@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/loopback"
 )
 
 const scriptTimeout = 2 * time.Minute
@@ -44,7 +45,12 @@ func TestJavaScriptSDKOnThreeNodes(t *testing.T) {
 	const key, token = "a-abc123-test", "token-of-the-test"
 	dir := t.TempDir()
 	writeConfiguration(t, dir)
-	c := process.StartCluster(t, []string{"iots"}, "--config", filepath.Join(dir, "turnstone.yaml"), "--user", key+":"+token)
+	c, err := loopback.Start(t.Context(), loopback.Options{ // process.StartCluster would also wait for balanced leaderships
+		Program: process.Command().Path, Dir: t.TempDir(), Size: 3, Schemes: []string{"iots"}, User: key, Password: token,
+		Args: []string{"--config", filepath.Join(dir, "turnstone.yaml"), "--user", key + ":" + token},
+	})
+	process.Check(t, err)
+	defer c.Close()
 	var nodes []string
 	for _, n := range c.Nodes {
 		nodes = append(nodes, n.Address("iots"))
@@ -56,7 +62,7 @@ func TestJavaScriptSDKOnThreeNodes(t *testing.T) {
 
 // writeConfiguration writes the files of a fleet as in production. The nodes have the domains node0.localhost and so on.
 func writeConfiguration(t *testing.T, dir string) {
-	const configuration = "fleets: [{dialect: watson-iot, organization: abc123}]\ntls: {certFile: %[1]s/tls.crt, keyFile: %[1]s/tls.key}\n"
+	const configuration = "fleets: [{dialect: watson-iot, organization: abc123}]\ntls: {certFile: %[1]s/tls.crt, keyFile: %[1]s/tls.key}\nstorage: {shards: 3}\n"
 	key := process.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	c := &x509.Certificate{IsCA: true, BasicConstraintsValid: true, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
 	c.Subject.CommonName = "test"
