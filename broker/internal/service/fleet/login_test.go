@@ -2,12 +2,14 @@ package fleet_test
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
@@ -74,5 +76,20 @@ func TestADialectNamesTheDeviceOfALogin(t *testing.T) {
 		if _, err := logIn("valve", "1", "chosen"); err == nil || !one.Withdrawn() {
 			s.Errorf("an inactive password: %v, withdrawn %t", err, one.Withdrawn())
 		}
+	})
+}
+
+func TestAGatewayRegistersALimitedNumberOfDevices(t *testing.T) {
+	withSite(t, func(s *site) {
+		for i := range 2000 {
+			name := strconv.Itoa(i)
+			must(s.Registry.Devices.Create(s.Context(), name, registry.Device{Name: name, Gateway: "hub"}))
+		}
+		if err := s.Registry.CheckRoomBehind(s.Context(), "hub"); errcode.CodeOf(err) != errcode.TooMany {
+			s.Errorf("a gateway at its limit: %v", err)
+		}
+		s.check(s.Registry.CheckRoomBehind(s.Context(), "hu"))
+		s.check(s.Registry.DeleteDevice(s.Context(), "7", nil))
+		s.check(s.Registry.CheckRoomBehind(s.Context(), "hub"))
 	})
 }

@@ -30,9 +30,9 @@ describe("Watson IoT", { concurrency: true, timeout: 60_000 }, () => {
   test("a session keeps commands, in their short form", async (t) => {
     const [valve] = await registered("valve", "Device", "v");
     const app = await connected(t, application("valves"));
-    await call((await connected(t, device(valve, { cleanStart: false }))).mqtt, "end", false);
+    const [first, back] = [1, 2].map(() => device(valve, { cleanStart: false })); // at different nodes
+    await call((await connected(t, first)).mqtt, "end", false);
     await call(app, "publishCommand", "valve", "v", "open", "json", {}, 1);
-    const back = device(valve, { cleanStart: false });
     const commands = inbox(back, "command");
     await connected(t, back);
     assert.equal((await commands())[3], "iot-2/cmd/open/fmt/json");
