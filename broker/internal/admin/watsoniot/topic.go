@@ -152,7 +152,7 @@ func (*Dialect) Refused(r *dialect.Refusal) dialect.Notice {
 		return dialect.Notice{}
 	}
 	notice := struct {
-		Request, Time, Topic, Type, Id, Client string //nolint:revive,staticcheck // as the payload spells it
+		Request, Time, Topic, Type, Id, Client string //nolint:revive // as the payload spells it
 		RC                                     int
 		Message                                string
 	}{"publish", date(time.Now()), r.Topic, p.Type, p.ID, r.Access.ClientID(), deviceapi.StatusOf(r.Err), r.Err.Error()}
