@@ -24,7 +24,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   beside topology operator-replicas manifests lint-new api web-page docs
   run unit layers injected-bugs race
   await
-  beside cluster-clients health kills awsiot   # these and the clients mostly wait, and need about one core each
+  beside cluster-clients health kills awsiot dialects   # these and the clients mostly wait, and need about one core each
   run clients
   await
   run soak cluster
@@ -39,7 +39,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot image kills-long soak-long exhaustion cluster-long cluster-random; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects image kills-long soak-long exhaustion cluster-long cluster-random; }
 tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -91,6 +91,7 @@ aws_clients() {
   packages /usr/bin/aws=awscli openssl=openssl
   node_modules test/conformance/awsiot/js --ignore-scripts
 }
+dialect_clients() { node_modules test/conformance/watsoniot/js --ignore-scripts; }
 
 # Steps that prepare
 
@@ -102,6 +103,7 @@ step_downloads() { ## Go modules, client libraries, Helm, the linter and the pac
   go mod download -C hack/tools/controller-gen
   client_libraries
   aws_clients
+  dialect_clients
   hack/localcluster/localcluster packages
   for name in $(hack/localcluster/programs --list); do [ -z "$(hack/prebuilt "$name")" ] || hack/localcluster/programs "$name"; done
   hack/tool -path helm
@@ -201,7 +203,7 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server
   hack/rabbitmq
   hack/tool -path versitygw
-  in_test -skip '^Test(Go|JavaScript)SDK' ./conformance/...   # those are the steps servicebus and awsiot
+  in_test -skip '^Test(Go|JavaScript)SDK' ./conformance/...   # those are the steps servicebus, awsiot and dialects
 }
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
@@ -220,6 +222,10 @@ step_servicebus() { ## the live tests of the Go SDK for Service Bus and scenario
 step_awsiot() { ## the SDKs of AWS IoT Core on one node and on three, and the AWS CLI
   aws_clients
   in_test -parallel 3 ./conformance/awsiot
+}
+step_dialects() { ## the clients of the other dialects for devices, on one node and on three
+  dialect_clients
+  in_test ./conformance/watsoniot
 }
 step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
   in_test ./health
