@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	amqp "github.com/rabbitmq/amqp091-go"
+
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
@@ -287,6 +289,27 @@ func ruleIsTried(b *broker) {
 			b.Errorf("%+v gives %+v, want %+v", c.sample, got, c.want)
 		}
 	}
+}
+
+// Publishers wait while the messages of a virtual host fill its memory. A rule must not, since its own messages may be those.
+func TestARuleDrainsAFullVirtualHost(t *testing.T) {
+	b := newBroker(t, process.StartAlone(t, schemes, "--user", user+":"+password, "--config", writeFile(t, "limits: {memoryBytes: 16777216, memoryBudgetBytes: 33554432}")).Address)
+	b.rule("r", `SELECT qos FROM "in"`, `"queueArguments": {"x-max-length-bytes": 1000000000}, "actions": [{"queue": {"name": "out"}}]`)
+	conn := process.Must(amqp.Dial(fmt.Sprintf("amqp://%s:%s@%s", user, password, b.address("amqp"))))
+	defer conn.Close() //nolint:errcheck // the test is over
+	blocked, ch, done := conn.NotifyBlocked(make(chan amqp.Blocking, 100)), process.Must(conn.Channel()), make(chan error, 1)
+	const messages = 10_000
+	go func() { // ends when the broker has read the messages, or with the connection
+		var err error
+		for n := 0; n < messages && err == nil; n++ {
+			err = ch.Publish("amq.topic", "in", false, false, amqp.Publishing{Body: make([]byte, 8<<10)})
+		}
+		done <- err
+	}()
+	process.Receive(t, "the blocking of the publisher", blocked)
+	b.put(object.KindQueue, "out", durable)
+	check(t, process.Receive(t, "the end of the publisher", done))
+	b.awaitQueue("out", messages)
 }
 
 func TestARuleContinuesOnAnotherNode(t *testing.T) {

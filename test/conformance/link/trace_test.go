@@ -69,7 +69,7 @@ func TestTracesExplainWhatBecomesOfMessages(t *testing.T) {
 	seen("t/open/a=seen")
 	screen.client.Disconnect(1000)
 	b.await(func() error {
-		if s, err := b.admin.Session(b.Context(), "/", "screen"); err != nil || s.Session.Connected {
+		if s, err := b.admin.Session(b.Context(), "/", "screen"); err != nil || s.Connection != 0 {
 			return fmt.Errorf("the subscriber is still there (%v)", fmt.Sprint(err))
 		}
 		return nil

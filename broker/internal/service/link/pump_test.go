@@ -185,7 +185,7 @@ func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 						spec: &object.LinkSpec{MaxInFlight: m.limit, DropRefused: true}, from: m, to: m, wake: end.NewSignal(), remaining: -1,
 						mayAct: func() bool { return true }, budget: memory, logger: slog.New(slog.DiscardHandler), prepare: func(*message.Message, bool) verdict { return send },
 					}
-					f.progress.begin(f.logger)
+					f.progress.begin(f.logger, "link")
 					f.start(t.Context())
 					for steps := 0; (!m.isEmpty() || memory.Used() > 0) && steps < 100*messages; steps++ {
 						m.step(faults)
