@@ -450,3 +450,53 @@ spec:
   userRef:
     name: app
   vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Rule
+metadata:
+  name: drain
+spec:
+  brokerRef:
+    name: broker
+  queue: orders
+  sql: SELECT *
+  user: admin
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Rule
+metadata:
+  name: hot
+spec:
+  actions:
+  - name: again
+    republish:
+      properties:
+        keep: true
+      qos: 0
+      topic: out/${t}
+  - document:
+      device: ${topic(2)}
+  - webhook:
+      url: https://far.example
+      username: u
+  annotations:
+    a: b
+  brokerRef:
+    name: broker
+  concurrency: 4
+  description: d
+  disabled: true
+  errorAction:
+    queue:
+      name: dead
+  grammar: payload
+  ingestTopic: in
+  maxAttempts: 2
+  maxHops: 3
+  queueArguments:
+    x-max-length: 9
+  sql: SELECT t FROM 's/+'
+  userRef:
+    name: app
+  vhost: /

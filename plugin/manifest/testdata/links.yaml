@@ -69,5 +69,26 @@ spec:
       name: orphan-link
   user: app
   vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1alpha1
+kind: Rule
+metadata:
+  name: ruled
+spec:
+  brokerRef:
+    name: broker
+  errorAction:
+    webhook:
+      secretRefs:
+        token:
+          key: action-0-secret-token
+          name: ruled-rule
+      urlSecretRef:
+        key: action-0-url
+        name: ruled-rule
+  sql: SELECT * FROM "t"
+  user: app
+  vhost: /
 # Link "hook" in vhost "/" secrets: secrets are not written into manifests: create Secret hook-link with the label messaging.turnstone.dev/shared=true and the keys source-password, source-ca.crt, source-tls.crt, source-tls.key, target-url, target-signing-key, target-secret-token
 # Link "orphan" in vhost "/" secrets: secrets are not written into manifests: create Secret orphan-link with the label messaging.turnstone.dev/shared=true and the keys target-url
+# Rule "ruled" in vhost "/" secrets: secrets are not written into manifests: create Secret ruled-rule with the label messaging.turnstone.dev/shared=true and the keys action-0-url, action-0-secret-token

@@ -217,6 +217,7 @@ rules:
   - policies
   - queues
   - roles
+  - rules
   - topicpolicies
   - users
   - virtualhosts
@@ -237,6 +238,7 @@ rules:
   - policies/status
   - queues/status
   - roles/status
+  - rules/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status
@@ -307,6 +309,7 @@ rules:
   - queues
   - bindings
   - links
+  - rules
   verbs:
   - get
   - list
@@ -341,6 +344,7 @@ rules:
   - queues
   - bindings
   - links
+  - rules
   verbs:
   - create
   - update
@@ -705,6 +709,19 @@ spec:
       expr: max by (namespace, broker, vhost, link) (max_over_time(turnstone_link_retrying[1m]))
         == 1
       for: 5m
+      labels:
+        severity: warning
+    - alert: TurnstoneRuleFails
+      annotations:
+        description: It tries an action again and again, fails without an error action,
+          or its queue overflows.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneRuleFails.md
+        summary: Rule {{ $labels.rule }} in virtual host {{ $labels.vhost }} of broker
+          {{ $labels.namespace }}/{{ $labels.broker }} is stuck or loses messages
+      expr: max by (namespace, broker, vhost, rule) (max_over_time(turnstone_rule_retrying[1m]))
+        == 1 or sum by (namespace, broker, vhost, rule) (rate(turnstone_rule_unhandled_total[5m])
+        + rate(turnstone_rule_dropped_total[5m])) > 0
+      for: 10m
       labels:
         severity: warning
     - alert: TurnstoneLinkLagGrows

@@ -171,6 +171,7 @@ rules:
   - policies
   - queues
   - roles
+  - rules
   - topicpolicies
   - users
   - virtualhosts
@@ -191,6 +192,7 @@ rules:
   - policies/status
   - queues/status
   - roles/status
+  - rules/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status
@@ -261,6 +263,7 @@ rules:
   - queues
   - bindings
   - links
+  - rules
   verbs:
   - get
   - list
@@ -295,6 +298,7 @@ rules:
   - queues
   - bindings
   - links
+  - rules
   verbs:
   - create
   - update

@@ -172,6 +172,7 @@ rules:
   - policies
   - queues
   - roles
+  - rules
   - topicpolicies
   - users
   - virtualhosts
@@ -192,6 +193,7 @@ rules:
   - policies/status
   - queues/status
   - roles/status
+  - rules/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status
