@@ -10,7 +10,8 @@ type Fleet struct {
 	// +optional
 	VHost string `json:"vhost,omitempty"`
 	// Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own.
-	// +kubebuilder:validation:Enum=aws-iot;watson-iot
+	// With emqx, the admin port serves the API of EMQX 5 for the virtual host.
+	// +kubebuilder:validation:Enum=aws-iot;emqx;watson-iot
 	// +optional
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.

@@ -39,6 +39,7 @@ type Config struct {
 	// into sb listeners, adds port 5300, and accepts the emulator's key from this machine. aws-iot, for AWS IoT Core, adds iots listeners
 	// on ports 8883 and 8443, and on a single node creates an authority, a server certificate, a first device and an access key.
 	// watson-iot, for the Watson IoT Platform, does the same with port 8883 and an API key.
+	// emqx serves the API of EMQX 5 at the admin listeners, adds port 18083, and on a single node creates an API key and an MQTT user.
 	Dialect string `json:"dialect,omitempty" hash:"set"`
 	TLS     TLS    `json:"tls,omitzero"`
 	// ProxyProtocol names the load balancers that are trusted to report the addresses of their clients.

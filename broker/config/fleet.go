@@ -14,12 +14,14 @@ import (
 // The values of Config.Dialect and Fleet.Dialect for the topics and APIs of other systems.
 const (
 	DialectAWSIoT    = "aws-iot"    // AWS IoT Core
+	DialectEMQX      = "emqx"       // EMQX 5
 	DialectWatsonIoT = "watson-iot" // the Watson IoT Platform
 )
 
 // dialectListeners has the dialects of fleets, each with the listeners that Config.Dialect adds for it.
 var dialectListeners = map[string][]dialectListener{
 	DialectAWSIoT:    {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
+	DialectEMQX:      {}, // see withEMQXListeners
 	DialectWatsonIoT: {{SecureFleetScheme, FleetMQTTPort}},
 }
 
@@ -45,7 +47,7 @@ const (
 type Fleet struct {
 	// VirtualHost has the fleet's devices, documents, jobs and topics. The default is "/".
 	VirtualHost string `json:"virtualHost,omitempty"`
-	// Dialect is "aws-iot", "watson-iot", or empty for Turnstone's own topics and requests.
+	// Dialect is "aws-iot", "emqx", "watson-iot", or empty for Turnstone's own topics and requests.
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames are the names by which the fleet's clients reach the broker, in lower case and without a port. The one fleet without
 	// names gets all other clients.

@@ -64,8 +64,11 @@ func IsServiceBus(listener string) bool {
 
 // WithDialect returns the configuration with the listeners of its dialect. For servicebus, unless there is an sb or sbs listener, the
 // amqp listeners become sb listeners, and those on port 5672 get a second one on port 5300. For a dialect of fleets, unless there is an
-// iot or iots listener, it adds such listeners on the dialect's ports.
+// iot or iots listener, it adds such listeners on the dialect's ports. For emqx, the http listeners on port 15672 get a second one on port 18083.
 func (c Config) WithDialect() Config {
+	if c.Dialect == DialectEMQX {
+		return c.withEMQXListeners()
+	}
 	if isFleetDialect(c.Dialect) {
 		return c.withFleetListeners()
 	}

@@ -13,6 +13,7 @@ import (
 // fleetDialects has a row for each dialect that the configuration accepts for a fleet. A row and its functions are in a file of their own.
 var fleetDialects = map[string]fleetDialect{
 	config.DialectAWSIoT:    awsIoT,
+	config.DialectEMQX:      emqxDialect,
 	config.DialectWatsonIoT: watsonIoT,
 }
 
@@ -26,6 +27,8 @@ type fleetDialect struct {
 	begin func(context.Context, *fleetTrial) (_ []clientVariable, isFirst bool, err error)
 	// hint is a command that works with those variables.
 	hint string
+	// usesOrdinaryListeners is set if the trial needs no iot or iots listener.
+	usesOrdinaryListeners bool
 }
 
 // startFleets starts the registries, documents and jobs of devices, with the dialects of the configured fleets.
@@ -51,7 +54,7 @@ func newDialect(fleets *fleet.Service, f config.Fleet) fleet.Dialect {
 // listenFleets opens the iot and iots listeners.
 func (s *Server) listenFleets(ctx context.Context) error {
 	all, err := s.bindAll(ctx, config.IsFleetListener)
-	if err != nil || len(all.names) == 0 {
+	if err != nil || len(all.names) == 0 && !fleetDialects[s.options.Config.Dialect].usesOrdinaryListeners {
 		return err
 	}
 	o := listener.Fleet{API: s.deviceAPI}

@@ -41,7 +41,7 @@ func (s *Server) beginFleetTrial(ctx context.Context, addresses []netip.AddrPort
 	fleets := s.options.Config.AllFleets()
 	t := &fleetTrial{Server: s, dialect: fleetDialects[s.options.Config.Dialect], addresses: addresses}
 	t.fleet = fleets[slices.IndexFunc(fleets, func(f config.Fleet) bool { return f.Dialect == s.options.Config.Dialect })]
-	if t.dir, err = filepath.Abs(s.options.Config.DataDir); err == nil && !hasCertificate {
+	if t.dir, err = filepath.Abs(s.options.Config.DataDir); err == nil && !hasCertificate && len(addresses) > 0 {
 		generated, err = t.generateCertificate(fleets)
 	}
 	if err != nil {
@@ -117,6 +117,12 @@ func (t *fleetTrial) createOnce(fresh map[string]string, create func(secrets map
 
 // createUser creates a user who may do everything in the fleet. It is no administrator, so guest goes on working until there is one.
 func (t *fleetTrial) createUser(ctx context.Context, name string, user object.UserSpec) error {
+	user.Tags = append(user.Tags, string(management.Policymaker))
+	return t.createPermitted(ctx, name, user)
+}
+
+// createPermitted creates a user with all permissions in the fleet's virtual host, unless the user exists.
+func (t *fleetTrial) createPermitted(ctx context.Context, name string, user object.UserSpec) error {
 	if t.hub.Authority().HasUser(name) {
 		return nil
 	}
@@ -125,7 +131,6 @@ func (t *fleetTrial) createUser(ctx context.Context, name string, user object.Us
 		o, _ := object.New(kind, vhost, name, spec) // the specs are plain data
 		changes = append(changes, object.Change{Object: o})
 	}
-	user.Tags = append(user.Tags, string(management.Policymaker))
 	add(object.KindVirtualHost, "", t.fleet.VirtualHost, object.VirtualHostSpec{})
 	add(object.KindUser, "", name, user)
 	add(object.KindPermission, t.fleet.VirtualHost, name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})

@@ -49,7 +49,8 @@ func asksForChange(r *http.Request) bool {
 		return !reads(r)
 	}
 	switch path := r.URL.Path; path {
-	case "/v1/authorize", "/v1/route", "/v1/policy/preview", "/v1/publish", renewPath, loginPath, codePath:
+	case "/v1/authorize", "/v1/route", "/v1/policy/preview", "/v1/publish", renewPath, loginPath, codePath,
+		"/api/v5/publish", "/api/v5/publish/bulk", "/api/v5/rule_test":
 		return false
 	case "/v1/apply", "/v1/definitions":
 		return r.URL.Query().Get("dryRun") != "true"

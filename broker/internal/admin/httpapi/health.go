@@ -106,3 +106,18 @@ func (s *Server) MetricsOnly() http.Handler {
 	}
 	return mux
 }
+
+// plainStatus is ready in the form that the health checks of EMQX read.
+func (s *Server) plainStatus(w http.ResponseWriter, r *http.Request) error {
+	code, state, node := http.StatusOK, "running", s.Hub.Node().NodeName()
+	if len(s.Problems()) > 0 || s.Draining() {
+		code, state = http.StatusServiceUnavailable, "not_running"
+	}
+	if r.URL.Query().Get("format") == "json" {
+		return answer(w, code, map[string]string{"node_name": node, "rel_vsn": s.Version, "broker_status": "started", "app_status": state})
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(code)
+	w.Write([]byte("Node " + node + " is started\nemqx is " + state)) //nolint:errcheck // the peer is gone
+	return nil
+}

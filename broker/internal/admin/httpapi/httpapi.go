@@ -30,7 +30,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// Options of New. Each is needed but Audit, Management, API, Page, Drain, Dead and BookmarkEvery.
+// Options of New. Each is needed but Audit, Management, API, V5, Page, Drain, Dead and BookmarkEvery.
 type Options struct {
 	Hub     *hub.Hub
 	Version string
@@ -41,6 +41,8 @@ type Options struct {
 	// API serves /api; Page serves / and /ui without a login. Without them these paths do not exist.
 	API  API
 	Page http.Handler
+	// V5 serves /api/v5 in the place of API. With it, /status and /api/v5/status are health checks.
+	V5 Adapter
 	// Connections lists the authenticated connections of every endpoint, Count returns how many there are.
 	Connections func() []client.ConnectionState
 	Count       func() int
@@ -72,20 +74,36 @@ type Options struct {
 	BookmarkEvery time.Duration
 }
 
-// An API serves /api and the paths below it, except the paths of definitions, in a format of its own.
+// An API serves /api and the paths below it, except the paths of definitions.
 type API interface {
+	Adapter
+	// Imported answers a request that has imported definitions, completely or not.
+	Imported(w http.ResponseWriter, report client.ImportReport)
+}
+
+// An Adapter serves a folder of paths in another system's format.
+type Adapter interface {
 	// Serve answers a request of a caller with any tag. Requests of other origins were refused. A BodyLimit reads the body.
-	// It returns only internal errors, for which it has not responded.
+	// It returns the errors for which it has not responded.
 	Serve(w http.ResponseWriter, r *http.Request, c *management.Caller) error
 	// IsLocal reports whether a path concerns the node itself, and so is served without a quorum.
 	IsLocal(path string) bool
 	// VirtualHostOf returns the virtual host that the path of a request names; empty for none.
 	VirtualHostOf(r *http.Request) string
-	// Refuse answers a request that was not admitted or found no quorum, or a request for definitions that failed. The text of the
-	// error is for the client.
+	// Refuse answers a request that was not admitted or found no quorum, a request for definitions that failed, or an error of Serve.
+	// The text of the error is for the client.
 	Refuse(w http.ResponseWriter, r *http.Request, status int, err error)
-	// Imported answers a request that has imported definitions, completely or not.
-	Imported(w http.ResponseWriter, report client.ImportReport)
+}
+
+// adapterAt returns the adapter that serves a path; nil for none.
+func (s *Server) adapterAt(path string) Adapter {
+	switch {
+	case s.V5 != nil && below(path, "/api/v5"):
+		return s.V5
+	case below(path, "/api"):
+		return s.API
+	}
+	return nil
 }
 
 // Server is the handler of the API.
@@ -221,8 +239,8 @@ func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	case http.StatusUnauthorized:
 		s.challenge(w, r)
 	}
-	if s.API != nil && below(r.URL.Path, "/api") {
-		s.API.Refuse(w, r, code, err)
+	if a := s.adapterAt(r.URL.Path); a != nil {
+		a.Refuse(w, r, code, err)
 		return
 	}
 	answer(w, code, client.Error{Message: err.Error()}) //nolint:errcheck // the peer is gone
@@ -276,11 +294,13 @@ func (s *Server) routeOf(w http.ResponseWriter, r *http.Request) (rt route, loca
 		r.SetPathValue("vhost", vhost)
 		byMethod, ok = s.routes[definitionsOf+"{vhost}"]
 	}
-	switch {
+	switch a := s.adapterAt(path); {
 	case ok:
-	case s.API != nil && below(path, "/api"):
-		serve := func(w http.ResponseWriter, r *http.Request) error { return s.API.Serve(w, r, callerOf(r)) }
-		return route{r.Method, path, anyTag, nil, serve}, s.API.IsLocal(path), nil
+	case s.V5 != nil && (path == "/status" || path == "/api/v5/status") && reads(r):
+		return route{http.MethodGet, path, nothing, []string{"format"}, s.plainStatus}, true, nil
+	case a != nil:
+		serve := func(w http.ResponseWriter, r *http.Request) error { return a.Serve(w, r, callerOf(r)) }
+		return route{r.Method, path, anyTag, nil, serve}, a.IsLocal(path), nil
 	case below(path, "/cli"): // where scripts download RabbitMQ's program from a broker
 		return rt, false, failf(http.StatusNotFound, "the broker does not include rabbitmqadmin, but works with it: get it as %s describes, or use the turnstone command", rabbitmqadminPage)
 	default:
@@ -311,8 +331,8 @@ func belowAny(path string, folders []string) bool {
 func (s *Server) credentials(r *http.Request) auth.Credentials {
 	c := auth.Credentials{Peer: peerOf(r), Listener: listenerOf(r)}
 	c.User, c.Password, _ = r.BasicAuth()
-	if s.API != nil && below(r.URL.Path, "/api") {
-		c.PathHost = s.API.VirtualHostOf(r)
+	if a := s.adapterAt(r.URL.Path); a != nil {
+		c.PathHost = a.VirtualHostOf(r)
 	}
 	if token, ok := auth.CutBearer(r.Header.Get("Authorization")); ok && s.Hub.Authority().TakesTokens(c.Listener) { // otherwise it is a proxy's
 		c.Password, c.Token = token, true

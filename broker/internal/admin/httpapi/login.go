@@ -143,7 +143,7 @@ func (s *Server) challenge(w http.ResponseWriter, r *http.Request) {
 	if noCookie == nil || script || r.URL.Path == loginPath || r.URL.Path == codePath || r.Header.Get("X-Requested-With") != "" || isUpgrade(r) {
 		return
 	}
-	if below(r.URL.Path, "/api") { // scripts keep their password for this realm, and some parse nothing behind it
+	if below(r.URL.Path, "/api") && !below(r.URL.Path, "/api/v5") { // scripts keep their password for this realm, and some parse nothing behind it
 		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
 		return
 	}

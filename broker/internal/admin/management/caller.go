@@ -168,6 +168,12 @@ func (s *Service) May(c *Caller, vhost string, right auth.Action, on auth.Resour
 	return access.Read(on, name)
 }
 
+// MayConnect returns an error unless the caller has a permission in a virtual host. It refuses a request before its body is read.
+func (s *Service) MayConnect(c *Caller, vhost string) error {
+	_, _, err := s.connect(c, vhost)
+	return err
+}
+
 // Check returns ErrLoginEnded if the user could not log in like this again, or if the login is over. Streams call it while
 // they run.
 func (c *Caller) Check() error {

@@ -154,6 +154,23 @@ func ApplyAs(ctx context.Context, h *hub.Hub, by audit.Actor, owner string, chan
 	return results, err
 }
 
+// RefusalIn returns the error of the first change that was not made; nil if all were. Its code is errcode.Precondition for an object with
+// another revision or an owner.
+func RefusalIn(results []object.Result) error {
+	for _, r := range results {
+		switch r.Reason {
+		case "":
+		case object.ReasonChanged, object.ReasonOwned:
+			return errcode.Errorf(errcode.Precondition, "%s", r.Message)
+		case object.ReasonUnavailable:
+			return errcode.Errorf(errcode.Unavailable, "%s", r.Message)
+		default:
+			return errcode.Errorf(errcode.Invalid, "%s", r.Message)
+		}
+	}
+	return nil
+}
+
 // MayApplyAnything returns an error if Apply would refuse every change of the caller.
 func (s *Service) MayApplyAnything(c *Caller) error {
 	if err := c.Require(Policymaker); err != nil || c.Has(Administrator) {

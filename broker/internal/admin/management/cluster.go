@@ -168,6 +168,8 @@ type peerRequest struct {
 	Trace *traceRequest `json:"trace,omitempty"`
 	// Presence asks for the connections of some devices.
 	Presence *presenceRequest `json:"presence,omitempty"`
+	// Describe asks for the connections with some IDs.
+	Describe []uint64 `json:"describe,omitempty"`
 }
 
 // ServePeers responds to the management services of the other nodes, until ctx ends. A single node returns at once.
@@ -180,6 +182,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 			response, _ = json.Marshal(s.report())
 		case r.Presence != nil:
 			response, _ = json.Marshal(s.Cluster.presenceHere(r.Presence))
+		case r.Describe != nil:
+			response, _ = json.Marshal(s.Cluster.describeHere(r.Describe))
 		case r.Links:
 			response, _ = json.Marshal(s.options.Links())
 		case r.Trace != nil:

@@ -102,19 +102,7 @@ func PutRule(ctx context.Context, h *hub.Hub, access *auth.Access, by audit.Acto
 		return err
 	}
 	results, err := ApplyAs(ctx, h, by, "", []object.Change{change}, hub.ApplyOptions{KeepGuest: true})
-	if err != nil {
-		return err
-	}
-	switch r := results[0]; r.Reason {
-	case "":
-		return nil
-	case object.ReasonChanged, object.ReasonOwned:
-		return errcode.Errorf(errcode.Precondition, "%s", r.Message)
-	case object.ReasonUnavailable:
-		return errcode.Errorf(errcode.Unavailable, "%s", r.Message)
-	default:
-		return errcode.Errorf(errcode.Invalid, "%s", r.Message)
-	}
+	return cmp.Or(err, RefusalIn(results))
 }
 
 // TestRule returns what a rule would do with a sample. It needs the tag Policymaker or Monitoring.

@@ -1,0 +1,50 @@
+package management
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+)
+
+// A NodeConnection is a connection with the node that has it.
+type NodeConnection struct {
+	client.Connection
+	Node string `json:"node"`
+}
+
+// MaxLocated is how many connections a call of Locate should ask for. Each node looks at all of its connections for a call.
+const MaxLocated = 500
+
+// Locate returns connections of any node by their IDs, without their rates and properties. It leaves out those that have ended, that the
+// caller may not see, or whose node does not respond.
+func (s *Service) Locate(ctx context.Context, c *Caller, ids []uint64) map[uint64]NodeConnection {
+	if len(ids) == 0 {
+		return nil
+	}
+	found := s.Cluster.describeHere(ids)
+	if len(found) < len(ids) {
+		for _, response := range s.Cluster.askPeers(ctx, peerRequest{Describe: ids}) {
+			json.Unmarshal(response, &found) //nolint:errcheck // an older version responds with something else, and counts as silent
+		}
+	}
+	owns := c.owns()
+	maps.DeleteFunc(found, func(_ uint64, conn NodeConnection) bool { return !owns(conn.User) || !c.sees(conn.VirtualHost) })
+	return found
+}
+
+func (cl *Cluster) describeHere(ids []uint64) map[uint64]NodeConnection {
+	wanted, found := make(map[uint64]bool, len(ids)), make(map[uint64]NodeConnection)
+	for _, id := range ids {
+		wanted[id] = true
+	}
+	for _, conn := range cl.options.Connections() {
+		if id := conn.Summary().ID; wanted[id] {
+			d := conn.Describe()
+			d.Properties = nil
+			found[id] = NodeConnection{d, cl.options.Name}
+		}
+	}
+	return found
+}
