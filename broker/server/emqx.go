@@ -29,7 +29,7 @@ func (s *Server) emqxAPI() httpapi.Adapter {
 	if len(fleets) == 0 {
 		return nil
 	}
-	return emqx.NewAPI(s.management, fleets)
+	return emqx.NewAPI(s.management, fleets, s.options.Config.MQTT.Exchange)
 }
 
 // beginEMQX creates an API key and an MQTT user. The key is an administrator, since it bans clients and creates users.

@@ -1290,9 +1290,10 @@ spec:
                       description: Account in ARNs; unset, 000000000000.
                       type: string
                     dialect:
-                      description: Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own.
+                      description: Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own. With emqx, the admin port serves the API of EMQX 5 for the virtual host.
                       enum:
                       - aws-iot
+                      - emqx
                       - watson-iot
                       type: string
                     endpoint:

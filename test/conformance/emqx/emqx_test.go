@@ -40,6 +40,8 @@ func TestAfterOneCommand(t *testing.T) {
 	b := connect()
 	b.call("GET /actions/http:store", "", 200, `{"connector": "site"}`)
 	b.call("GET /rules/forward", "", 200, `{"actions": ["http:store"]}`)
+	b.apis = []string{"http://" + p.Address("http") + "/v1"}
+	b.await("GET /list/rules?name=connector", `{"items": [{"state": "disabled", "error": null}]}`)
 }
 
 // Requests and connections go to the nodes in turn.

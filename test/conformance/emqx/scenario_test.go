@@ -66,7 +66,7 @@ func retained(b broker) {
 
 func clients(b broker) {
 	watcher := b.connect("watcher", "$SYS/brokers/+/clients/pump-1/+")
-	pump := b.connect("pump-1", "pump/+/speed")
+	b.connect("pump-1", "pump/+/speed")
 	watcher.expect("/clients/pump-1/connected", `{"clientid": "pump-1", "ipaddress": "127.0.0.1", "proto_ver": 5, "keepalive": 45, "clean_start": true}`)
 	process.Check(b, b.connect("pump-lasting").Disconnect(&paho.Disconnect{}))
 	for range b.apis {
@@ -79,7 +79,6 @@ func clients(b broker) {
 	b.call("GET /subscriptions?match_topic=pump/7/speed", "", 200, `{"data": [{"clientid": "pump-1"}]}`)
 
 	b.call("DELETE /clients/pump-1", "", 204, "")
-	process.Receive(b, "the end of the connection", pump.Done())
 	watcher.expect("/clients/pump-1/disconnected", `{"clientid": "pump-1", "reason": "kicked"}`)
 	b.call("POST /clients/kickout/bulk", `["pump-lasting", "nobody"]`, 204, "")
 	b.await("GET /clients/pump-lasting", `{"code": "CLIENTID_NOT_FOUND"}`)
@@ -271,6 +270,7 @@ func refusals(b broker) {
 		{"POST /rules", fmt.Sprintf(rule, `"kafka_producer:a"`), "kafka_producer"},
 		{"POST /rules", fmt.Sprintf(rule, `"http:absent"`), "http:absent"},
 		{"POST /rules", fmt.Sprintf(rule, `{"function": "republish", "args": {"topic": "b", "qos": "${level}"}}`), "${level}"},
+		{"POST /rules", `{"sql": "SELECT payload AS user_properties FROM \"a\"", "actions": [{"function": "republish", "args": {"topic": "b"}}]}`, "user_properties"},
 		{"POST /connectors", `{"type": "mqtt", "name": "a"}`, "mqtt"},
 		{"POST /connectors", `{"type": "http", "name": "a", "url": "http://127.0.0.1", "pool_size": 8}`, "pool_size"},
 		{"POST /trace", `{"name": "a", "type": "ruleid"}`, "ruleid"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,13 +21,14 @@ import (
 type API struct {
 	service *management.Service
 	fleets  []config.Fleet
+	topics  string // the expression of a permission that matches only the exchange of MQTT
 	// editing is held while a rule, an action or a connector changes, so that a rule does not copy settings that are being replaced.
 	editing sync.Mutex
 }
 
 // NewAPI returns the API of some fleets. The host name of a request chooses one; by default the fleet without names, or else the first.
-func NewAPI(service *management.Service, fleets []config.Fleet) *API {
-	return &API{service: service, fleets: fleets}
+func NewAPI(service *management.Service, fleets []config.Fleet, mqttExchange string) *API {
+	return &API{service: service, fleets: fleets, topics: "^" + regexp.QuoteMeta(mqttExchange) + "$"}
 }
 
 // A route serves a method and a path below /api/v5, in which * is any segment. Its result is the body, a reply, or nil for the status 204.

@@ -1,8 +1,8 @@
 package emqx
 
 import (
-	"cmp"
 	"fmt"
+	"regexp"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -27,9 +27,13 @@ type republishArgs struct {
 // The placeholders that stand for parts of the original message.
 const sameQoS, sameRetain, sameUserProperties = "${qos}", "${flags.retain}", "${pub_props.'User-Property'}"
 
-// republishOf translates the arguments. The default ${retain} is a field of the result, which has it only if the statement selects it.
-func republishOf(text []byte, selectsRetain bool) (*object.RuleRepublish, error) {
-	in := republishArgs{Payload: "${payload}", QoS: sameQoS, Retain: "${retain}"}
+// The defaults ${retain} and ${user_properties} are no fields of a message, so a result has them only as aliases.
+var retainAlias, propertiesAlias = regexp.MustCompile(`(?i)\bas\s+"?retain\b`), regexp.MustCompile(`(?i)\bas\s+"?user_properties\b`)
+
+// republishOf translates the arguments of an action of a statement.
+func republishOf(text []byte, sql string) (*object.RuleRepublish, error) {
+	const usual = "${user_properties}"
+	in := republishArgs{Payload: "${payload}", QoS: sameQoS, Retain: "${retain}", UserProperties: usual}
 	if err := decode("args of republish", text, &in); err != nil {
 		return nil, err
 	}
@@ -49,15 +53,14 @@ func republishOf(text []byte, selectsRetain bool) (*object.RuleRepublish, error)
 	case "true", "false":
 		out.Retain = retain == "true"
 	case sameRetain, "${retain}":
-		out.KeepRetain = retain == sameRetain || selectsRetain
+		out.KeepRetain = retain == sameRetain || retainAlias.MatchString(sql)
 	default:
 		return nil, unsupported("the retain", retain)
 	}
-	const usual = "${user_properties}"
 	switch {
 	case in.DirectDispatch:
 		return nil, unsupported("the argument", "direct_dispatch")
-	case !out.Properties.Keep && cmp.Or(in.UserProperties, usual) != usual:
+	case !out.Properties.Keep && in.UserProperties != "" && (in.UserProperties != usual || propertiesAlias.MatchString(sql)):
 		return nil, unsupported("the user_properties", in.UserProperties)
 	}
 	return out, nil

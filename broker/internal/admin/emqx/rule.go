@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -101,8 +100,6 @@ type ruleSettings struct {
 	Enable                 *bool
 }
 
-var selectsRetain = regexp.MustCompile(`(?i)\bas\s+"?retain\b`)
-
 // store changes a rule, and returns it as it is shown. Whoever writes its statement or its actions becomes its user.
 func (r *request) store(e rule, in *ruleSettings) (fields, error) {
 	r.editing.Lock()
@@ -151,7 +148,7 @@ func (r *request) actionOf(text json.RawMessage, sql string) (a object.RuleActio
 	if call.Function != "republish" {
 		return a, unsupported("the function", call.Function)
 	}
-	a.Republish, err = republishOf(call.Args, selectsRetain.MatchString(sql))
+	a.Republish, err = republishOf(call.Args, sql)
 	return a, err
 }
 

@@ -33,13 +33,7 @@ func (a account) role() string {
 	return ""
 }
 
-var (
-	everything = object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
-	// ordinaryTopics leaves out $SYS and all queues.
-	ordinaryTopics = object.PermissionSpec{Write: topicExchanges, Read: topicExchanges, Topics: []object.TopicRule{{Filter: "#", Publish: true, Subscribe: true}}}
-)
-
-const topicExchanges = `^amq\.topic$`
+var everything = object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
 
 func (a account) isSuperuser() bool {
 	p := a.permission.spec
@@ -99,11 +93,12 @@ func getUser(r *request) (any, error) {
 	return showUser(a), err
 }
 
-func permissionOf(superuser bool) object.PermissionSpec {
+// permissionOf keeps an ordinary user from $SYS and from queues.
+func (a *API) permissionOf(superuser bool) object.PermissionSpec {
 	if superuser {
 		return everything
 	}
-	return ordinaryTopics
+	return object.PermissionSpec{Write: a.topics, Read: a.topics, Topics: []object.TopicRule{{Filter: "#", Publish: true, Subscribe: true}}}
 }
 
 func createUser(r *request) (any, error) {
@@ -118,7 +113,7 @@ func createUser(r *request) (any, error) {
 	if in.Name == "" || in.Password == "" {
 		return nil, invalid("user_id and password are required")
 	}
-	a, err := r.create(in.Name, object.UserSpec{Password: in.Password}, permissionOf(in.Superuser))
+	a, err := r.create(in.Name, object.UserSpec{Password: in.Password}, r.permissionOf(in.Superuser))
 	return created(showUser(a)), err
 }
 
@@ -136,7 +131,7 @@ func updateUser(r *request) (any, error) {
 	changes := []object.Change{a.replace()}
 	if in.Superuser != nil && *in.Superuser != a.isSuperuser() {
 		roles := a.permission.spec.Roles
-		a.permission.spec = permissionOf(*in.Superuser)
+		a.permission.spec = r.permissionOf(*in.Superuser)
 		a.permission.spec.Roles = roles
 		changes = append(changes, a.permission.replace())
 	}
@@ -184,14 +179,17 @@ func listKeys(r *request) (any, error) { return r.keys() }
 
 func getKey(r *request) (any, error) { return r.keyNamed(r.args[0]) }
 
-// roles has the tag and the permission of each role.
-var roles = map[string]struct {
-	tag        management.Tag
-	permission object.PermissionSpec
-}{
-	"administrator": {management.Administrator, everything},
-	"viewer":        {management.Monitoring, object.PermissionSpec{Read: topicExchanges}},
-	"publisher":     {management.Management, object.PermissionSpec{Write: topicExchanges}},
+// grantsOf returns the tag and the permission of a role; no tag if there is no such role.
+func (a *API) grantsOf(role string) (management.Tag, object.PermissionSpec) {
+	switch role {
+	case "administrator":
+		return management.Administrator, everything
+	case "viewer":
+		return management.Monitoring, object.PermissionSpec{Read: a.topics}
+	case "publisher":
+		return management.Management, object.PermissionSpec{Write: a.topics}
+	}
+	return "", object.PermissionSpec{}
 }
 
 func createKey(r *request) (any, error) {
@@ -203,9 +201,9 @@ func createKey(r *request) (any, error) {
 	if err := cmp.Or(r.decode(management.Administrator, &in), checkName("API key", in.Name)); err != nil {
 		return nil, err
 	}
-	role, known := roles[in.Role]
+	tag, permission := r.grantsOf(in.Role)
 	switch other, _ := r.keyNamed(in.Name); {
-	case !known:
+	case tag == "":
 		return nil, unsupported("the role", in.Role)
 	case !in.ExpiredAt.IsZero():
 		return nil, invalid("Turnstone does not support expired_at: leave it out, and delete the key when its time is over")
@@ -213,8 +211,8 @@ func createKey(r *request) (any, error) {
 		return nil, exists("API key", in.Name)
 	}
 	const keyLength = 16
-	u := object.UserSpec{Password: rand.Text(), Tags: []string{string(role.tag)}, DisplayName: in.Name, Description: in.Desc, Disabled: !in.Enable}
-	a, err := r.create(strings.ToLower(rand.Text()[:keyLength]), u, role.permission)
+	u := object.UserSpec{Password: rand.Text(), Tags: []string{string(tag)}, DisplayName: in.Name, Description: in.Desc, Disabled: !in.Enable}
+	a, err := r.create(strings.ToLower(rand.Text()[:keyLength]), u, permission)
 	shown := showKey(a)
 	shown["api_secret"] = u.Password
 	return shown, err

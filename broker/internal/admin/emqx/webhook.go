@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -58,7 +59,7 @@ func (r *request) webhookOf(id string, changed rule) (*object.RuleWebhook, error
 			return changed, nil
 		}
 		e, err := p.load(r, id)
-		if err != nil && e.Name != "" {
+		if errcode.CodeOf(err) == errcode.NotFound {
 			err = invalid("there is no %s %.200q", p, id)
 		}
 		return e, err
@@ -188,8 +189,11 @@ func (p part) parse(body []byte, before map[string]string) (s object.RuleSpec, e
 	t := &in.TLS
 	if w.URL = in.URL; strings.HasPrefix(in.URL, "https:") {
 		w.TLS = object.LinkTLS{CA: t.CA, Certificate: t.Certificate, Key: t.Key, ServerName: t.ServerName, Insecure: t.Verify == "verify_none"}
-	} else if t.Enable {
+	} else if err == nil && t.Enable {
 		err = invalid("ssl needs a url that begins with https://")
+	}
+	if !slices.Contains([]string{"", "verify_none", "verify_peer"}, t.Verify) {
+		err = unsupported("the verify", t.Verify)
 	}
 	return s, cmp.Or(err, setHeaders(w, in.Headers, before))
 }

@@ -70,6 +70,9 @@ func newPump(f *flow) *pump {
 	if f.demand != nil || f.spec.Paused {
 		p.wish = release
 	}
+	if s := f.spec; s.Paused && s.Source.Predeclared && s.Source.Queue != "" && s.Source.Exchange == "" && len(s.Topics) == 0 {
+		p.declared = true // nothing is to be made or bound, and a missing queue does not matter yet
+	}
 	return p
 }
 
