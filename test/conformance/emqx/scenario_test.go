@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -86,7 +87,7 @@ func clients(b broker) {
 
 func shared(b broker) {
 	workers := []client{b.connect("worker-1", "$queue/jobs/#"), b.connect("worker-2", "$queue/jobs/#")}
-	b.call("GET /subscriptions?share_group=$queue", "", 200, `{"data": [{"topic": "$queue/jobs/#"}, {"topic": "$queue/jobs/#"}]}`)
+	b.call("GET /subscriptions?share_group=$queue&match_topic=jobs/1", "", 200, `{"data": [{"topic": "$queue/jobs/#"}, {"topic": "$queue/jobs/#"}]}`)
 	for _, job := range []string{"first", "second", "third"} {
 		b.call("POST /publish", `{"topic": "jobs/new", "qos": 1, "payload": "`+job+`"}`, 200, "")
 		var m *paho.Publish
@@ -278,4 +279,28 @@ func refusals(b broker) {
 		b.call(r[0], r[1], 400, r[2])
 	}
 	b.call("POST /clients/a/subscribe", `{"topic": "a"}`, 404, "does not support POST /api/v5/clients/a/subscribe")
+}
+
+// A policymaker can give its rules any names. They must not draw the secrets of connectors and actions.
+func TestPolicymakersGetNoSecrets(t *testing.T) {
+	t.Parallel()
+	p := process.StartAlone(t, []string{"http"}, "--dialect", "emqx", "--user", "admin:secret")
+	b := broker{T: t, apis: []string{"http://" + p.Address("http")}, key: "admin", secret: "secret", turn: new(atomic.Uint32)}
+	b.call("PUT /api/users/maker", `{"password": "secret", "tags": "policymaker"}`, 201, "")
+	b.call("PUT /api/permissions/%2F/maker", `{"configure": ".*", "write": ".*", "read": ".*"}`, 201, "")
+	maker := b
+	maker.key = "maker"
+	plant := func(name string) {
+		maker.call("POST /v1/apply", `{"changes": [{"kind": "Rule", "vhost": "/", "name": "`+name+`", "spec": {"user": "maker", "disabled": true,
+			"sql": "SELECT * FROM \"a\"", "actions": [{"name": "http:store", "webhook": {"url": "http://127.0.0.1:1"}}]}}]}`, 200, "created")
+	}
+	const action = `{"type": "http", "name": "store", "connector": "%s", "parameters": {"headers": {"Authorization": "t0ken"}}}`
+	plant("connector:http:planted")
+	b.call("POST /api/v5/actions", fmt.Sprintf(action, "planted"), 400, "no administrator")
+
+	plant("lookalike")
+	b.call("POST /api/v5/connectors", `{"type": "http", "name": "site", "url": "http://127.0.0.1:2"}`, 201, "")
+	b.call("POST /api/v5/actions", fmt.Sprintf(action, "site"), 201, "")
+	b.call("GET /v1/list/rules?name=lookalike", "", 200, `{"items": [{"spec": {"actions": [{"webhook": {"url": "http://127.0.0.1:1", "secrets": null}}]}}]}`)
+	maker.call("POST /api/v5/rules", `{"sql": "SELECT * FROM \"a\"", "actions": ["http:store"]}`, 403, "")
 }

@@ -52,6 +52,13 @@ func idOf(e rule) string {
 	return id
 }
 
+// isOfLesserUser reports whether a rule may be the work of a policymaker, who can give it any name through the admin API. Such a rule
+// neither gets secrets nor says where they go.
+func (r *request) isOfLesserUser(e rule) bool {
+	u, err := load[object.UserSpec](r, object.KindUser, e.spec.User)
+	return err == nil && !slices.Contains(u.spec.Tags, string(management.Administrator))
+}
+
 // webhookOf joins an action with its connector. Changed replaces the stored part of its name.
 func (r *request) webhookOf(id string, changed rule) (*object.RuleWebhook, error) {
 	current := func(p part, id string) (rule, error) {
@@ -61,6 +68,8 @@ func (r *request) webhookOf(id string, changed rule) (*object.RuleWebhook, error
 		e, err := p.load(r, id)
 		if errcode.CodeOf(err) == errcode.NotFound {
 			err = invalid("there is no %s %.200q", p, id)
+		} else if err == nil && r.isOfLesserUser(e) {
+			err = invalid("%s %q was written by %q, who is no administrator: check it, and store it again", p, id, e.spec.User)
 		}
 		return e, err
 	}
@@ -273,7 +282,7 @@ func (r *request) renewCopies(p part, changed rule) (changes []object.Change, er
 				e.spec.Actions[i].Webhook, uses = w, true
 			}
 		}
-		if uses {
+		if uses && !r.isOfLesserUser(e) {
 			changes = append(changes, e.replace())
 		}
 	}
