@@ -160,7 +160,7 @@ type client struct {
 func (b broker) dial(id string) (client, byte) {
 	b.Helper()
 	conn := process.Must(net.Dial("tcp", b.next(b.mqtt)))
-	b.Cleanup(func() { conn.Close() })
+	b.Cleanup(func() { conn.Close() }) //nolint:errcheck // the broker may have closed it
 	c := client{broker: b, messages: make(chan *paho.Publish, 100)}
 	c.Client = paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(conn), OnPublishReceived: []func(paho.PublishReceived) (bool, error){
 		func(p paho.PublishReceived) (bool, error) {
