@@ -37,7 +37,7 @@ type RuleSpec struct {
 	MaxAttempts int `json:"maxAttempts,omitempty"`
 	// MaxHops is how many rules and links a message may pass, this one included; zero is DefaultLinkHops.
 	MaxHops int `json:"maxHops,omitempty"`
-	// Concurrency is how many requests to web services and writes of documents run at once; zero is DefaultRuleConcurrency. Those for
+	// Concurrency is how many requests to web services and writes of documents or points run at once; zero is DefaultRuleConcurrency. Those for
 	// one client's messages to one topic keep their order.
 	Concurrency int `json:"concurrency,omitempty"`
 	// Annotations are kept for tools, and have no effect.
@@ -70,13 +70,14 @@ const (
 // RuleGrammars lists them.
 var RuleGrammars = []RuleGrammar{GrammarMessage, GrammarPayload}
 
-// A RuleAction is exactly one of Republish, Queue, Document and Webhook. Their texts are templates with placeholders such as ${topic}.
+// A RuleAction is exactly one of Republish, Queue, Document, History and Webhook. Their texts are templates with placeholders such as ${topic}.
 type RuleAction struct {
 	// Name stands for the action in counts and errors; empty is the name of its field, such as republish.
 	Name      string         `json:"name,omitempty"`
 	Republish *RuleRepublish `json:"republish,omitempty"`
 	Queue     *RuleEnqueue   `json:"queue,omitempty"`
 	Document  *RuleDocument  `json:"document,omitempty"`
+	History   *RuleHistory   `json:"history,omitempty"`
 	Webhook   *RuleWebhook   `json:"webhook,omitempty"`
 }
 
@@ -128,6 +129,14 @@ type RuleDocument struct {
 	Patch string `json:"patch,omitempty"`
 }
 
+// RuleHistory appends a point to a series of the history, with the time at which the broker has received the message.
+type RuleHistory struct {
+	// Key names the series, which is created if necessary.
+	Key string `json:"key"`
+	// Value is empty for the statement's result.
+	Value string `json:"value,omitempty"`
+}
+
 // RuleWebhook sends a request to a web service. Its body is the statement's result unless it has a template. It has no batches.
 type RuleWebhook struct {
 	URL      string  `json:"url"`
@@ -155,6 +164,8 @@ func (a *RuleAction) Kind() string {
 		return "queue"
 	case a.Document != nil:
 		return "document"
+	case a.History != nil:
+		return "history"
 	}
 	return "webhook"
 }
@@ -213,8 +224,8 @@ func (s *RuleSpec) Check() error {
 		return fmt.Errorf("actions: there are %d, the maximum is %d", len(s.Actions), MaxRuleActions)
 	}
 	for i, a := range s.AllActions() {
-		if count(a.Republish != nil, a.Queue != nil, a.Document != nil, a.Webhook != nil) != 1 {
-			return errors.New("each action needs exactly one of republish, queue, document and webhook")
+		if count(a.Republish != nil, a.Queue != nil, a.Document != nil, a.History != nil, a.Webhook != nil) != 1 {
+			return errors.New("each action needs exactly one of republish, queue, document, history and webhook")
 		}
 		if err := a.check(s.Queue); err != nil {
 			return fmt.Errorf("%s.%w", s.FieldOf(i), err)
@@ -247,7 +258,9 @@ func (a *RuleAction) check(source string) error {
 		return errors.New("batchSize is for links: leave it out")
 	case w != nil:
 		return AsWebhookError(w.End().check())
-	case a.Document.Device == "":
+	case a.History != nil && a.History.Key == "":
+		return errors.New("key is required")
+	case a.Document != nil && a.Document.Device == "":
 		return errors.New("device is required")
 	}
 	return nil

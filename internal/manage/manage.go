@@ -63,7 +63,7 @@ func (p Program) Commands() (all []*cobra.Command) {
 	for _, v := range []verb{
 		status(), queues(), exchanges(), bindings(), connections(), channels(), consumers(), sessions(), retained(),
 		vhosts(), users(), permissions(), roles(), bans(), policies(), topicPolicies(), links(), sqlRules(), members(),
-		devices(), credentials(), deviceGroups(), devicePolicies(), documents(), jobs(), pub(), sub(), watch(),
+		devices(), credentials(), deviceGroups(), devicePolicies(), documents(), history(), jobs(), pub(), sub(), watch(),
 	} {
 		all = append(all, p.command(v))
 	}

@@ -49,7 +49,7 @@ func TestRules(t *testing.T) {
 	for name, test := range map[string]func(*broker){
 		"select and republish": ruleRepublishes, "errors": ruleReportsErrors, "webhook": ruleCallsWebhook, "queues": ruleJoinsQueues,
 		"events": ruleReadsEvents, "hops": ruleCountsHops, "disable": ruleIsDisabled, "overflow": ruleDropsOldest, "rights": ruleKeepsToItsRights,
-		"document": ruleWritesDocument, "refusals": rulesAreRefused, "sample": ruleIsTried,
+		"document": ruleWritesDocument, "history": ruleKeepsHistory, "refusals": rulesAreRefused, "sample": ruleIsTried,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -242,9 +242,33 @@ func ruleWritesDocument(b *broker) {
 	}
 }
 
+func ruleKeepsHistory(b *broker) {
+	b.rule("levels", `SELECT payload.cm AS cm, topic FROM "tanks/+"`, `"actions": [{"history": {"key": "level/${topic}", "value": "${cm}"}}], `+
+		`"errorAction": {"republish": {"topic": "spilled", "payload": "too large"}}`)
+	d, began := b.device(), time.Now().Truncate(time.Millisecond)
+	seen := d.subscribe("spilled")
+	var want, got []string
+	for n := range 50 {
+		want = append(want, strconv.Itoa(n))
+		d.publish("tanks/a", fmt.Sprintf(`{"cm": %d}`, n), false)
+		d.publish("tanks/b", `{"cm": "full"}`, false)
+	}
+	b.awaitRule("levels", "has written all", func(r client.Rule) bool { return len(r.Actions) == 2 && r.Actions[0].Succeeded == 100 })
+	q := client.PointQuery{TimeRange: client.TimeRange{From: began}, OldestFirst: true}
+	for _, p := range process.Must(b.admin.Points(b.Context(), client.SeriesKey{Name: "level/tanks/a"}, q)).Items {
+		got = append(got, p.Value)
+	}
+	if other := process.Must(b.admin.Series(b.Context(), client.SeriesKey{Name: "level/tanks/b"})); !slices.Equal(got, want) || other.Points != 50 || other.Last.Value != "full" {
+		b.Errorf("one series has %v, and the other is %+v", got, other)
+	}
+	d.publish("tanks/a", fmt.Sprintf(`{"cm": %q}`, strings.Repeat("9", 200<<10)), false)
+	seen("spilled=too large")
+}
+
 func rulesAreRefused(b *broker) {
 	for spec, want := range map[string]string{
-		`"sql": "SELECT a,\n  jq('.', payload) FROM \"t\""`: "sql: line 2, column 3",
+		`"sql": "SELECT a,\n  jq('.', payload) FROM \"t\""`:          "sql: line 2, column 3",
+		`"sql": "SELECT a FROM \"t\"", "actions": [{"history": {}}]`: "actions[0].history.key is required",
 		`"sql": "SELECT a"`: "add FROM",
 		`"sql": "SELECT a FROM \"t\"", "grammar": "aws"`:                                                               "write message for",
 		`"sql": "SELECT a FROM \"t\"", "actions": [{"kafka": {}}]`:                                                     "kafka",

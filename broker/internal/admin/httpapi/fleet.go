@@ -19,7 +19,7 @@ type (
 // fleetBody has room for the largest document, also with white space and escapes.
 var fleetBody = BodyLimit{512 << 10, "send a smaller document, or fewer names"}
 
-// fleetRoutes are the routes of devices, documents and jobs. Package management decides who may call them.
+// fleetRoutes are the routes of devices, documents, history and jobs. Package management decides who may call them.
 func (s *Server) fleetRoutes() []route {
 	const get, put, post, del = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
 	const merge, replace = false, true
@@ -56,6 +56,17 @@ func (s *Server) fleetRoutes() []route {
 		{post, "/v1/document", anyTag, in("device", "name", "version"), fleetCall(m.EditFleet, writeDocument(merge))},
 		{put, "/v1/document", anyTag, in("device", "name", "version"), fleetCall(m.EditFleet, writeDocument(replace))},
 		{del, "/v1/document", anyTag, in("device", "name", "version"), fleetAction(m, deleteDocument)},
+
+		{get, "/v1/series/list", anyTag, paged("prefix"), fleetList(m, reader.ListSeries)},
+		{get, "/v1/series", anyTag, in("name"), fleetGet(m, "name", reader.Series)},
+		{put, "/v1/series", anyTag, in("name"), fleetPut(m, "name", editor.PutSeries)},
+		{del, "/v1/series", anyTag, in("name"), fleetAction(m, deleteSeries)},
+		{get, "/v1/series/points", anyTag, paged("name", "from", "to", "oldestFirst"), fleetCall(m.Fleet, readPoints)},
+		{post, "/v1/series/points", anyTag, in("name"), fleetPut(m, "name", editor.AppendPoints)},
+		{get, "/v1/series/point", anyTag, in("name", "id"), fleetCall(m.Fleet, getPoint)},
+		{put, "/v1/series/point", anyTag, in("name", "id"), fleetAction(m, replacePoint)},
+		{del, "/v1/series/point", anyTag, in("name", "id"), fleetAction(m, deletePoint)},
+		{get, "/v1/series/intervals", anyTag, in("name", "from", "to", "seconds"), fleetCall(m.Fleet, readIntervals)},
 
 		{get, "/v1/jobs", anyTag, paged("prefix"), fleetList(m, reader.Jobs)},
 		{get, "/v1/job", anyTag, in("name"), fleetGet(m, "name", reader.Job)},

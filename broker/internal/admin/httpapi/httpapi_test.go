@@ -532,6 +532,8 @@ func TestOpenAPI(t *testing.T) {
 		"LinkMQTT": fieldsOf[object.LinkMQTT](), "LinkWebhook": fieldsOf[object.LinkWebhook](), "LinkProgress": fieldsOf[client.LinkProgress](),
 		"RuleSpec": fieldsOf[object.RuleSpec](), "RuleAction": fieldsOf[object.RuleAction](), "RuleRepublish": fieldsOf[object.RuleRepublish](),
 		"RuleEnqueue": fieldsOf[object.RuleEnqueue](), "RuleDocument": fieldsOf[object.RuleDocument](), "RuleProperties": fieldsOf[object.RuleProperties](),
+		"RuleHistory": fieldsOf[object.RuleHistory](), "Series": fieldsOf[client.Series](), "Retention": fieldsOf[client.Retention](),
+		"Point": fieldsOf[client.Point](), "Interval": fieldsOf[client.Interval](),
 		"RuleSample": fieldsOf[client.RuleSample](), "RuleOutcome": fieldsOf[client.RuleOutcome](), "RuleEffect": fieldsOf[client.RuleEffect](),
 	} {
 		var has []string

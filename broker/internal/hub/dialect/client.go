@@ -59,7 +59,7 @@ type Inbound struct {
 // QoS 0. A message whose subscription has ended meanwhile is sent as it is.
 type Subscribing interface {
 	// Subscription is asked about each filter of SUBSCRIBE and UNSUBSCRIBE as the client wrote it, before topic policies and permissions. The
-	// filter may be invalid. An error refuses it. Filter and View must depend only on the filter, the user and the client id.
+	// filter may be invalid. An error refuses it. Filter and views must depend only on the filter, the user and the client id.
 	Subscription(client *auth.Access, filter string) (Subscription, error)
 	// Render returns a message in a view other than Plain. It returns its arguments if it does not know the topic, and an empty topic to
 	// leave the message out. It must neither change nor keep the payload, and is called with locks held.
@@ -70,6 +70,8 @@ type Subscribing interface {
 type Subscription struct {
 	Filter string // the canonical one, which may begin with $share/GROUP/
 	View   View
+	// Further are more views, for a filter whose wildcard covers several forms of a message.
+	Further []View
 	// Prepare, unless it is nil, is called for a permitted SUBSCRIBE. It may wait, and its error refuses the filter.
 	Prepare func(context.Context) error
 }

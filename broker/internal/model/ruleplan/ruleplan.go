@@ -165,6 +165,8 @@ func (a *Action) compile(s *rulesql.Statement) error {
 	case d != nil:
 		a.target, a.document = c.parse("device", d.Device, template.Text), c.parse("name", d.Name, template.Text)
 		a.payload = c.parse("patch", d.Patch, template.JSON)
+	case a.History != nil:
+		a.target, a.payload = c.parse("key", a.History.Key, template.Text), c.parse("value", a.History.Value, template.SyntaxOf(a.History.Value))
 	default:
 		var err error
 		if a.Request, err = template.ParseWebhook(a.Webhook.End(), s.ParseTemplate); err != nil {

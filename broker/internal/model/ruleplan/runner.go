@@ -27,7 +27,7 @@ var errTooMuchOutput = fmt.Errorf("the actions make more than %d bytes of this m
 
 // An Output is what an action makes of one message. Its bytes are valid until Runner.Reset.
 type Output struct {
-	// Target is the topic, the queue or the device, and Document the name of the device's document.
+	// Target is the topic, the queue, the series or the device, and Document the name of the device's document.
 	Target, Document string
 	// Lines are the URL of a request, and then the values of its headers.
 	Lines      []string
@@ -118,6 +118,8 @@ func (r *Runner) fillTarget(a *Action, out *Output) error {
 	what := "topic"
 	if a.Document != nil {
 		what = "device"
+	} else if a.History != nil {
+		what = "key"
 	}
 	if err := r.fillLine(what, a.target); err != nil {
 		return err

@@ -19,14 +19,18 @@ func (c *connection) reportRefusal(r dialect.Refusal) (keepsConnection bool) {
 	}
 	r.Access, r.Address = c.Access, c.Address()
 	n := d.Refused(new(r))
-	matches := func(s hub.Subscription) bool {
-		kind, filter, _ := topic.Parse(s.Filter)
-		return kind != topic.OfQueue && topic.Match(filter, n.Topic)
-	}
-	if n.Topic != "" && slices.ContainsFunc(c.session.Subscriptions(), matches) {
+	if n.Topic != "" && c.subscribesTo(n.Topic) {
 		c.respond(n.Topic, n.Payload)
 	}
 	return n.KeepsConnection
+}
+
+// subscribesTo reports whether a subscription of the session matches a topic.
+func (c *connection) subscribesTo(name string) bool {
+	return slices.ContainsFunc(c.session.Subscriptions(), func(s hub.Subscription) bool {
+		kind, filter, _ := topic.Parse(s.Filter)
+		return kind != topic.OfQueue && topic.Match(filter, name)
+	})
 }
 
 // isFinal reports whether an error is a judgement about a request, which the client need not repeat.

@@ -29,7 +29,7 @@ func (in *incoming) request(route *hub.Route, p *packet.Publish, m *message.Mess
 		return 0, err
 	}
 	in.routed = endpoint.MaxRouted // the acknowledgement does not wait for the next request
-	if err := route.Service(context.Background(), &dialect.Request{Access: c.Access, Payload: p.Payload, Respond: c.respond}); err != nil {
+	if err := route.Service(context.Background(), &dialect.Request{Access: c.Access, Payload: p.Payload, Respond: c.respond, Subscribes: c.subscribesTo}); err != nil {
 		return 0, err
 	}
 	if p.QoS > 0 {

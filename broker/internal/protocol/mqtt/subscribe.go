@@ -116,7 +116,7 @@ func (sub subscriber) admit(s packet.Subscription, id uint32) (w grantedSubscrip
 		return w, refused, err
 	}
 	w = sub.grant(s, id)
-	w.Views = views(1 << meant.View).stored()
+	w.Views = viewsFor(meant).stored()
 	if meant.Prepare != nil && sub.conn.Host.MaySubscribe(sub.conn.Access.WithQoS(w.QoS), s.Filter) == nil { // allowed passes suspended ones
 		if refused = meant.Prepare(context.Background()); refused != nil {
 			sub.abandon([]grantedSubscription{w})
@@ -282,7 +282,7 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 			reasons[i] = packet.NotAuthorized
 			continue
 		}
-		switch goesOn, had, err := sub.leaveView(s.Filter, s.View); {
+		switch goesOn, had, err := sub.leaveView(s.Filter, viewsFor(s)); {
 		case err != nil:
 			return fmt.Errorf("unsubscribe: %w", err)
 		case !goesOn:

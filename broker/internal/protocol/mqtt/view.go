@@ -20,6 +20,15 @@ const plainView views = 1 << dialect.Plain
 // viewsOf returns the views of a subscription, which has at least one.
 func viewsOf(s hub.Subscription) views { return max(views(s.Views), plainView) }
 
+// viewsFor returns the views that a filter asks for.
+func viewsFor(s dialect.Subscription) views {
+	all := views(1) << s.View
+	for _, v := range s.Further {
+		all |= 1 << v
+	}
+	return all
+}
+
 // stored returns the set as router.Options.Views has it.
 func (v views) stored() uint8 {
 	if v == plainView {
@@ -60,10 +69,10 @@ func (sub subscriber) joinViews(subs []hub.Subscription) {
 	}
 }
 
-// leaveView takes a view from a subscription that has others. It reports whether the subscription goes on, and then whether it had the view.
-func (sub subscriber) leaveView(filter string, v dialect.View) (goesOn, had bool, err error) {
+// leaveView takes views from a subscription that has others. It reports whether the subscription goes on, and then whether it had any of them.
+func (sub subscriber) leaveView(filter string, left views) (goesOn, had bool, err error) {
 	s, ok := sub.conn.session.Subscription(filter)
-	others := viewsOf(s) &^ (1 << v)
+	others := viewsOf(s) &^ left
 	if !ok || others == 0 || others == viewsOf(s) {
 		return ok && others != 0, false, nil
 	}

@@ -4,6 +4,7 @@
 //	registry    devices, credentials, groups, types and policies, and the login of a device
 //	devicedoc   the documents of devices
 //	job         jobs and their executions
+//	history     series of points by key and time
 //	lastvalue   the last values that devices have sent
 //
 // They keep their state in hub/document, and know no dialect: a dialect translates requests, and words their notifications.
@@ -30,6 +31,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/devicedoc"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/lastvalue"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -44,6 +46,7 @@ type Fleet struct {
 	Documents  *devicedoc.Documents
 	Jobs       *job.Jobs
 	LastValues *lastvalue.Values
+	History    *history.History
 
 	work *semaphore.Weighted // the bytes of the large requests that are being served
 }
@@ -88,6 +91,7 @@ type Runner interface {
 type Service struct {
 	Reviews    *registry.Reviews
 	LastValues *lastvalue.Writer
+	History    history.Totals
 
 	hub        *hub.Hub
 	logger     *slog.Logger
@@ -116,12 +120,13 @@ func New(h *hub.Hub, logger *slog.Logger, newDialect func(*Service, config.Fleet
 // Hub returns the broker of the fleets.
 func (s *Service) Hub() *hub.Hub { return s.hub }
 
-// Run reviews logins, advances jobs, writes last values and runs the dialects until ctx ends.
+// Run reviews logins, advances jobs, writes last values, sweeps histories and runs the dialects until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	var running crash.Group
 	defer running.Wait()
-	running.Go(func() { s.Reviews.Run(ctx) })    // ends when ctx does
-	running.Go(func() { s.LastValues.Run(ctx) }) // ends soon after ctx
+	running.Go(func() { s.Reviews.Run(ctx) })                           // ends when ctx does
+	running.Go(func() { s.LastValues.Run(ctx) })                        // ends soon after ctx
+	running.Go(func() { history.Sweep(ctx, s.allHistories, s.logger) }) // ends when ctx does
 	for _, d := range s.dialects {
 		if r, ok := d.(Runner); ok {
 			running.Go(func() { r.Run(ctx) }) // ends when ctx does
@@ -138,6 +143,17 @@ func (s *Service) allJobs() (all []*job.Jobs) {
 	for _, v := range s.hub.VirtualHosts() {
 		if v.Documents().Len() > 0 {
 			all = append(all, s.Of(v).Jobs)
+		}
+	}
+	return all
+}
+
+// allHistories returns the history of each virtual host that has documents, by the name of the virtual host.
+func (s *Service) allHistories() map[string]*history.History {
+	all := make(map[string]*history.History)
+	for _, v := range s.hub.VirtualHosts() {
+		if v.Documents().Len() > 0 {
+			all[v.Name()] = s.Of(v).History
 		}
 	}
 	return all
@@ -186,6 +202,7 @@ func (s *Service) newFleet(v *hub.VirtualHost) *Fleet {
 	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: d}, work: semaphore.NewWeighted(maxWorkBytes)}
 	f.Registry = registry.New(registry.Options{VirtualHost: v.Name(), Store: store, Changes: s.changes, Reviews: s.Reviews, OnDelete: f.clear})
 	f.LastValues = &lastvalue.Values{Registry: f.Registry, Writer: s.LastValues}
+	f.History = history.New(store, &s.History)
 	f.Jobs = job.New(job.Options{VirtualHost: v.Name(), Store: store, Registry: f.Registry, Changes: s.changes, Changed: &s.jobChanged, Notifier: d})
 	return f
 }
@@ -258,13 +275,16 @@ func (s *Service) LogIn(ctx context.Context, c auth.Credentials) (_ *auth.Access
 func MayManage(access *auth.Access, changes bool) error {
 	tags, check := object.Tags, access.Read
 	if changes {
-		tags, check = []string{"administrator", "policymaker"}, access.Configure
+		tags, check = EditorTags, access.Configure
 	}
 	if !slices.ContainsFunc(access.Tags(), func(tag string) bool { return slices.Contains(tags, tag) }) {
 		return errcode.Errorf(errcode.Refused, "user %q needs one of the tags %s for this", access.User(), strings.Join(tags, ", "))
 	}
 	return check(auth.OnExchange, Resource)
 }
+
+// EditorTags are the tags of which MayManage needs one for changes.
+var EditorTags = []string{"administrator", "policymaker"}
 
 // Resource is the name that the permission of a user must match for MayManage.
 const Resource = "$devices"

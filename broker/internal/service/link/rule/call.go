@@ -19,8 +19,8 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// A call is a task that waits for its own answer: a request to a web service, a write of a document, or a message to a dialect's service.
-// Calls run in lanes. The messages of one client to one topic share a lane, and so keep their order.
+// A call is a task that waits for its own answer: a request to a web service, a write of a document or a point, or a message to a dialect's
+// service. Calls run in lanes. The messages of one client to one topic share a lane, and so keep their order.
 
 // maxRetryAfter bounds the pause that a web service may ask for.
 const maxRetryAfter = time.Minute
@@ -49,9 +49,7 @@ func (t *target) callAll(ctx context.Context, tasks []task) error {
 		if len(lane) > 0 {
 			running.Go(func() { // ends with its calls, or when ctx does
 				defer crash.Contain(laneOwner{t, stop})
-				for _, k := range lane {
-					t.call(ctx, k)
-				}
+				t.callLane(ctx, lane)
 			})
 		}
 	}
@@ -68,6 +66,22 @@ type laneOwner struct {
 func (o laneOwner) Stop(cause error) {
 	crash.Log(o.Logger, "rule starts again because of an internal error; please report it", cause)
 	o.stop(cause)
+}
+
+// callLane calls tasks one after the other. Consecutive points for one series get their first attempt together.
+func (t *target) callLane(ctx context.Context, lane []*task) {
+	for len(lane) > 0 {
+		run := lane[:countForOneSeries(lane)]
+		isDone := len(run) > 1 && t.appendPoints(ctx, run) == nil
+		for _, k := range run {
+			if isDone {
+				k.state = ended
+			} else {
+				t.call(ctx, k)
+			}
+		}
+		lane = lane[len(run):]
+	}
 }
 
 // call tries a task until it has ended, or ctx has.
@@ -96,9 +110,11 @@ func (t *target) call(ctx context.Context, k *task) {
 func (t *target) attempt(ctx context.Context, k *task, id string) error {
 	switch {
 	case k.service != nil:
-		return k.service(ctx, &dialect.Request{Access: t.Access, Payload: k.Payload, Respond: func(string, []byte) {}})
+		return k.service(ctx, &dialect.Request{Access: t.Access, Payload: k.Payload, Respond: func(string, []byte) {}, Trail: k.appendHop(nil)})
 	case k.action.Webhook != nil:
 		return t.callers[k.action.Index].Post(ctx, id, k.Lines, k.Payload)
+	case k.action.History != nil:
+		return t.appendPoints(ctx, []*task{k})
 	}
 	if err := fleet.MayManage(t.Access, true); err != nil {
 		return &end.Refusal{Err: err} // no message has caused it

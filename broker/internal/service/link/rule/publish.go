@@ -172,7 +172,12 @@ func (p *publisher) compose(r *round, k *task, route *hub.Route) *message.Messag
 		properties = properties.Keep(func(id packet.PropertyID, v packet.Value) bool { return string(v.Name) != mapping.HeaderHops })
 	}
 	begin := len(r.property)
-	r.property = packet.Properties(append(r.property, properties...)).AppendUser(mapping.HeaderHops, strconv.Itoa(mapping.Hops(k.message)+1))
+	r.property = k.appendHop(append(r.property, properties...))
 	m.Properties = slices.Clip(r.property[begin:])
 	return m
+}
+
+// appendHop appends the property that counts the rules and links which a task's output has passed.
+func (k *task) appendHop(dst packet.Properties) packet.Properties {
+	return dst.AppendUser(mapping.HeaderHops, strconv.Itoa(mapping.Hops(k.message)+1))
 }

@@ -179,7 +179,7 @@ func (r *round) hasRoom(begun time.Time) bool {
 func (r *round) begin(k *task, err error) {
 	if err != nil {
 		k.state, k.err = ended, err
-	} else if k.action.Document != nil || k.action.Webhook != nil {
+	} else if k.action.Document != nil || k.action.History != nil || k.action.Webhook != nil {
 		k.state = toCall
 		r.calls++
 	}

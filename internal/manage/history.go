@@ -1,0 +1,218 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+)
+
+var seriesTable = layout[client.Series]{
+	columns: "NAME POINTS SIZE UPDATED VALUE", key: "NAME",
+	row: func(s client.Series) []any {
+		last := lastOf(s)
+		return []any{s.Name, s.Points, size(s.Bytes), unlessNever(last.Time), last.Value}
+	},
+}
+
+var pointTable = layout[client.Point]{
+	columns: "ID TIME VALUE ATTRIBUTES", key: "ID",
+	row: func(p client.Point) []any { return []any{p.ID, exact(p.Time), p.Value, pairsText(p.Attributes)} },
+}
+
+var intervalTable = layout[client.Interval]{
+	columns: "START COUNT AVG MIN MAX SUM LAST", key: "START",
+	row: func(i client.Interval) []any {
+		row := []any{exact(i.Start), i.Count}
+		for _, x := range [...]float64{i.Avg, i.Min, i.Max, i.Sum, i.Last} {
+			if i.Numbers == 0 {
+				row = append(row, "")
+			} else {
+				row = append(row, strconv.FormatFloat(x, 'g', 10, 64))
+			}
+		}
+		return row
+	},
+}
+
+var seriesNames = pager[client.Series]((*client.Client).ListSeries).names(func(s client.Series) string { return s.Name })
+
+func lastOf(s client.Series) client.Point {
+	if s.Last == nil {
+		return client.Point{}
+	}
+	return *s.Last
+}
+
+func (c *call) series(name string) client.SeriesKey {
+	return client.SeriesKey{VirtualHost: c.vhost(), Name: name}
+}
+
+func history() verb {
+	list := &fleetList[client.Series]{layout: seriesTable, noun: "series", from: (*client.Client).ListSeries, filters: byPrefix}
+	return subject("history", "List, read, sum up, write and delete series of points", list.verb(),
+		showSeries(), listPoints(), listIntervals(), appendPoint(), keepPoints(), deletePoints(), deleteSeries())
+}
+
+func showSeries() verb {
+	return verb{
+		use: "show SERIES", short: "Show a series with its retention and its last point", complete: []completer{seriesNames},
+		run: func(ctx context.Context, c *call, args []string) error {
+			s, err := c.Client.Series(ctx, c.series(args[0]))
+			if err != nil {
+				return err
+			}
+			r, last := s.Retention, lastOf(s)
+			return c.describe(s, field{"Series", s.Name}, field{"Vhost", c.vhost()}, field{"Points", s.Points}, field{"Size", size(s.Bytes)},
+				field{"Oldest", unlessNever(s.Oldest)}, field{"Newest", unlessNever(last.Time)}, field{"Last value", last.Value},
+				field{"Max age", (time.Duration(r.MaxAgeSeconds) * time.Second).String()}, field{"Max points", unlessZero(int(r.MaxPoints))},
+				field{"Max size", size(r.MaxBytes)}, field{"Annotations", pairsText(s.Annotations)})
+		},
+	}
+}
+
+// timeFlag takes a time, or how long ago it was.
+type timeFlag struct{ to *time.Time }
+
+func (f timeFlag) String() string { return "" }
+func (f timeFlag) Type() string   { return "time" }
+
+func (f timeFlag) Set(s string) (err error) {
+	var ago time.Duration
+	if (durationFlag{&ago}).Set(s) == nil {
+		*f.to = time.Now().Add(-ago)
+	} else if *f.to, err = time.Parse(time.RFC3339, s); err != nil {
+		return errors.New("want a time such as 2030-01-31T12:00:00Z, or how long ago, such as 90m")
+	}
+	return nil
+}
+
+func addRangeFlags(set *pflag.FlagSet, r *client.TimeRange) {
+	set.Var(timeFlag{&r.From}, "from", "only points from `TIME` on; a duration means so long ago")
+	set.Var(timeFlag{&r.To}, "to", "only points before `TIME`; a duration means so long ago")
+}
+
+func listPoints() verb {
+	var q client.PointQuery
+	list := &fleetList[client.Point]{layout: pointTable, noun: "points", filters: func(set *pflag.FlagSet, _ *client.FleetQuery) {
+		addRangeFlags(set, &q.TimeRange)
+		set.BoolVar(&q.OldestFirst, "oldest-first", false, "begin with the oldest point")
+	}}
+	v := list.verb()
+	v.use, v.short, v.complete = "points SERIES", "List the points of a series, the newest first", []completer{seriesNames}
+	v.example = "  turnstone history points plant/1/temperature --from 24h -o csv"
+	v.run = func(ctx context.Context, c *call, args []string) error {
+		list.from = func(cl *client.Client, ctx context.Context, page client.FleetQuery) (client.FleetPage[client.Point], error) {
+			q.After, q.Count = page.After, page.Count
+			return cl.Points(ctx, c.series(args[0]), q)
+		}
+		return list.run(ctx, c, nil)
+	}
+	return v
+}
+
+func listIntervals() verb {
+	var r client.TimeRange
+	every := time.Hour
+	return verb{
+		use: "intervals SERIES", short: "Sum up the points of a series by interval", complete: []completer{seriesNames}, formats: []format{formatCSV},
+		example: "  turnstone history intervals plant/1/temperature --from 24h --every 15m",
+		flags: func(set *pflag.FlagSet) {
+			addRangeFlags(set, &r)
+			set.Var(durationFlag{&every}, "every", "`DURATION` of an interval (default 1h)")
+		},
+		run: func(ctx context.Context, c *call, args []string) error {
+			if every < time.Second || every%time.Second != 0 {
+				return Usagef("--every: want whole seconds, such as 30s or 2h")
+			}
+			all, err := c.Client.Intervals(ctx, c.series(args[0]), r, int(every.Seconds()))
+			if err != nil {
+				return err
+			}
+			if len(all) == 0 && c.format == formatTable {
+				c.remark("no points found in %s", c.named("series", args[0]))
+			}
+			_, err = intervalTable.print(c.printer, selection{}, eachOf(all))
+			return err
+		},
+	}
+}
+
+func appendPoint() verb {
+	var p client.Point
+	return verb{
+		use: "append SERIES VALUE", short: "Append a point to a series", long: "The series is created if it does not exist.", complete: []completer{seriesNames},
+		flags: func(set *pflag.FlagSet) {
+			set.Var(timeFlag{&p.Time}, "at", "`TIME` of the point; a duration means so long ago (default now)")
+			set.Var(pairsFlag{&p.Attributes}, "attribute", "`NAME=VALUE` that is kept with the point; repeatable")
+		},
+		run: func(ctx context.Context, c *call, args []string) error {
+			p.Value = args[1]
+			ids, err := c.Client.AppendPoints(ctx, c.series(args[0]), p)
+			if err != nil {
+				return err
+			}
+			return c.report(client.PointIDs{IDs: ids}, "appended point %s to %s", ids[0], c.named("series", args[0]))
+		},
+	}
+}
+
+func keepPoints() verb {
+	var age time.Duration
+	var points, bytes int64
+	return verb{
+		use: "keep SERIES", short: "Set the retention of a series", complete: []completer{seriesNames},
+		long:    "The series is created if it does not exist. Points beyond the new retention are deleted. Zero restores a default.",
+		example: "  turnstone history keep plant/1/temperature --max-age 90d",
+		flags: func(set *pflag.FlagSet) {
+			set.Var(durationFlag{&age}, "max-age", "keep points for `DURATION`; a new series has 30 days")
+			set.Int64Var(&points, "max-points", 0, "keep the newest `N` points; a new series has no limit")
+			set.Int64Var(&bytes, "max-bytes", 0, "keep the newest `N` bytes of points; a new series has 64 MiB")
+		},
+		run: func(ctx context.Context, c *call, args []string) error {
+			given := func(flag string, value int64) *int64 {
+				if c.given(flag) {
+					return &value
+				}
+				return nil
+			}
+			change := client.RetentionChange{
+				MaxAgeSeconds: given("max-age", int64(age.Seconds())), MaxPoints: given("max-points", points), MaxBytes: given("max-bytes", bytes),
+			}
+			if change == (client.RetentionChange{}) || age%time.Second != 0 {
+				return Usagef("give --max-age in whole seconds, --max-points or --max-bytes")
+			}
+			d, err := c.Client.SetRetention(ctx, c.series(args[0]), change)
+			if err != nil {
+				return err
+			}
+			return c.reportPut(d, "series", args[0])
+		},
+	}
+}
+
+func deletePoints() verb {
+	return verb{
+		use: "delete-points SERIES ID...", short: "Delete points of a series", complete: []completer{seriesNames},
+		run: func(ctx context.Context, c *call, args []string) error {
+			const ifExists = false
+			return c.forEach(args[1:], ifExists, func(id string) error {
+				if err := c.Client.DeletePoint(ctx, c.series(args[0]), id); err != nil {
+					return err
+				}
+				return c.reportOutcome("deleted", "point", id)
+			})
+		},
+	}
+}
+
+func deleteSeries() verb {
+	v := verb{use: "delete SERIES...", short: "Delete series with their points", complete: []completer{seriesNames}}
+	return deleteFromFleet(v, "series", func(ctx context.Context, c *call, name string) error {
+		return c.Client.DeleteSeries(ctx, c.series(name))
+	})
+}
