@@ -9,8 +9,8 @@ type Fleet struct {
 	// +kubebuilder:validation:MaxLength=255
 	// +optional
 	VHost string `json:"vhost,omitempty"`
-	// Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own.
-	// +kubebuilder:validation:Enum=aws-iot;watson-iot
+	// Dialect aws-iot serves the SDKs of AWS IoT Core, watson-iot those of the Watson IoT Platform, and adafruit-io those of Adafruit IO; unset, Turnstone's own.
+	// +kubebuilder:validation:Enum=aws-iot;watson-iot;adafruit-io
 	// +optional
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.

@@ -38,7 +38,8 @@ type Config struct {
 	// Dialect is the broker that this one stands in for: servicebus, for the emulator of Azure Service Bus. It turns the amqp listeners
 	// into sb listeners, adds port 5300, and accepts the emulator's key from this machine. aws-iot, for AWS IoT Core, adds iots listeners
 	// on ports 8883 and 8443, and on a single node creates an authority, a server certificate, a first device and an access key.
-	// watson-iot, for the Watson IoT Platform, does the same with port 8883 and an API key.
+	// watson-iot, for the Watson IoT Platform, does the same with port 8883 and an API key. adafruit-io, for Adafruit IO, does
+	// the same with a user and its key, and also has an iot listener on port 1883.
 	Dialect string `json:"dialect,omitempty" hash:"set"`
 	TLS     TLS    `json:"tls,omitzero"`
 	// ProxyProtocol names the load balancers that are trusted to report the addresses of their clients.
@@ -293,7 +294,7 @@ type Limits struct {
 	TableEntries          int   `json:"tableEntries,omitempty"`          // entries of an AMQP table or array
 	RetainedMessages      int   `json:"retainedMessages,omitempty"`      // retained messages of a virtual host
 	DelayedMessages       int   `json:"delayedMessages,omitempty"`       // delayed messages of a virtual host
-	DocumentBytes         int64 `json:"documentBytes,omitempty"`         // stored bytes of a virtual host's devices, documents and jobs. The default is 8 GiB
+	DocumentBytes         int64 `json:"documentBytes,omitempty"`         // stored bytes of a virtual host's devices, documents, jobs and history. The default is 8 GiB
 	BodyCacheBytes        int64 `json:"bodyCacheBytes,omitempty"`        // memory for the bodies of durable messages, up to an eighth of memoryBudgetBytes
 	MemoryBudgetBytes     int64 `json:"memoryBudgetBytes,omitempty"`     // all memory that clients can cause. Beyond their share of it they are blocked or refused. The default is half of the memory of the container or machine, and at least five quarters of memoryBytes
 	MemoryBytes           int64 `json:"memoryBytes,omitempty"`           // memory for transient messages. Publishers are blocked beyond it. The default is 40 % of the memory of the container, where that is limited

@@ -13,14 +13,16 @@ import (
 
 // The values of Config.Dialect and Fleet.Dialect for the topics and APIs of other systems.
 const (
-	DialectAWSIoT    = "aws-iot"    // AWS IoT Core
-	DialectWatsonIoT = "watson-iot" // the Watson IoT Platform
+	DialectAWSIoT     = "aws-iot"     // AWS IoT Core
+	DialectWatsonIoT  = "watson-iot"  // the Watson IoT Platform
+	DialectAdafruitIO = "adafruit-io" // Adafruit IO
 )
 
 // dialectListeners has the dialects of fleets, each with the listeners that Config.Dialect adds for it.
 var dialectListeners = map[string][]dialectListener{
-	DialectAWSIoT:    {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
-	DialectWatsonIoT: {{SecureFleetScheme, FleetMQTTPort}},
+	DialectAWSIoT:     {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
+	DialectWatsonIoT:  {{SecureFleetScheme, FleetMQTTPort}},
+	DialectAdafruitIO: {{SecureFleetScheme, FleetMQTTPort}, {FleetScheme, fleetPlainPort}},
 }
 
 type dialectListener struct{ scheme, port string }
@@ -39,13 +41,14 @@ const (
 const (
 	FleetMQTTPort  = "8883"
 	FleetHTTPSPort = "8443"
+	fleetPlainPort = "1883"
 )
 
 // A Fleet is a virtual host whose devices come in at the iot and iots listeners.
 type Fleet struct {
 	// VirtualHost has the fleet's devices, documents, jobs and topics. The default is "/".
 	VirtualHost string `json:"virtualHost,omitempty"`
-	// Dialect is "aws-iot", "watson-iot", or empty for Turnstone's own topics and requests.
+	// Dialect is "aws-iot", "watson-iot", "adafruit-io", or empty for Turnstone's own topics and requests.
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames are the names by which the fleet's clients reach the broker, in lower case and without a port. The one fleet without
 	// names gets all other clients.

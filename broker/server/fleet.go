@@ -12,8 +12,9 @@ import (
 
 // fleetDialects has a row for each dialect that the configuration accepts for a fleet. A row and its functions are in a file of their own.
 var fleetDialects = map[string]fleetDialect{
-	config.DialectAWSIoT:    awsIoT,
-	config.DialectWatsonIoT: watsonIoT,
+	config.DialectAWSIoT:     awsIoT,
+	config.DialectWatsonIoT:  watsonIoT,
+	config.DialectAdafruitIO: adafruitIO,
 }
 
 // A fleetDialect is how a dialect starts, and how a trial of it does.
@@ -91,5 +92,9 @@ func (m *monitor) exposeFleets() {
 	m.Counter("turnstone_document_conflicts_total", "Transactions on documents that were repeated because another node had changed them.", totals.Conflicts.Load)
 	m.Counter("turnstone_device_logins_withdrawn_total", "Connections of devices that were ended because their credential or their policies changed.", m.server.fleets.Reviews.Withdrawn.Load)
 	m.Counter("turnstone_device_last_values_dropped_total", "Last values of devices that were not kept, because too many waited or the documents had no room.", m.server.fleets.LastValues.Dropped.Load)
+	points := &m.server.fleets.History
+	m.Counter("turnstone_history_points_total", "Points that this node has appended to series.", points.Appended.Load)
+	m.Counter("turnstone_history_commits_total", "Transactions of this node that have appended points. Appends that wait for one series share one.", points.Commits.Load)
+	m.Counter("turnstone_history_points_removed_total", "Points that this node has removed because of their retention, or with their series.", points.Removed.Load)
 	m.Group(m.server.deviceAPI.Metrics())
 }

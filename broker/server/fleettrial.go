@@ -117,6 +117,12 @@ func (t *fleetTrial) createOnce(fresh map[string]string, create func(secrets map
 
 // createUser creates a user who may do everything in the fleet. It is no administrator, so guest goes on working until there is one.
 func (t *fleetTrial) createUser(ctx context.Context, name string, user object.UserSpec) error {
+	user.Tags = append(user.Tags, string(management.Policymaker))
+	return t.createUserWith(ctx, name, user, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+}
+
+// createUserWith creates a user with a permission in the fleet, unless there is such a user.
+func (t *fleetTrial) createUserWith(ctx context.Context, name string, user object.UserSpec, permission object.PermissionSpec) error {
 	if t.hub.Authority().HasUser(name) {
 		return nil
 	}
@@ -125,10 +131,9 @@ func (t *fleetTrial) createUser(ctx context.Context, name string, user object.Us
 		o, _ := object.New(kind, vhost, name, spec) // the specs are plain data
 		changes = append(changes, object.Change{Object: o})
 	}
-	user.Tags = append(user.Tags, string(management.Policymaker))
 	add(object.KindVirtualHost, "", t.fleet.VirtualHost, object.VirtualHostSpec{})
 	add(object.KindUser, "", name, user)
-	add(object.KindPermission, t.fleet.VirtualHost, name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+	add(object.KindPermission, t.fleet.VirtualHost, name, permission)
 	return t.applyWith(ctx, "", slices.DeleteFunc(changes, t.provisioner.namesExistingHost), hub.ApplyOptions{KeepGuest: true})
 }
 

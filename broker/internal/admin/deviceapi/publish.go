@@ -64,11 +64,15 @@ func (r *Request) Client() (*inproc.Client, error) {
 }
 
 func (r *Request) mayPublish(name string) error {
-	exchange := r.handler.Fleets.Hub().Configuration().MQTT.Exchange
-	if err := r.Access.Write(auth.OnExchange, exchange); err != nil {
+	return MayPublish(r.Access, r.handler.Fleets.Hub().Configuration().MQTT.Exchange, name)
+}
+
+// MayPublish returns an error unless a peer may publish to a topic in the exchange of MQTT with QoS 1.
+func MayPublish(access *auth.Access, exchange, name string) error {
+	if err := access.Write(auth.OnExchange, exchange); err != nil {
 		return err
 	}
-	return r.Access.InMode(auth.ModeOf(1, false)).PublishTo(exchange, name)
+	return access.InMode(auth.ModeOf(1, false)).PublishTo(exchange, name)
 }
 
 // A Right is what a request about the documents or the jobs of a device needs. A device needs the action on the resource. A user needs
