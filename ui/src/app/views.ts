@@ -15,8 +15,10 @@ import { Exchanges } from "../views/exchanges/Exchanges";
 import { Routes } from "../views/exchanges/Routes";
 import { Device } from "../views/fleet/Device";
 import { Devices } from "../views/fleet/Devices";
+import { History } from "../views/fleet/History";
 import { Job } from "../views/fleet/Job";
 import { Jobs } from "../views/fleet/Jobs";
+import { Series } from "../views/fleet/Series";
 import { Link } from "../views/links/Link";
 import { Links } from "../views/links/Links";
 import { Live } from "../views/mqtt/Live";
@@ -65,6 +67,8 @@ export const views: View[] = [
   { id: "device", title: "Device", component: Device, parent: "devices" },
   { id: "jobs", title: "Jobs", component: Jobs, group: "Fleet" },
   { id: "job", title: "Job", component: Job, parent: "jobs" },
+  { id: "history", title: "History", component: History, group: "Fleet" },
+  { id: "series", title: "Series", component: Series, parent: "history" },
   { id: "users", title: "Users", component: Users, group: "Administration" },
   { id: "user", title: "User", component: User, parent: "users" },
   { id: "roles", title: "Roles", component: Roles, group: "Administration", tags: ["monitoring"] },

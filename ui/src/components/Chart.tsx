@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import { clock, compact } from "../lib/format";
+import { clock, compact, day, measure, moment } from "../lib/format";
 
 export interface Series {
   label: string;
@@ -13,12 +13,15 @@ interface Props {
   /** The labels must not change. */
   series: Series[];
   format(value: number): string;
+  /** The values are stored measurements: they may be negative or far from zero, and span days. It must not change. */
+  stored?: boolean;
 }
 
 const height = 176;
+const secondsOfADay = 86_400;
 
 /** Chart draws lines over time. Its legend has the values under the pointer, or else the latest. */
-export function Chart({ times, series, format }: Props) {
+export function Chart({ times, series, format, stored = false }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(null);
   const [pointed, setPointed] = useState<number>();
@@ -26,7 +29,7 @@ export function Chart({ times, series, format }: Props) {
   useLayoutEffect(() => {
     const element = box.current!;
     const chart = (plot.current = new uPlot(
-      optionsOf(element, series, setPointed),
+      optionsOf(element, series, stored, setPointed),
       [[], ...series.map(() => [])],
       element,
     ));
@@ -51,20 +54,25 @@ export function Chart({ times, series, format }: Props) {
   return (
     <figure class="chart">
       <div class="plot" ref={box} aria-hidden="true" />
-      {times.length < 2 && <p class="empty">Collecting samples…</p>}
+      {times.length < 2 && !stored && <p class="empty">Collecting samples…</p>}
       <figcaption>
         {series.map(({ label, values }, i) => (
           <span key={label}>
             <i class={`series-${i}`} /> {label} <b>{format(values[index] ?? 0)}</b>
           </span>
         ))}
-        {pointed !== undefined && <span>{clock((times[pointed] ?? 0) * 1000)}</span>}
+        {pointed !== undefined && <span>{(stored ? moment : clock)((times[pointed] ?? 0) * 1000)}</span>}
       </figcaption>
     </figure>
   );
 }
 
-function optionsOf(element: HTMLElement, series: Series[], onPoint: (index?: number) => void): uPlot.Options {
+function optionsOf(
+  element: HTMLElement,
+  series: Series[],
+  stored: boolean,
+  onPoint: (index?: number) => void,
+): uPlot.Options {
   // A canvas cannot use CSS variables, so the colours are read from elements at each drawing.
   const style = getComputedStyle(element);
   const colorOf = (i: number) => getComputedStyle(element.parentElement!.querySelector(`.series-${i}`)!).color;
@@ -75,30 +83,30 @@ function optionsOf(element: HTMLElement, series: Series[], onPoint: (index?: num
     padding: [8, 24, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
-    scales: { y: { range: (_, __, max) => [0, Math.max(max * 1.1, 4)] } },
+    scales: stored ? {} : { y: { range: (_, __, max) => [0, Math.max(max * 1.1, 4)] } },
     axes: [
       {
         ...axis,
         size: 26,
         space: 80,
-        incrs: [5, 10, 15, 30, 60, 120, 300, 600, 900, 1800],
+        ...(!stored && { incrs: [5, 10, 15, 30, 60, 120, 300, 600, 900, 1800] }),
         grid: { show: false },
-        values: (_, ticks) => ticks.map((t) => clock(t * 1000)),
+        values: (_, ticks, __, ___, step) => ticks.map((t) => (step < secondsOfADay ? clock : day)(t * 1000)),
       },
       {
         ...axis,
-        size: 44,
+        size: stored ? 60 : 44,
         grid: { stroke: () => style.borderTopColor, width: 1 },
-        values: (_, ticks) => ticks.map(compact),
+        values: (_, ticks) => ticks.map(stored ? measure : compact),
       },
     ],
     series: [
       {},
       ...series.map((_, i) => ({
         stroke: () => colorOf(i),
-        fill: i === 0 ? () => colorOf(i).replace("rgb(", "rgba(").replace(")", ", 0.08)") : undefined,
+        fill: i === 0 && !stored ? () => colorOf(i).replace("rgb(", "rgba(").replace(")", ", 0.08)") : undefined,
         width: 1.75,
-        points: { show: false },
+        points: stored ? { fill: () => colorOf(i) } : { show: false },
       })),
     ],
     hooks: { setCursor: [(chart) => onPoint(chart.cursor.idx ?? undefined)] },

@@ -7,6 +7,9 @@ export const compact = (n: number) => short.format(n);
 export const rate = (n: number) => `${(n < 100 ? tenths : whole).format(n)}/s`;
 export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 export const clock = (time: string | number) => new Date(time).toLocaleTimeString("en-GB");
+export const day = (time: string | number) => new Date(time).toLocaleDateString("en-GB", { dateStyle: "medium" });
+export const moment = (time: string | number) => `${day(time)} ${clock(time)}`;
+export const measure = (n: number) => String(Number(n.toPrecision(6)));
 
 export function bytes(n: number): string {
   const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];

@@ -68,3 +68,10 @@ export const executionColumns: Column<Schema["Execution"]>[] = [
   { title: "Updated", secondary: true, cell: (e) => ago(e.updated) },
   { title: "Details", secondary: true, cell: (e) => <Pairs of={e.details} /> },
 ];
+
+const longestValue = 200;
+
+/** PointValue shows the beginning of a point's value. */
+export function PointValue({ of: { value } }: { of: Schema["Point"] }) {
+  return <Text value={value.length > longestValue ? `${value.slice(0, longestValue)}…` : value} />;
+}

@@ -76,3 +76,25 @@ scenario("a job: create, cancel and delete", async (tab) => {
   await tab.act("Delete");
   await eventually(async () => (await call("job", { name: "update" })) === undefined);
 });
+
+scenario("a series: list, chart and delete", async (tab) => {
+  const name = "shed/<b>celsius";
+  const hoursAgo = (hours) => new Date(Date.now() - hours * 3_600_000).toISOString();
+  const points = [
+    { time: hoursAgo(3), value: "4" },
+    { time: hoursAgo(2), value: "-7.25" },
+    { time: hoursAgo(2), value: "-1.25", attributes: { sensor: "<i>north" } },
+    { value: "<b>offline" },
+  ];
+  await call("series/points", { name }, { points });
+  await tab.go("history");
+  await tab.row(name).getByText("<b>offline").waitFor();
+  await tab.row(name).getByRole("link").click();
+  await tab.see("Average -4.25");
+  await tab.see("Lowest -7.25");
+  await tab.see("<i>north");
+  await tab.fill({ Range: ["1"] });
+  await tab.see("No value in this range is a number.");
+  await tab.act("Delete");
+  await eventually(async () => (await call("series", { name })) === undefined);
+});

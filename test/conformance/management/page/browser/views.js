@@ -61,6 +61,16 @@ const views = {
     await addFleet();
     await tab.go("job", { vhost: "/", name: "calibrate" });
   },
+  history: (tab) => tab.go("history"),
+  async series(tab) {
+    const points = Array.from({ length: 200 }, (_, i) => ({
+      time: new Date(Date.now() - i * 400_000).toISOString(),
+      value: (8 * Math.sin(i / 30) + (i % 3)).toFixed(1),
+    }));
+    await call("series/points", { name: "yard/celsius" }, { points });
+    await tab.go("series", { vhost: "/", name: "yard/celsius" });
+    await tab.see("Average");
+  },
   users: (tab) => tab.go("users"),
   user: (tab) => tab.go("user", { name: "viewer" }),
   async access(tab) {
