@@ -139,10 +139,15 @@ func (r *round) startMQTT() error {
 	if err := r.clients.StartRules(r.ctx); err != nil {
 		return err
 	}
-	return r.clients.StartFleet(r.ctx)
+	if err := r.clients.StartFleet(r.ctx); err != nil {
+		return err
+	}
+	r.clients.StartSeries(r.ctx)
+	return nil
 }
 
-// stopClients stops the clients, and counts the work of the churn, the jobs, the fleet and the rules. In a round of ordinary length they must have done some.
+// stopClients stops the clients, and counts the work of the churn, the jobs, the fleet, the rules and the series. In a round of
+// ordinary length they must have done some.
 func (r *round) stopClients() error {
 	ordinary := r.history.Now()-r.churnFrom >= churnTime
 	if err := r.clients.Stop(r.ctx); err != nil {
@@ -153,11 +158,12 @@ func (r *round) stopClients() error {
 	for kind, n := range replaced {
 		r.counts["replacements of "+string(kind)] = n
 	}
-	done, devices, outputs := r.clients.Jobs(), r.clients.Fleet(), r.clients.Rules()
+	done, devices, outputs, points := r.clients.Jobs(), r.clients.Fleet(), r.clients.Rules(), r.clients.Series()
 	r.count("jobs", done)
 	r.count("fleet", devices)
 	r.count("rules", outputs)
-	if err := errors.Join(replaced.Check(), done.Check(), devices.Check(), outputs.Check()); err != nil && ordinary && r.injectedBug == "" {
+	r.count("series", points)
+	if err := errors.Join(replaced.Check(), done.Check(), devices.Check(), outputs.Check(), points.Check()); err != nil && ordinary && r.injectedBug == "" {
 		r.history.Violate(history.ExpectationFailed, err.Error())
 	}
 	return nil

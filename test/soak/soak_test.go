@@ -24,6 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/fleet"
 	"github.com/turnstone-mq/turnstone/test/jobs"
 	"github.com/turnstone-mq/turnstone/test/rules"
+	"github.com/turnstone-mq/turnstone/test/series"
 )
 
 var (
@@ -47,9 +48,10 @@ type soak struct {
 	rng             *rand.Rand
 	random          func() *rand.Rand // makes one for a workload
 	churn           []*churn.Client
-	jobs            *jobs.Ledger  // nil without that workload
-	fleet           *fleet.Ledger // the same
-	rules           *rules.Ledger // the same
+	jobs            *jobs.Ledger   // nil without that workload
+	fleet           *fleet.Ledger  // the same
+	rules           *rules.Ledger  // the same
+	series          *series.Ledger // the same
 	hasGuest        bool
 	broker          *broker
 	faults          *faults
@@ -91,11 +93,11 @@ func TestSoak(t *testing.T) {
 		first = uint64(time.Now().Unix())
 	}
 	until := time.Now().Add(*duration)
-	replaced, done, devices, outputs := churn.Counts{}, jobs.Counts{}, fleet.Counts{}, rules.Counts{}
+	replaced, done, devices, outputs, points := churn.Counts{}, jobs.Counts{}, fleet.Counts{}, rules.Counts{}, series.Counts{}
 	for n := first; time.Now().Before(until) && !t.Failed(); n++ {
-		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done, devices, outputs) })
+		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done, devices, outputs, points) })
 	}
-	for name, counts := range map[string]interface{ Check() error }{"churn": replaced, "jobs": done, "fleet": devices, "rules": outputs} {
+	for name, counts := range map[string]interface{ Check() error }{"churn": replaced, "jobs": done, "fleet": devices, "rules": outputs, "series": points} {
 		t.Logf("%s: %v", name, counts)
 		if err := counts.Check(); err != nil && wanted(name) && *duration >= ordinaryRun && !t.Failed() {
 			t.Error(err)
@@ -103,8 +105,8 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// run works with one seed for so long, and adds the replacements of its churn and the operations of its jobs, fleet and rules to the counts.
-func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts, outputs rules.Counts) {
+// run works with one seed for so long, and adds the replacements of its churn and the operations of its ledgers to the counts.
+func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts, outputs rules.Counts, points series.Counts) {
 	s := newSoak(t, seed)
 	workloads := s.workloads()
 	for until := time.Now().Add(long); time.Now().Before(until) && !s.faults.any(); {
@@ -122,6 +124,9 @@ func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, d
 	}
 	if s.rules != nil {
 		s.rules.AddTo(outputs)
+	}
+	if s.series != nil {
+		s.series.AddTo(points)
 	}
 	for _, n := range s.faults.notes {
 		t.Log(n)
@@ -200,6 +205,9 @@ func (s *soak) workloads() (all []workload) {
 	}
 	if wanted("rules") {
 		all = append(all, newRuled(s))
+	}
+	if wanted("series") {
+		all = append(all, newRecorder(s))
 	}
 	return all
 }

@@ -116,6 +116,7 @@ const (
 	WrongJob            Kind = "a work queue differs from its ledger"
 	WrongFleet          Kind = "a fleet differs from its ledger"
 	WrongRule           Kind = "the output of rules differs from their ledger"
+	WrongSeries         Kind = "a series of points differs from its ledger"
 	SurvivorFailed      Kind = "error on a surviving node"
 	EndlessWait         Kind = "a wait does not end"
 	Unanswered          Kind = "a request has no answer"

@@ -148,6 +148,9 @@ func (w *Workload) Drain(ctx context.Context) error {
 	if err := w.drainRules(ctx); err != nil {
 		return err
 	}
+	if err := w.inspectSeries(ctx); err != nil {
+		return err
+	}
 	if err := w.inspectFleet(ctx); err != nil {
 		return err
 	}

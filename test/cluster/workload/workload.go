@@ -1,6 +1,6 @@
 // Package workload runs clients of all protocols on all members of a cluster, and records what they see in a history. It judges
-// nothing but the bytes of bodies, the sets of package churn, the ledgers of the packages jobs, fleet and rules, and waits that do not end.
-// Every call that waits for a node goes through the track function of its session.
+// nothing but the bytes of bodies, the sets of package churn, the ledgers of the packages jobs, fleet, rules and series, and waits that do
+// not end. Every call that waits for a node goes through the track function of its session.
 //
 // A client is a role that is played on one connection after the other. A new kind of client is a role, an entry in clients, and
 // records and a check in package history.
@@ -24,6 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/fleet"
 	"github.com/turnstone-mq/turnstone/test/jobs"
 	"github.com/turnstone-mq/turnstone/test/rules"
+	"github.com/turnstone-mq/turnstone/test/series"
 )
 
 const (
@@ -99,9 +100,10 @@ type Workload struct {
 	stops   []context.CancelFunc
 	devices []*device
 	churn   []*churn.Client
-	ledger  *jobs.Ledger  // nil before StartJobs
-	fleet   *fleet.Ledger // nil before StartFleet
-	rules   *rules.Ledger // nil before StartRules
+	ledger  *jobs.Ledger   // nil before StartJobs
+	fleet   *fleet.Ledger  // nil before StartFleet
+	rules   *rules.Ledger  // nil before StartRules
+	series  *series.Ledger // nil before StartSeries
 
 	objects, names, retained keys
 	retainedVersion          atomic.Int64
