@@ -96,7 +96,7 @@ func TestAfterOneCommand(t *testing.T) {
 	s.connectWith(paho.NewClientOptions().AddBroker(strings.Replace(base, "https", "tls", 1)).SetTLSConfig(trusted).SetUsername(user).SetPassword(secret)).
 		publish("~/feeds/door", "open")
 	p.Restart()
-	r := process.Must(http.NewRequestWithContext(t.Context(), http.MethodGet, base+"/api/v2/"+user+"/feeds/door/data/last?x-aio-key="+secret, nil))
+	r := process.Must(http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+p.Address("iots")+"/api/v2/"+user+"/feeds/door/data/last?x-aio-key="+secret, nil))
 	s.send(&http.Transport{TLSClientConfig: trusted, DisableKeepAlives: true}, r).has(http.StatusOK, `{"value": "open"}`)
 }
 
@@ -193,7 +193,7 @@ func (b *board) subscribe(filter string) (isGranted bool) {
 	b.Helper()
 	t := b.client.Subscribe(b.own(filter), 1, nil)
 	b.wait(t)
-	return t.(*paho.SubscribeToken).Result()[b.own(filter)] <= 1
+	return slices.Collect(maps.Values(t.(*paho.SubscribeToken).Result()))[0] <= 1
 }
 
 func (b *board) publish(topic, payload string) {

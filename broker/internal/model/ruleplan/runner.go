@@ -167,7 +167,7 @@ func (r *Runner) fillProperties(a *Action, out *Output) error {
 			}
 			out.ExpirySeconds = uint32(seconds)
 		case p.id == packet.PayloadFormat:
-			if text := string(r.line); (text == "1" || text == "UTF8_DATA") && utf8.Valid(out.Payload) { // [MQTT5-3.3.2-4]
+			if text := string(r.line); (text == "1" || text == "UTF8_DATA") && utf8.Valid(out.Payload) {
 				all = all.AppendNumber(p.id, 1)
 			}
 		case p.id == packet.CorrelationData && a.decodesCorrelation:
@@ -193,7 +193,7 @@ func (a *Action) keeps(id packet.PropertyID, v packet.Value) bool {
 	return id != packet.PayloadFormat && !slices.ContainsFunc(a.properties, func(p property) bool { return p.id == id && p.name == string(v.Name) })
 }
 
-// isPropertyText reports whether a text is a string of MQTT. [MQTT-1.5.4-1], [MQTT-1.5.4-2]
+// isPropertyText reports whether a text is a string of MQTT.
 func isPropertyText(text []byte) bool { return utf8.Valid(text) && bytes.IndexByte(text, 0) < 0 }
 
 // A Failure is a part of the report for the error action.
@@ -207,13 +207,17 @@ type Failure struct {
 // StatementLabel stands for the statement in a Failure.
 const StatementLabel = "sql"
 
-// Failure returns the failure of an action. The path of a URL may have a token, and is left out.
-func (a *Action) Failure(out *Output, err error) Failure {
-	f := Failure{Action: a.Label(), Resource: out.Target, Error: err.Error()}
+// Resource returns the target of an output. The path of a URL may have a token, and is left out.
+func (a *Action) Resource(out *Output) string {
 	if a.Webhook != nil {
-		f.Resource = a.Webhook.End().Location()
+		return a.Webhook.End().Location()
 	}
-	return f
+	return out.Target
+}
+
+// Failure returns the failure of an action.
+func (a *Action) Failure(out *Output, err error) Failure {
+	return Failure{Action: a.Label(), Resource: a.Resource(out), Error: err.Error()}
 }
 
 // FillReport is Fill for the error action, whose payload is a report of the failures unless it has a template.
