@@ -1290,10 +1290,11 @@ spec:
                       description: Account in ARNs; unset, 000000000000.
                       type: string
                     dialect:
-                      description: Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own.
+                      description: Dialect aws-iot serves the SDKs of AWS IoT Core, watson-iot those of the Watson IoT Platform, and adafruit-io those of Adafruit IO; unset, Turnstone's own.
                       enum:
                       - aws-iot
                       - watson-iot
+                      - adafruit-io
                       type: string
                     endpoint:
                       description: Endpoint that clients are told; unset, the address that they used.
