@@ -85,7 +85,13 @@ func (s *site) batch(feed string, n int, begin time.Time, step time.Duration) {
 func pages(s *site) {
 	const total = 2500
 	begin := time.Now().Add(-time.Hour).UTC().Truncate(time.Second)
+	b := s.connect("~/f/a")
 	s.batch("a", total, begin, 100*time.Millisecond) // ten have the same second
+	for i := range total {
+		if got := b.next(); got != s.own("~/f/a=")+strconv.Itoa(i) {
+			s.Fatalf("message %d is %s", i, got)
+		}
+	}
 	between := "&start_time=" + begin.Add(10*time.Second).Format(time.RFC3339) + "&end_time=" + begin.Add(20*time.Second).Format(time.RFC3339)
 	nextLink := regexp.MustCompile(`rel="next", <(.+?)>`) // as the Python library finds it
 	for query, want := range map[string]struct{ pages, newest, count int }{"limit=5000": {3, total - 1, total}, "limit=30" + between: {4, 199, 100}} {

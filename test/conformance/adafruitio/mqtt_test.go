@@ -54,6 +54,10 @@ func wildcards(s *site) {
 		plus.publish("~/plain", value)
 		all.expect("~/plain=" + value)
 	}
+	ordinary := s.connect("~/+/a/csv")
+	plus.publish("~/plain/a/csv", "as it is")
+	ordinary.expect("~/plain/a/csv=as it is")
+
 	hash.subscribe("~/feeds/a/csv")
 	hash.wait(hash.client.Unsubscribe(s.own("~/f/#")))
 	plus.publish("~/f/a", "3")
@@ -129,8 +133,18 @@ func errorTopics(s *site) {
 		b.publish(topic, c.payload)
 		b.expect("~/errors=… 127.0.0.1… PUBLISH " + topic + " rejected, …" + c.why + "…")
 	}
-	b.publish("~/f/a", "still connected")
-	b.expect("~/f/a=still connected")
+	largest := strings.Repeat("\x01", 100<<10) // its JSON is six times as long
+	b.publish("~/f/a", largest)
+	if b.next() != s.own("~/f/a=")+largest {
+		s.Error("the largest value has not come back")
+	}
+	b.subscribe("~/g/+")
+	for _, group := range []string{"b", "c", "d"} {
+		s.ask("POST groups", "name="+group).has(http.StatusCreated, "{}")
+		s.ask("POST groups/"+group+"/add", "feed_key=a").ok("{}")
+	}
+	b.publish("~/f/a", largest)
+	b.expect("~/errors=…the messages about the points…")
 }
 
 func isolation(s *site) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
@@ -81,9 +80,9 @@ func (a account) store(key string, points []history.Point) ([]datum, error) {
 
 // storeWith is store for a value that has come with others of a group. That group gets only the message for all, which may be nil.
 func (a account) storeWith(key string, points []history.Point, group string, all *groupMessage) (out []datum, err error) {
-	notify := func(tx *document.Tx, s history.Settings, stored []history.Point) {
+	notify := func(sender history.Sender, s history.Settings, stored []history.Point) {
 		send := func(topic string, payload any) {
-			tx.NotifyWith(topic, a.trail, func() []byte { return deviceapi.Marshal(payload) })
+			sender(topic, a.trail, func() []byte { return deviceapi.Marshal(payload) })
 		}
 		out = out[:0]
 		for _, p := range stored {

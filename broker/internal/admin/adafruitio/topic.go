@@ -175,7 +175,9 @@ func (*Dialect) Subscription(a *auth.Access, filter string) (s dialect.Subscript
 		return s, nil
 	case strings.HasSuffix(rest, "#"):
 		f, s.Further = bare, []dialect.View{viewOf(inJSON, p.isShort), viewOf(inCSV, p.isShort)}
-	case p.kind != "" && p.rest == "/+":
+	case p.kind == "":
+		f = bare
+	case p.rest == "/+":
 		f, p.rest, s.Further = inJSON, "", []dialect.View{viewOf(inCSV, p.isShort)}
 	case isFormat:
 		p.rest = ""

@@ -11,7 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
 )
@@ -293,7 +292,7 @@ func TestAppendsShareCommitsAndNotTheirFaults(t *testing.T) {
 			for i := range clients {
 				running.Go(func() {
 					a := history.Append{Key: "shared", Points: []history.Point{{Value: strconv.Itoa(i)}}}
-					a.Notify = func(*document.Tx, history.Settings, []history.Point) { <-release }
+					a.Notify = func(history.Sender, history.Settings, []history.Point) { <-release }
 					if hasFaults && i%10 == 9 {
 						a.Points[0].Millis = 1
 					}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -14,6 +13,8 @@ const (
 	MaxAppendPoints = 1000
 	MaxAppendBytes  = 256 << 10
 
+	// maxSentBytes bounds the messages in a commit. One point may be the subject of several.
+	maxSentBytes = 2 << 20
 	// maxLead is how far in the future a point may be. It would hide all later values until its time.
 	maxLead = 24 * time.Hour
 )
@@ -26,8 +27,11 @@ type Append struct {
 	// Settings are for a series that does not exist yet. They may be nil.
 	Settings *Settings
 	// Notify may publish messages in the transaction, with the points as they are stored. It may be nil, and may run several times.
-	Notify func(tx *document.Tx, settings Settings, stored []Point)
+	Notify func(send Sender, settings Settings, stored []Point)
 }
+
+// A Sender is document.Tx.NotifyWith.
+type Sender func(topic string, properties []byte, payload func() []byte)
 
 // A waiter is an append on its way. The caller that commits it owns the result until it wakes the waiter.
 type waiter struct {
@@ -166,9 +170,23 @@ func (s *series) append(w *waiter) error {
 		}
 	}
 	if w.Notify != nil {
-		w.Notify(s.tx, s.settings, w.stored)
+		w.Notify(s.send, s.settings, w.stored)
+	}
+	if s.sent > maxSentBytes {
+		return errcode.Errorf(errcode.Invalid, "the messages about the points would have more than %d bytes: send fewer or smaller values", maxSentBytes)
 	}
 	return nil
+}
+
+// send is the Sender of a transaction.
+func (s *series) send(topic string, properties []byte, payload func() []byte) {
+	if s.sent <= maxSentBytes {
+		s.tx.NotifyWith(topic, properties, func() []byte {
+			made := payload()
+			s.sent += len(topic) + len(made)
+			return made
+		})
+	}
 }
 
 // mustTrimBefore reports whether the points that wait for their removal would change what becomes of new ones.

@@ -86,6 +86,7 @@ type series struct {
 	tx      *document.Tx
 	blocks  map[ID]*block // those that are read or new, by their starts
 	loaded  int           // the bytes of the blocks that were read
+	sent    int           // the bytes of the messages in the transaction
 	trimmed uint64        // the points that trim has removed
 	err     error
 }
