@@ -140,17 +140,17 @@ func (c *Client) AppendPoints(ctx context.Context, k SeriesKey, points ...Point)
 
 // Point returns the point with an id.
 func (c *Client) Point(ctx context.Context, k SeriesKey, id string) (Point, error) {
-	return ask[Point](ctx, c, http.MethodGet, "/v1/series/point", k.values("id", id), nil)
+	return ask[Point](ctx, c, http.MethodGet, "/v1/series/point", k.values("point", id), nil)
 }
 
 // ReplacePoint gives the point with an id another value and other attributes. Its time cannot change.
 func (c *Client) ReplacePoint(ctx context.Context, k SeriesKey, p Point) error {
-	return c.do(ctx, http.MethodPut, "/v1/series/point", k.values("id", p.ID), p)
+	return c.do(ctx, http.MethodPut, "/v1/series/point", k.values("point", p.ID), p)
 }
 
 // DeletePoint deletes the point with an id.
 func (c *Client) DeletePoint(ctx context.Context, k SeriesKey, id string) error {
-	return c.do(ctx, http.MethodDelete, "/v1/series/point", k.values("id", id), nil)
+	return c.do(ctx, http.MethodDelete, "/v1/series/point", k.values("point", id), nil)
 }
 
 // Intervals sums up a range of a series. The intervals begin at multiples of their length since 1970.

@@ -63,9 +63,9 @@ func (s *Server) fleetRoutes() []route {
 		{del, "/v1/series", anyTag, in("name"), fleetAction(m, deleteSeries)},
 		{get, "/v1/series/points", anyTag, paged("name", "from", "to", "oldestFirst"), fleetCall(m.Fleet, readPoints)},
 		{post, "/v1/series/points", anyTag, in("name"), fleetPut(m, "name", editor.AppendPoints)},
-		{get, "/v1/series/point", anyTag, in("name", "id"), fleetCall(m.Fleet, getPoint)},
-		{put, "/v1/series/point", anyTag, in("name", "id"), fleetAction(m, replacePoint)},
-		{del, "/v1/series/point", anyTag, in("name", "id"), fleetAction(m, deletePoint)},
+		{get, "/v1/series/point", anyTag, in("name", "point"), fleetCall(m.Fleet, getPoint)},
+		{put, "/v1/series/point", anyTag, in("name", "point"), fleetAction(m, replacePoint)},
+		{del, "/v1/series/point", anyTag, in("name", "point"), fleetAction(m, deletePoint)},
 		{get, "/v1/series/intervals", anyTag, in("name", "from", "to", "seconds"), fleetCall(m.Fleet, readIntervals)},
 
 		{get, "/v1/jobs", anyTag, paged("prefix"), fleetList(m, reader.Jobs)},

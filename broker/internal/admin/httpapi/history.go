@@ -40,7 +40,7 @@ func readIntervals(f reader, r fleetRequest) (client.Intervals, error) {
 }
 
 func getPoint(f reader, r fleetRequest) (client.Point, error) {
-	return f.Point(r.context(), r.Name, r.parameters.Get("id"))
+	return f.Point(r.context(), r.Name, r.parameters.Get("point"))
 }
 
 func replacePoint(e editor, r fleetRequest) error {
@@ -48,11 +48,11 @@ func replacePoint(e editor, r fleetRequest) error {
 	if err := fleetBody.decode(r.http, &p); err != nil {
 		return err
 	}
-	return e.ReplacePoint(r.context(), r.Name, r.parameters.Get("id"), p)
+	return e.ReplacePoint(r.context(), r.Name, r.parameters.Get("point"), p)
 }
 
 func deletePoint(e editor, r fleetRequest) error {
-	return e.DeletePoint(r.context(), r.Name, r.parameters.Get("id"))
+	return e.DeletePoint(r.context(), r.Name, r.parameters.Get("point"))
 }
 
 func deleteSeries(e editor, r fleetRequest) error { return e.DeleteSeries(r.context(), r.Name) }
