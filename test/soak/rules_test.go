@@ -6,7 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"github.com/turnstone-mq/turnstone/test/rules"
+	ruleledger "github.com/turnstone-mq/turnstone/test/rules"
 )
 
 // ruled is the client of package rules.
@@ -17,7 +17,7 @@ type ruled struct {
 }
 
 func newRuled(s *soak) *ruled {
-	s.rules = rules.NewLedger("guest", func(text string) { s.faults.add(nil, "rules: %s", text) })
+	s.rules = ruleledger.NewLedger("guest", func(text string) { s.faults.add(nil, "rules: %s", text) })
 	return &ruled{history: history{name: "rules", soak: s}, rng: s.random()}
 }
 
@@ -51,7 +51,7 @@ func (r *ruled) work(l *life, stop <-chan struct{}) (err error) {
 
 // count gives no bounds, since the rules may repeat messages.
 func (r *ruled) count(a *account) {
-	for _, name := range rules.Queues {
+	for _, name := range ruleledger.Queues {
 		a.queues[name] = tally{0, math.MaxInt32}
 	}
 }

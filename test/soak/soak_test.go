@@ -23,7 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/churn"
 	"github.com/turnstone-mq/turnstone/test/fleet"
 	"github.com/turnstone-mq/turnstone/test/jobs"
-	"github.com/turnstone-mq/turnstone/test/rules"
+	ruleledger "github.com/turnstone-mq/turnstone/test/rules"
 	"github.com/turnstone-mq/turnstone/test/series"
 )
 
@@ -48,10 +48,10 @@ type soak struct {
 	rng             *rand.Rand
 	random          func() *rand.Rand // makes one for a workload
 	churn           []*churn.Client
-	jobs            *jobs.Ledger   // nil without that workload
-	fleet           *fleet.Ledger  // the same
-	rules           *rules.Ledger  // the same
-	series          *series.Ledger // the same
+	jobs            *jobs.Ledger       // nil without that workload
+	fleet           *fleet.Ledger      // the same
+	rules           *ruleledger.Ledger // the same
+	series          *series.Ledger     // the same
 	hasGuest        bool
 	broker          *broker
 	faults          *faults
@@ -93,7 +93,7 @@ func TestSoak(t *testing.T) {
 		first = uint64(time.Now().Unix())
 	}
 	until := time.Now().Add(*duration)
-	replaced, done, devices, outputs, points := churn.Counts{}, jobs.Counts{}, fleet.Counts{}, rules.Counts{}, series.Counts{}
+	replaced, done, devices, outputs, points := churn.Counts{}, jobs.Counts{}, fleet.Counts{}, ruleledger.Counts{}, series.Counts{}
 	for n := first; time.Now().Before(until) && !t.Failed(); n++ {
 		t.Run(fmt.Sprint("seed-", n), func(t *testing.T) { run(t, n, min(*each, time.Until(until)), replaced, done, devices, outputs, points) })
 	}
@@ -106,7 +106,7 @@ func TestSoak(t *testing.T) {
 }
 
 // run works with one seed for so long, and adds the replacements of its churn and the operations of its ledgers to the counts.
-func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts, outputs rules.Counts, points series.Counts) {
+func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts, outputs ruleledger.Counts, points series.Counts) {
 	s := newSoak(t, seed)
 	workloads := s.workloads()
 	for until := time.Now().Add(long); time.Now().Before(until) && !s.faults.any(); {
