@@ -30,9 +30,9 @@ var names = [...]string{"ledger/a", "ledger/b"}
 // Counts are the operations of a ledger, by their names.
 type Counts map[string]int
 
-// Check returns an error unless points were appended and found again.
+// Check returns an error unless points were appended and deleted.
 func (n Counts) Check() error {
-	if n["appended"] == 0 || n["inspected"] == 0 {
+	if n["appended"] == 0 || n["deleted"] == 0 {
 		return fmt.Errorf("the series have done too little: %v", n)
 	}
 	return nil
