@@ -9,9 +9,9 @@ type Fleet struct {
 	// +kubebuilder:validation:MaxLength=255
 	// +optional
 	VHost string `json:"vhost,omitempty"`
-	// Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own.
-	// With emqx, the admin port serves the API of EMQX 5 for the virtual host.
-	// +kubebuilder:validation:Enum=aws-iot;emqx;watson-iot
+	// Dialect is the system whose clients the fleet serves: AWS IoT Core, the Watson IoT Platform, Adafruit IO or EMQX 5; unset, Turnstone's
+	// own. The API of EMQX is at the admin port.
+	// +kubebuilder:validation:Enum=aws-iot;watson-iot;adafruit-io;emqx
 	// +optional
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.

@@ -13,16 +13,18 @@ import (
 
 // The values of Config.Dialect and Fleet.Dialect for the topics and APIs of other systems.
 const (
-	DialectAWSIoT    = "aws-iot"    // AWS IoT Core
-	DialectEMQX      = "emqx"       // EMQX 5
-	DialectWatsonIoT = "watson-iot" // the Watson IoT Platform
+	DialectAWSIoT     = "aws-iot"     // AWS IoT Core
+	DialectWatsonIoT  = "watson-iot"  // the Watson IoT Platform
+	DialectAdafruitIO = "adafruit-io" // Adafruit IO
+	DialectEMQX       = "emqx"        // EMQX 5
 )
 
 // dialectListeners has the dialects of fleets, each with the listeners that Config.Dialect adds for it.
 var dialectListeners = map[string][]dialectListener{
-	DialectAWSIoT:    {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
-	DialectEMQX:      {}, // see withEMQXListeners
-	DialectWatsonIoT: {{SecureFleetScheme, FleetMQTTPort}},
+	DialectAWSIoT:     {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
+	DialectWatsonIoT:  {{SecureFleetScheme, FleetMQTTPort}},
+	DialectAdafruitIO: {{SecureFleetScheme, FleetMQTTPort}, {FleetScheme, fleetPlainPort}},
+	DialectEMQX:       {}, // see withEMQXListeners
 }
 
 type dialectListener struct{ scheme, port string }
@@ -41,13 +43,14 @@ const (
 const (
 	FleetMQTTPort  = "8883"
 	FleetHTTPSPort = "8443"
+	fleetPlainPort = "1883"
 )
 
 // A Fleet is a virtual host whose devices come in at the iot and iots listeners.
 type Fleet struct {
 	// VirtualHost has the fleet's devices, documents, jobs and topics. The default is "/".
 	VirtualHost string `json:"virtualHost,omitempty"`
-	// Dialect is "aws-iot", "emqx", "watson-iot", or empty for Turnstone's own topics and requests.
+	// Dialect is "aws-iot", "watson-iot", "adafruit-io", "emqx", or empty for Turnstone's own topics and requests.
 	Dialect string `json:"dialect,omitempty"`
 	// HostNames are the names by which the fleet's clients reach the broker, in lower case and without a port. The one fleet without
 	// names gets all other clients.

@@ -36,10 +36,10 @@ func (s *Server) emqxAPI() httpapi.Adapter {
 func beginEMQX(ctx context.Context, t *fleetTrial) ([]clientVariable, bool, error) {
 	const key, user = "first-key", "first-user"
 	secrets, isFirst, err := t.createOnce(map[string]string{key: rand.Text(), user: rand.Text()}, func(secrets map[string]string) error {
-		if err := t.createPermitted(ctx, key, object.UserSpec{Password: secrets[key], Tags: []string{string(management.Administrator)}}); err != nil {
+		if err := t.createUserWith(ctx, key, object.UserSpec{Password: secrets[key], Tags: []string{string(management.Administrator)}}, allPermissions); err != nil {
 			return err
 		}
-		return t.createPermitted(ctx, user, object.UserSpec{Password: secrets[user]})
+		return t.createUserWith(ctx, user, object.UserSpec{Password: secrets[user]}, allPermissions)
 	})
 	var api, host, port, login string
 	for _, b := range t.bound { // the last one of a scheme counts, which for http is the dialect's own

@@ -1295,6 +1295,7 @@ spec:
                       - aws-iot
                       - emqx
                       - watson-iot
+                      - adafruit-io
                       type: string
                     endpoint:
                       description: Endpoint that clients are told; unset, the address that they used.
