@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
@@ -106,7 +107,7 @@ func (d *Dialect) Resolve(name string) (dialect.Service, error) {
 			return err
 		}
 		a := d.account(ctx, in, p.user, r.Access)
-		if a.trail = r.Trail; isGet {
+		if a.trail = document.Trail(ctx); isGet {
 			return a.respond(r, p)
 		}
 		return in.Serve(ctx, len(r.Payload), func() error { return a.take(p, f, string(r.Payload)) })

@@ -119,7 +119,7 @@ func (a ruleAction) translate(n notes) object.RuleAction {
 	h := r.Headers
 	return object.RuleAction{Name: "RepublishAction", Republish: &object.RuleRepublish{Topic: r.Topic, QoS: cmp.Or(r.QoS, new(uint8)), Properties: object.RuleProperties{
 		PayloadFormat: h.PayloadFormat, ContentType: h.ContentType, ResponseTopic: h.ResponseTopic, CorrelationBase64: h.CorrelationData,
-		ExpirySeconds: h.Expiry, Headers: h.UserProperties,
+		Expiry: h.Expiry, Headers: h.UserProperties,
 	}}}
 }
 
@@ -130,7 +130,7 @@ func showAction(a *object.RuleAction, n notes) (out ruleAction) {
 		p := &r.Properties
 		out.Republish = &republishAction{Role: n.get(), Topic: r.Topic, QoS: r.QoS, Headers: mqttHeaders{
 			PayloadFormat: p.PayloadFormat, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.CorrelationBase64,
-			Expiry: p.ExpirySeconds, UserProperties: p.Headers,
+			Expiry: p.Expiry, UserProperties: p.Headers,
 		}}
 	}
 	return out

@@ -52,7 +52,4 @@ type Request struct {
 	Respond func(topic string, payload []byte)
 	// Subscribes reports whether the client has a subscription that matches a canonical topic. It is nil for a peer without a session.
 	Subscribes func(topic string) bool
-	// Trail has the properties of MQTT 5 for the messages that the request causes, by which rules notice a loop. It is nil unless a rule
-	// has made the request.
-	Trail []byte
 }

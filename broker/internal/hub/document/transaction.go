@@ -174,7 +174,9 @@ func (tx *Tx) SaveUntil(collection, name string, value any, expires time.Time) {
 
 // Notify publishes a message of the broker with QoS 1, if the transaction succeeds. The message is in the log with the changes, so that
 // no failover separates them. Payload is called only if the topic has subscribers.
-func (tx *Tx) Notify(topic string, payload func() []byte) { tx.NotifyWith(topic, nil, payload) }
+func (tx *Tx) Notify(topic string, payload func() []byte) {
+	tx.NotifyWith(topic, Trail(tx.ctx), payload)
+}
 
 // NotifyWith is Notify for a message with properties of MQTT 5.
 func (tx *Tx) NotifyWith(topic string, properties []byte, payload func() []byte) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { text as bodyOf } from "node:stream/consumers";
-import { allow, arn, clients, data, getShadow, iot, keyOf, newDevice } from "./lib/backend.js";
+import { allow, arn, clients, data, getShadow, iot, keyOf, newDevice, updateShadow } from "./lib/backend.js";
 import { connect, watch } from "./lib/devices.js";
 import { Inbox, containing, date, eventually, exists, fails, forbidden, has, invalid, is, milliseconds, paged, scenario, unique } from "./lib/scenario.js";
 
@@ -88,6 +88,18 @@ scenario("rules: a request is tried three times, and then the error action runs"
     ruleName, topic, base64OriginalPayload: Buffer.from(payload).toString("base64"),
     failures: [{ failedAction: "HttpAction", failedResource: url, errorMessage: containing("503") }],
   });
+});
+
+scenario("rules: a loop through a shadow ends after 16 hops", async () => {
+  const { thingName } = await newDevice();
+  await newRule({
+    sql: `SELECT {'reported': {'seen': version}} AS state FROM '$aws/things/${thingName}/shadow/update/accepted'`,
+    actions: [republish(`$$aws/things/${thingName}/shadow/update`)],
+  });
+  for (const last of [17, 34]) {
+    await updateShadow(thingName, { state: { desired: { last } } });
+    await eventually(async () => has(await getShadow(thingName), { version: last }));
+  }
 });
 
 scenario("rules: presence events are messages like others", async (t) => {

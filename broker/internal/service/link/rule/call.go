@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -89,6 +90,8 @@ func (t *target) call(ctx context.Context, k *task) {
 	var id string
 	if k.action.Webhook != nil {
 		id = "msg_" + rand.Text()
+	} else {
+		ctx = document.WithTrail(ctx, k.appendHop(nil))
 	}
 	for pause := (end.Backoff{Longest: object.DefaultLinkRetry}); ctx.Err() == nil; {
 		err := t.attempt(ctx, k, id)
@@ -110,7 +113,7 @@ func (t *target) call(ctx context.Context, k *task) {
 func (t *target) attempt(ctx context.Context, k *task, id string) error {
 	switch {
 	case k.service != nil:
-		return k.service(ctx, &dialect.Request{Access: t.Access, Payload: k.Payload, Respond: func(string, []byte) {}, Trail: k.appendHop(nil)})
+		return k.service(ctx, &dialect.Request{Access: t.Access, Payload: k.Payload, Respond: func(string, []byte) {}})
 	case k.action.Webhook != nil:
 		return t.callers[k.action.Index].Post(ctx, id, k.Lines, k.Payload)
 	case k.action.History != nil:
