@@ -3,9 +3,7 @@ package management
 import (
 	"context"
 	"encoding/json"
-	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -60,13 +58,13 @@ func (cl *Cluster) traceHere(r *traceRequest) tracePage {
 	return p
 }
 
-func parseTraceCursor(text string) (map[string]uint64, error) {
-	values, err := url.ParseQuery(text)
-	from := make(map[string]uint64)
-	for node := range values {
-		if err == nil {
-			from[node], err = strconv.ParseUint(values.Get(node), 10, 64)
-		}
+// parseTraceCursor reads a cursor, which is traceRequest.From as JSON.
+func parseTraceCursor(text string) (from map[string]uint64, err error) {
+	if text != "" {
+		err = json.Unmarshal([]byte(text), &from)
+	}
+	if from == nil {
+		from = make(map[string]uint64)
 	}
 	return from, err
 }
@@ -95,11 +93,8 @@ func mergeTracePages(pages []tracePage, from map[string]uint64) client.TracePage
 		}
 	}
 	slices.SortStableFunc(out.Records, byTime)
-	next := make(url.Values)
-	for node, n := range from {
-		next.Set(node, strconv.FormatUint(n, 10))
-	}
-	out.Next = next.Encode()
+	next, _ := json.Marshal(from) // it is plain data
+	out.Next = string(next)
 	return out
 }
 

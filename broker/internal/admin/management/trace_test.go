@@ -24,7 +24,7 @@ func TestPagesOfATraceAreMergedUpToTheFirstCut(t *testing.T) {
 	for _, r := range out.Records {
 		got += fmt.Sprint(r.Node, r.Time.Unix(), " ")
 	}
-	if got != "a1 b2 c3 a4 b5 " || out.Next != "a=7&b=2&c=1&d=8" || !out.More || out.Lost != 3 {
+	if got != "a1 b2 c3 a4 b5 " || out.Next != `{"a":7,"b":2,"c":1,"d":8}` || !out.More || out.Lost != 3 {
 		t.Errorf("got the records %s, the cursor %s, more %t and %d lost", got, out.Next, out.More, out.Lost)
 	}
 }
