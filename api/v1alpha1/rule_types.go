@@ -78,7 +78,7 @@ type RuleSpec struct {
 	// +kubebuilder:validation:Maximum=255
 	// +optional
 	MaxHops int32 `json:"maxHops,omitempty"`
-	// Concurrency is how many requests to web services and writes of documents run at once; unset, 8.
+	// Concurrency is how many requests to web services and writes of documents or points run at once; unset, 8.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=64
 	// +optional
@@ -94,7 +94,7 @@ type RuleSpec struct {
 }
 
 // RuleAction is one thing to do with a result. Its texts are templates with placeholders such as ${topic}.
-// +kubebuilder:validation:XValidation:rule="[has(self.republish), has(self.queue), has(self.document), has(self.webhook)].exists_one(x, x)",message="an action needs exactly one of republish, queue, document and webhook"
+// +kubebuilder:validation:XValidation:rule="[has(self.republish), has(self.queue), has(self.document), has(self.history), has(self.webhook)].exists_one(x, x)",message="an action needs exactly one of republish, queue, document, history and webhook"
 type RuleAction struct {
 	// Name stands for the action in counts and errors; unset, the name of its field.
 	// +kubebuilder:validation:MaxLength=255
@@ -109,6 +109,9 @@ type RuleAction struct {
 	// Document merges an object into the document of a device.
 	// +optional
 	Document *RuleDocument `json:"document,omitempty"`
+	// History appends a point to a series.
+	// +optional
+	History *RuleHistory `json:"history,omitempty"`
 	// Webhook sends a request to a web service.
 	// +optional
 	Webhook *RuleWebhook `json:"webhook,omitempty"`
@@ -172,9 +175,9 @@ type RuleProperties struct {
 	// PayloadFormat marks the payload as text if it gives 1 or UTF8_DATA.
 	// +optional
 	PayloadFormat string `json:"payloadFormat,omitempty"`
-	// ExpirySeconds is a text that gives a whole number.
+	// Expiry is a text that gives a whole number of seconds.
 	// +optional
-	ExpirySeconds string `json:"expirySeconds,omitempty"`
+	Expiry string `json:"expiry,omitempty"`
 	// Headers are the user properties of MQTT 5, and the headers of AMQP.
 	// +kubebuilder:validation:MaxProperties=32
 	// +optional
@@ -192,6 +195,16 @@ type RuleDocument struct {
 	// Patch is the object; unset, the statement's result.
 	// +optional
 	Patch string `json:"patch,omitempty"`
+}
+
+// RuleHistory appends a point to a series of the history, with the time at which the broker has received the message.
+type RuleHistory struct {
+	// Key names the series, which is created if necessary.
+	// +kubebuilder:validation:MinLength=1
+	Key string `json:"key"`
+	// Value of the point; unset, the statement's result.
+	// +optional
+	Value string `json:"value,omitempty"`
 }
 
 // RuleWebhook sends a request to a web service. Without a body it sends the statement's result.
@@ -218,8 +231,8 @@ type RuleWebhook struct {
 	LinkWebhook `json:",inline"`
 }
 
-// Rule selects and reshapes messages with a statement in SQL, and sends the results to topics, queues, the documents of devices and
-// web services.
+// Rule selects and reshapes messages with a statement in SQL, and sends the results to topics, queues, the documents of devices, the
+// history and web services.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=rul,categories=turnstone

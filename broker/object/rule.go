@@ -114,8 +114,8 @@ type RuleProperties struct {
 	CorrelationBase64 string `json:"correlationBase64,omitempty"`
 	// PayloadFormat marks a payload as text if it gives 1 or UTF8_DATA.
 	PayloadFormat string `json:"payloadFormat,omitempty"`
-	// ExpirySeconds must give a whole number.
-	ExpirySeconds string `json:"expirySeconds,omitempty"`
+	// Expiry must give a whole number of seconds.
+	Expiry string `json:"expiry,omitempty"`
 	// Headers are the user properties of MQTT 5, and the headers of AMQP.
 	Headers map[string]string `json:"headers,omitempty"`
 }

@@ -384,7 +384,8 @@ spec:
         - urn:alm:descriptor:io.kubernetes.conditions
       version: v1alpha1
     - description: Rule selects and reshapes messages with a statement in SQL, and
-        sends the results to topics, queues, the documents of devices and web services.
+        sends the results to topics, queues, the documents of devices, the history
+        and web services.
       displayName: Rule
       kind: Rule
       name: rules.messaging.turnstone.dev

@@ -62,7 +62,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Rule selects and reshapes messages with a statement in SQL, and sends the results to topics, queues, the documents of devices and web services.
+        description: Rule selects and reshapes messages with a statement in SQL, and sends the results to topics, queues, the documents of devices, the history and web services.
         properties:
           apiVersion:
             description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'
@@ -96,6 +96,19 @@ spec:
                       required:
                       - device
                       type: object
+                    history:
+                      description: History appends a point to a series.
+                      properties:
+                        key:
+                          description: Key names the series, which is created if necessary.
+                          minLength: 1
+                          type: string
+                        value:
+                          description: Value of the point; unset, the statement's result.
+                          type: string
+                      required:
+                      - key
+                      type: object
                     name:
                       description: Name stands for the action in counts and errors; unset, the name of its field.
                       maxLength: 255
@@ -123,8 +136,8 @@ spec:
                             correlationData:
                               description: CorrelationData ties a response to its request.
                               type: string
-                            expirySeconds:
-                              description: ExpirySeconds is a text that gives a whole number.
+                            expiry:
+                              description: Expiry is a text that gives a whole number of seconds.
                               type: string
                             headers:
                               additionalProperties:
@@ -166,8 +179,8 @@ spec:
                             correlationData:
                               description: CorrelationData ties a response to its request.
                               type: string
-                            expirySeconds:
-                              description: ExpirySeconds is a text that gives a whole number.
+                            expiry:
+                              description: Expiry is a text that gives a whole number of seconds.
                               type: string
                             headers:
                               additionalProperties:
@@ -343,8 +356,8 @@ spec:
                         rule: '!has(self.batchSize)'
                   type: object
                   x-kubernetes-validations:
-                  - message: an action needs exactly one of republish, queue, document and webhook
-                    rule: '[has(self.republish), has(self.queue), has(self.document), has(self.webhook)].exists_one(x, x)'
+                  - message: an action needs exactly one of republish, queue, document, history and webhook
+                    rule: '[has(self.republish), has(self.queue), has(self.document), has(self.history), has(self.webhook)].exists_one(x, x)'
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
@@ -387,7 +400,7 @@ spec:
                 - message: 'brokerRef.namespace is that of a MessageBroker and goes with name: a connectionSecret is always in the object''s own namespace'
                   rule: '!has(self.__namespace__) || has(self.name)'
               concurrency:
-                description: Concurrency is how many requests to web services and writes of documents run at once; unset, 8.
+                description: Concurrency is how many requests to web services and writes of documents or points run at once; unset, 8.
                 format: int32
                 maximum: 64
                 minimum: 0
@@ -432,6 +445,19 @@ spec:
                     required:
                     - device
                     type: object
+                  history:
+                    description: History appends a point to a series.
+                    properties:
+                      key:
+                        description: Key names the series, which is created if necessary.
+                        minLength: 1
+                        type: string
+                      value:
+                        description: Value of the point; unset, the statement's result.
+                        type: string
+                    required:
+                    - key
+                    type: object
                   name:
                     description: Name stands for the action in counts and errors; unset, the name of its field.
                     maxLength: 255
@@ -459,8 +485,8 @@ spec:
                           correlationData:
                             description: CorrelationData ties a response to its request.
                             type: string
-                          expirySeconds:
-                            description: ExpirySeconds is a text that gives a whole number.
+                          expiry:
+                            description: Expiry is a text that gives a whole number of seconds.
                             type: string
                           headers:
                             additionalProperties:
@@ -502,8 +528,8 @@ spec:
                           correlationData:
                             description: CorrelationData ties a response to its request.
                             type: string
-                          expirySeconds:
-                            description: ExpirySeconds is a text that gives a whole number.
+                          expiry:
+                            description: Expiry is a text that gives a whole number of seconds.
                             type: string
                           headers:
                             additionalProperties:
@@ -682,8 +708,8 @@ spec:
                       rule: '!has(self.batchSize)'
                 type: object
                 x-kubernetes-validations:
-                - message: an action needs exactly one of republish, queue, document and webhook
-                  rule: '[has(self.republish), has(self.queue), has(self.document), has(self.webhook)].exists_one(x, x)'
+                - message: an action needs exactly one of republish, queue, document, history and webhook
+                  rule: '[has(self.republish), has(self.queue), has(self.document), has(self.history), has(self.webhook)].exists_one(x, x)'
               grammar:
                 description: Grammar is message for the SQL of EMQX, or payload for the SQL of AWS IoT; unset, message.
                 enum:

@@ -1290,12 +1290,12 @@ spec:
                       description: Account in ARNs; unset, 000000000000.
                       type: string
                     dialect:
-                      description: Dialect aws-iot serves the SDKs of AWS IoT Core, and watson-iot those of the Watson IoT Platform; unset, Turnstone's own. With emqx, the admin port serves the API of EMQX 5 for the virtual host.
+                      description: 'Dialect is the system whose clients the fleet serves: AWS IoT Core, the Watson IoT Platform, Adafruit IO or EMQX 5; unset, Turnstone''s own. The API of EMQX is at the admin port.'
                       enum:
                       - aws-iot
-                      - emqx
                       - watson-iot
                       - adafruit-io
+                      - emqx
                       type: string
                     endpoint:
                       description: Endpoint that clients are told; unset, the address that they used.

@@ -39,7 +39,7 @@ func republishOf(text []byte, sql string) (*object.RuleRepublish, error) {
 	}
 	p := &in.Properties
 	out := &object.RuleRepublish{Topic: in.Topic, Payload: in.Payload, Properties: object.RuleProperties{
-		Keep: in.UserProperties == sameUserProperties, PayloadFormat: p.Format, ExpirySeconds: p.Expiry, ContentType: p.ContentType,
+		Keep: in.UserProperties == sameUserProperties, PayloadFormat: p.Format, Expiry: p.Expiry, ContentType: p.ContentType,
 		ResponseTopic: p.Response, CorrelationData: p.Correlation,
 	}}
 	switch qos := fmt.Sprint(in.QoS); qos {
@@ -69,7 +69,7 @@ func republishOf(text []byte, sql string) (*object.RuleRepublish, error) {
 func showRepublish(a *object.RuleRepublish) republishArgs {
 	out := republishArgs{Topic: a.Topic, Payload: a.Payload, QoS: sameQoS, Retain: a.Retain}
 	p, own := &out.Properties, &a.Properties
-	p.Format, p.Expiry, p.ContentType, p.Response, p.Correlation = own.PayloadFormat, own.ExpirySeconds, own.ContentType, own.ResponseTopic, own.CorrelationData
+	p.Format, p.Expiry, p.ContentType, p.Response, p.Correlation = own.PayloadFormat, own.Expiry, own.ContentType, own.ResponseTopic, own.CorrelationData
 	if a.QoS != nil {
 		out.QoS = *a.QoS
 	}

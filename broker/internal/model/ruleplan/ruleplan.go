@@ -189,7 +189,7 @@ func (a *Action) compileProperties(c *compiler, p *object.RuleProperties) {
 	add(packet.CorrelationData, "correlationData", "", p.CorrelationData, template.Text)
 	add(packet.CorrelationData, "correlationBase64", "", p.CorrelationBase64, template.Text)
 	add(packet.PayloadFormat, "payloadFormat", "", p.PayloadFormat, template.Text)
-	add(packet.MessageExpiry, "expirySeconds", "", p.ExpirySeconds, template.Text)
+	add(packet.MessageExpiry, "expiry", "", p.Expiry, template.Text)
 	for _, name := range slices.Sorted(maps.Keys(p.Headers)) {
 		if c.err == nil && !isPropertyText([]byte(name)) {
 			c.err = fmt.Errorf("properties.headers: the name %q must be UTF-8 without NUL", name)

@@ -163,7 +163,7 @@ func (r *Runner) fillProperties(a *Action, out *Output) error {
 		case p.id == packet.MessageExpiry:
 			seconds, err := strconv.ParseUint(string(r.line), 10, 32)
 			if err != nil {
-				return fmt.Errorf("expirySeconds gives %.40q, which is no whole number up to %d", r.line, uint32(math.MaxUint32))
+				return fmt.Errorf("expiry gives %.40q, which is no whole number of seconds up to %d", r.line, uint32(math.MaxUint32))
 			}
 			out.ExpirySeconds = uint32(seconds)
 		case p.id == packet.PayloadFormat:
