@@ -225,7 +225,7 @@ step_awsiot() { ## the SDKs of AWS IoT Core on one node and on three, and the AW
 }
 step_dialects() { ## the clients of the other dialects for devices, on one node and on three
   dialect_clients
-  in_test ./conformance/watsoniot
+  in_test -p 2 ./conformance/{watsoniot,adafruitio,emqx}
 }
 step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
   in_test ./health
