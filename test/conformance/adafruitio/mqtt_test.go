@@ -199,7 +199,7 @@ func rules(s *site) {
 		rule("will", `SELECT payload FROM "~/status"`, "~/feeds/status", "${payload}"),
 		rule("loop", `SELECT payload.value AS v FROM "~/feeds/loop"`, "~/f/loop", "${v}+"))
 	conn := process.Must(amqp.Dial("amqp://" + root + ":" + key + "@" + s.address("amqp")))
-	defer conn.Close()
+	defer conn.Close() //nolint:errcheck // the test has all deliveries
 	deliveries := process.Must(process.Must(conn.Channel()).Consume("values", "", true, false, false, false, nil))
 	expect := func(feed, value string) {
 		s.Helper()
