@@ -63,6 +63,9 @@ func (f unitField) with(value any) *unstructured.Unstructured {
 	if spec == "" {
 		spec = "{brokerRef: {name: b}}"
 	}
+	if slices.Contains(f.path, "errorAction") {
+		spec = "{brokerRef: {name: b}, user: u, sql: s, errorAction: {webhook: {url: 'https://example.com'}}}"
+	}
 	o := object(f.kind, "units", spec)
 	Expect(unstructured.SetNestedField(o.Object, value, f.path...)).To(Succeed())
 	return o
