@@ -173,6 +173,7 @@ scenario("registry: every operation survives a request with nothing but its path
     } while (label);
     if (!error) continue;
     const others = error.message.split(/\W/).filter((word) => word !== operation && operations.includes(word));
-    is({ operation, status: error.$metadata?.httpStatusCode, others }, { operation, status: (status) => status === 400 || status === 404, others: [] });
+    const missing = operation.endsWith("TopicRule") ? 401 : 404; // these operations have no exception for a missing resource
+    is({ operation, status: error.$metadata?.httpStatusCode, others }, { operation, status: (status) => status === 400 || status === missing, others: [] });
   }
 });
