@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -54,6 +55,9 @@ func storedSize(o *object.Object) int64 {
 		size += object.MaxTraceBytes
 	case object.KindRule:
 		size += ruleBytes + compiledFactor*int64(len(o.Spec))
+		if plan, err := ruleplan.Compile(o.Name, new(catalog.Stored[object.RuleSpec](o))); err == nil { // the catalogue refuses any other
+			size += int64(plan.PatternBytes)
+		}
 	case object.KindRole:
 		s := catalog.Stored[object.RoleSpec](o)
 		expressions = []string{s.Configure, s.Write, s.Read}

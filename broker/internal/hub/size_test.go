@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -53,6 +54,20 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 	}
 	if left := b.objectMemory(); left != 0 {
 		t.Errorf("%d bytes are left", left)
+	}
+}
+
+func TestTheRegularExpressionsOfARuleAreCounted(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	s := &object.RuleSpec{User: "u", SQL: "SELECT " + strings.Repeat("regex_match(topic, 'a{1000}b{1000}') AS x, ", 30) + `qos FROM "t"`}
+	heap := liveHeap()
+	plan, err := ruleplan.Compile("r", s)
+	if heap = liveHeap() - heap; err != nil {
+		t.Fatal(err)
+	}
+	b.outcomes(object.Created, wish(object.KindRule, "/", "r", fmt.Sprintf(`{"user": "u", "sql": %q}`, plan.Spec.SQL)))
+	if counted := b.objectMemory(); counted < heap*2/3 || counted > 4*heap {
+		t.Errorf("the rule holds %d bytes, and counts as %d", heap, counted)
 	}
 }
 

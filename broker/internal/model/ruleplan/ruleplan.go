@@ -25,6 +25,8 @@ type Plan struct {
 	// Actions are those of the spec, and ErrorAction is nil for none.
 	Actions     []*Action
 	ErrorAction *Action
+	// PatternBytes estimates the memory of its regular expressions, which the length of their texts does not bound.
+	PatternBytes int
 }
 
 // An Action has the templates of one action. Each is nil where the spec has none.
@@ -63,9 +65,10 @@ func Compile(name string, s *object.RuleSpec) (_ *Plan, err error) {
 	if err := p.checkSources(); err != nil {
 		return nil, err
 	}
+	templates := p.Statement.NewTemplateParser()
 	for i, spec := range s.AllActions() {
 		a := &Action{RuleAction: spec, Index: i}
-		if err := a.compile(p.Statement); err != nil {
+		if err := a.compile(templates); err != nil {
 			return nil, fmt.Errorf("%s.%w", s.FieldOf(i), err)
 		}
 		if spec == s.ErrorAction {
@@ -74,6 +77,7 @@ func Compile(name string, s *object.RuleSpec) (_ *Plan, err error) {
 			p.Actions = append(p.Actions, a)
 		}
 	}
+	p.PatternBytes = templates.PatternBytes()
 	return p, nil
 }
 
@@ -138,7 +142,7 @@ func (p *Plan) Intake(name string) (_ Intake, seen string) {
 
 // A compiler parses the templates of an action, and keeps the first error. That begins with the name of a field.
 type compiler struct {
-	statement *rulesql.Statement
+	templates *rulesql.TemplateParser
 	err       error
 }
 
@@ -146,15 +150,15 @@ func (c *compiler) parse(field, text string, syntax template.Syntax) *template.T
 	if text == "" || c.err != nil {
 		return nil
 	}
-	t, err := c.statement.ParseTemplate(text, syntax, nil)
+	t, err := c.templates.Parse(text, syntax, nil)
 	if err != nil {
 		c.err = fmt.Errorf("%s: %w", field, err)
 	}
 	return t
 }
 
-func (a *Action) compile(s *rulesql.Statement) error {
-	c := &compiler{statement: s}
+func (a *Action) compile(templates *rulesql.TemplateParser) error {
+	c := &compiler{templates: templates}
 	switch r, q, d := a.Republish, a.Queue, a.Document; {
 	case r != nil:
 		a.target, a.payload = c.parse("topic", r.Topic, template.Topic), c.parse("payload", r.Payload, template.SyntaxOf(r.Payload))
@@ -169,7 +173,7 @@ func (a *Action) compile(s *rulesql.Statement) error {
 		a.target, a.payload = c.parse("key", a.History.Key, template.Text), c.parse("value", a.History.Value, template.SyntaxOf(a.History.Value))
 	default:
 		var err error
-		if a.Request, err = template.ParseWebhook(a.Webhook.End(), s.ParseTemplate); err != nil {
+		if a.Request, err = template.ParseWebhook(a.Webhook.End(), templates.Parse); err != nil {
 			return object.AsWebhookError(err)
 		}
 		a.payload = a.Request.Body

@@ -43,11 +43,12 @@ type Runner struct {
 	evaluator rulesql.Evaluator
 	plan      *Plan
 	in        *rulesql.Input
-	made      []byte // the bytes of all outputs
-	begin     int    // of the present message's outputs in made
-	content   []byte // the payload of actions without a template; nil until one needs it
-	line      []byte // scratch
-	target    string // the last one; most outputs have the same
+	values    *template.Input // for the templates of the present action, which share its budget
+	made      []byte          // the bytes of all outputs
+	begin     int             // of the present message's outputs in made
+	content   []byte          // the payload of actions without a template; nil until one needs it
+	line      []byte          // scratch
+	target    string          // the last one; most outputs have the same
 }
 
 // Run runs a plan's statement on a message, which must not change until the last Fill for it.
@@ -83,10 +84,10 @@ func (r *Runner) Reset(keptBytes int) {
 
 // Fill sets the output of an action for the message of the last Run.
 func (r *Runner) Fill(a *Action, out *Output) (err error) {
-	*out = Output{}
+	*out, r.values = Output{}, r.evaluator.Template()
 	if a.payload == nil {
 		out.Payload = r.Result()
-	} else if longer, err := a.payload.Append(r.made, r.evaluator.Template(), maxOutputBytes); err == nil {
+	} else if longer, err := a.payload.Append(r.made, r.values, r.room()); err == nil {
 		out.Payload = r.keep(longer)
 	} else {
 		return fmt.Errorf("cannot fill the payload: %w", err)
@@ -96,15 +97,18 @@ func (r *Runner) Fill(a *Action, out *Output) (err error) {
 	} else if err = r.fillTarget(a, out); err == nil && (a.keepsProperties || a.properties != nil) {
 		err = r.fillProperties(a, out)
 	}
-	if err == nil && len(r.made)-r.begin > maxOutputBytes {
+	if err == nil && r.room() < 0 {
 		err = errTooMuchOutput
 	}
 	return err
 }
 
+// room returns how many more bytes the actions may make of the present message.
+func (r *Runner) room() int { return maxOutputBytes - (len(r.made) - r.begin) }
+
 // fillLine sets line.
 func (r *Runner) fillLine(what string, t *template.Template) (err error) {
-	if r.line, err = t.Append(r.line[:0], r.evaluator.Template(), maxLineBytes); err != nil {
+	if r.line, err = t.Append(r.line[:0], r.values, maxLineBytes); err != nil {
 		return fmt.Errorf("cannot fill the %s: %w", what, err)
 	}
 	return nil
@@ -149,17 +153,18 @@ func (r *Runner) fillRequest(w *template.Webhook, out *Output) error {
 	return nil
 }
 
-// fillProperties leaves out a property whose value is empty.
+// fillProperties leaves out a property whose value is empty or missing. As in EMQX, a user property keeps the text for a missing value.
 func (r *Runner) fillProperties(a *Action, out *Output) error {
 	all := packet.Properties(r.made)
 	if a.keepsProperties && r.in.Properties != nil {
-		all = append(all, r.in.Properties().Keep(a.keeps)...)
+		original := r.in.Properties()
+		all, out.ExpirySeconds = append(all, original.Keep(a.keeps)...), original.Number(packet.MessageExpiry, 0)
 	}
 	for _, p := range a.properties {
 		switch err := r.fillLine("properties", p.value); {
 		case err != nil:
 			return err
-		case len(r.line) == 0:
+		case len(r.line) == 0, p.id != packet.UserProperty && string(r.line) == rulesql.Undefined:
 		case p.id == packet.MessageExpiry:
 			seconds, err := strconv.ParseUint(string(r.line), 10, 32)
 			if err != nil {
@@ -188,9 +193,11 @@ func (r *Runner) fillProperties(a *Action, out *Output) error {
 	return nil
 }
 
-// keeps reports whether a property of the original message stays. Its payload's format does not hold for the new payload.
+// keeps reports whether a property of the original message stays. Its payload's format does not hold for the new payload, and its expiry
+// has a field of its own in the output.
 func (a *Action) keeps(id packet.PropertyID, v packet.Value) bool {
-	return id != packet.PayloadFormat && !slices.ContainsFunc(a.properties, func(p property) bool { return p.id == id && p.name == string(v.Name) })
+	return id != packet.PayloadFormat && id != packet.MessageExpiry &&
+		!slices.ContainsFunc(a.properties, func(p property) bool { return p.id == id && p.name == string(v.Name) })
 }
 
 // isPropertyText reports whether a text is a string of MQTT.

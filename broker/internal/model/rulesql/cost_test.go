@@ -40,7 +40,7 @@ func eachPlainRule(t testing.TB, visit func(name string, handle func())) {
 		for form, payload := range map[string]string{"compact": reading256, "spaced": strings.NewReplacer(`":`, `": `, `,`, `, `).Replace(reading256)} {
 			s, in := mustParse(t, rule.sql, rule.grammar), sampleInput()
 			in.Payload = []byte(payload)
-			topic, err := s.ParseTemplate(rule.topic, template.Topic, nil)
+			topic, err := s.NewTemplateParser().Parse(rule.topic, template.Topic, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

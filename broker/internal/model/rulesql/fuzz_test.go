@@ -95,7 +95,7 @@ func FuzzStatement(f *testing.F) {
 			if out := e.Result(); selected && (g == Message || len(out) > 0 && !s.query.isStar()) && !(json.Valid(out) && utf8.Valid(out)) {
 				t.Fatalf("the result is %q", out)
 			}
-			if filler, err := s.ParseTemplate(`[${`+placeholder+`},"${`+placeholder+`}"]`, template.JSON, nil); err == nil {
+			if filler, err := s.NewTemplateParser().Parse(`[${`+placeholder+`},"${`+placeholder+`}"]`, template.JSON, nil); err == nil {
 				if out, err := filler.Append(nil, e.Template(), 1<<20); err == nil && !json.Valid(out) {
 					t.Fatalf("the template gives %q", out)
 				}

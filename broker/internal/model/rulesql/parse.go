@@ -51,6 +51,7 @@ func Parse(text string, g Grammar) (*Statement, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
+	s.patternWork = p.patternWork
 	return s, nil
 }
 

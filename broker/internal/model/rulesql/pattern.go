@@ -14,8 +14,12 @@ type pattern struct {
 	byteWork int
 }
 
-// instructionWork is the price of compiling one instruction.
-const instructionWork = 256
+const (
+	// instructionWork is the price of compiling one instruction.
+	instructionWork = 256
+	// workPerPatternByte converts the price of compiling a regular expression to its memory.
+	workPerPatternByte = 4
+)
 
 // parseWork returns the price of parsing a regular expression. Classes of Unicode are long, and ranges without regard to case are
 // expanded character by character.

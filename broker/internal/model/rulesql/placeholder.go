@@ -10,12 +10,27 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
 )
 
-// ParseTemplate parses a template for the statement's actions, whose input comes from Evaluator.Template. Its placeholders are paths into
-// the result in the Message grammar, and expressions over the message in the Payload grammar.
-func (s *Statement) ParseTemplate(text string, syntax template.Syntax, secrets map[string]string) (*template.Template, error) {
-	p := &parser{lexer: lexer{grammar: s.grammar}}
+// A TemplateParser parses the templates of a statement's actions. Their regular expressions and the statement's share one budget.
+type TemplateParser struct {
+	grammar     Grammar
+	patternWork int
+}
+
+// NewTemplateParser returns a parser for all templates of one rule.
+func (s *Statement) NewTemplateParser() *TemplateParser {
+	return &TemplateParser{s.grammar, s.patternWork}
+}
+
+// PatternBytes estimates the memory of the regular expressions in the statement and in the templates so far.
+func (t *TemplateParser) PatternBytes() int { return t.patternWork / workPerPatternByte }
+
+// Parse parses a template, whose input comes from Evaluator.Template. Its placeholders are paths into the result in the Message grammar,
+// and expressions over the message in the Payload grammar.
+func (t *TemplateParser) Parse(text string, syntax template.Syntax, secrets map[string]string) (*template.Template, error) {
+	p := &parser{lexer: lexer{grammar: t.grammar}, patternWork: t.patternWork}
+	defer func() { t.patternWork = p.patternWork }()
 	parse := p.expressionPlaceholder
-	if s.grammar == Message {
+	if t.grammar == Message {
 		parse = p.resultPlaceholder
 	}
 	return template.ParseWith(text, syntax, secrets, func(placeholder string) (template.Field, error) {

@@ -75,6 +75,8 @@ type Statement struct {
 	query   *query
 	topics  []string
 	events  []object.EventKind
+
+	patternWork int // what compiling its regular expressions has cost
 }
 
 // Topics returns the MQTT filters of FROM. The caller must not change them.

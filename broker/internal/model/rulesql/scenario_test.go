@@ -120,7 +120,7 @@ func (s *scenario) run(text string) string {
 }
 
 func (s *scenario) fill(text string, syntax template.Syntax) string {
-	t, err := s.statement.ParseTemplate(text, syntax, map[string]string{"key": "s3cret"})
+	t, err := s.statement.NewTemplateParser().Parse(text, syntax, map[string]string{"key": "s3cret"})
 	if err != nil {
 		return "refused: " + err.Error()
 	}

@@ -122,7 +122,10 @@ func (e *Evaluator) json(v value) []byte {
 	return e.close(e.appendJSON(e.open(), v))
 }
 
-var undefinedText = []byte("undefined")
+// Undefined is the text of a missing value in the Message grammar.
+const Undefined = "undefined"
+
+var undefinedText = []byte(Undefined)
 
 // strDecimals is how many decimals a float keeps when the Message grammar makes a string of it.
 const strDecimals = 10

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
@@ -129,3 +130,12 @@ func (a *toMQTT) value(name string, v frame.Value) {
 
 // isText reports whether bytes are a string of MQTT. [MQTT-1.5.3-1], [MQTT-1.5.3-2]
 func isText(b []byte) bool { return len(b) <= maxText && utf8.Valid(b) && bytes.IndexByte(b, 0) < 0 }
+
+// AppendExpiry appends the seconds until a message expires, if it does. They are rounded up: a message that is still delivered has at least one.
+func AppendExpiry(p packet.Properties, m *message.Message) packet.Properties {
+	if m.Expiry == 0 {
+		return p
+	}
+	left := max(m.Expiry-time.Now().UnixMilli(), 1)
+	return p.AppendNumber(packet.MessageExpiry, uint32((left+999)/1000))
+}

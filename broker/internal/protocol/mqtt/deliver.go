@@ -3,7 +3,6 @@ package mqtt
 import (
 	"encoding/binary"
 	"sync"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -175,9 +174,7 @@ func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint
 	if alias != 0 {
 		p = p.AppendNumber(packet.TopicAlias, uint32(alias))
 	}
-	if m.Expiry != 0 { // [MQTT5-3.3.2-6]
-		p = p.AppendNumber(packet.MessageExpiry, secondsLeft(m.Expiry))
-	}
+	p = mapping.AppendExpiry(p, m) // [MQTT5-3.3.2-6]
 	if o.selection != nil {
 		s := o.selection.find(o.keyOf(m, shared))
 		p = append(p, s.ids...)                          // [MQTT5-3.3.4-3], [MQTT5-3.3.4-4], [MQTT5-3.3.4-5]
@@ -190,13 +187,6 @@ func (o *outgoing) appendExtendedHead(dst []byte, f packet.PublishFlags, id uint
 		o.extended.scratch = p
 	}
 	return packet.AppendPublishHead(dst, o.conn.version, f, topic, id, p, payloadSize)
-}
-
-// secondsLeft returns the seconds until a time in milliseconds since 1970, rounded up: a message that is still delivered
-// has at least one.
-func secondsLeft(expiry int64) uint32 {
-	left := max(expiry-time.Now().UnixMilli(), 1)
-	return uint32((left + 999) / 1000)
 }
 
 // appendAck writes PUBACK, PUBREC, PUBREL or PUBCOMP without properties. Only those of version 5 have a reason.
