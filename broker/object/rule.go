@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 )
 
 // A RuleSpec selects and reshapes messages with a statement in SQL, and acts on each result. A message leaves the rule's queue only when
@@ -250,6 +251,8 @@ func (a *RuleAction) check(source string) error {
 		return r.Properties.check()
 	case q != nil && (q.Name == "" || q.Name == source):
 		return errors.New("name is required, and must not be the queue that the rule consumes")
+	case q != nil && strings.HasPrefix(q.Name, RuleQueuePrefix):
+		return errors.New("name must not be the queue of a rule: republish to a topic that the rule takes")
 	case q != nil:
 		return cmp.Or(short("name", q.Name), q.Properties.check())
 	case w != nil && w.End().Speaks() != LinkHTTP:

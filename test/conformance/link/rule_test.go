@@ -51,7 +51,7 @@ func TestRules(t *testing.T) {
 	for name, test := range map[string]func(*broker){
 		"select and republish": ruleRepublishes, "errors": ruleReportsErrors, "webhook": ruleCallsWebhook, "queues": ruleJoinsQueues,
 		"events": ruleReadsEvents, "hops": ruleCountsHops, "disable": ruleIsDisabled, "overflow": ruleDropsOldest, "rights": ruleKeepsToItsRights,
-		"document": ruleWritesDocument, "history": ruleKeepsHistory, "refusals": rulesAreRefused, "sample": ruleIsTried,
+		"document": ruleWritesDocument, "history": ruleKeepsHistory, "refusals": rulesAreRefused, "sample": ruleIsTried, "forged topic": ruleTakesOnlyTopics,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -232,6 +232,18 @@ func ruleKeepsToItsRights(b *broker) {
 	b.awaitRule("writes", "is disabled", func(r client.Rule) bool { return r.State == client.RuleDisabled })
 }
 
+// The default exchange checks no topic, and a header can send its messages to a queue other than the one in their key.
+func ruleTakesOnlyTopics(b *broker) {
+	seen := b.device().subscribe("opened")
+	b.rule("door", `SELECT payload FROM "door/+"`, `"actions": [{"republish": {"topic": "opened", "payload": "${payload}"}}]`)
+	forged := amqp.Publishing{Headers: amqp.Table{"CC": []any{"rule:door"}}, Body: []byte("forged")}
+	if !process.Must(b.channel().PublishWithDeferredConfirm("", "door.front", false, false, forged)).Wait() {
+		b.Fatal("the message was refused")
+	}
+	b.publish("amq.topic", "door.front", 0, 1)
+	seen("opened=0")
+}
+
 func ruleWritesDocument(b *broker) {
 	b.rule("state", `SELECT t FROM 'state/+'`, `"grammar": "payload", "actions": [{"document": {"device": "${topic(2)}", "patch": "{\"reported\": {\"t\": ${t}}}"}}]`)
 	d := b.device()
@@ -272,6 +284,7 @@ func rulesAreRefused(b *broker) {
 		`"sql": "SELECT a,\n  jq('.', payload) FROM \"t\""`:          "sql: line 2, column 3",
 		`"sql": "SELECT a FROM \"t\"", "actions": [{"history": {}}]`: "actions[0].history.key is required",
 		`"sql": "SELECT a"`: "add FROM",
+		`"sql": "SELECT a FROM \"t\"", "actions": [{"queue": {"name": "rule:other"}}]`:                                 "republish to a topic",
 		`"sql": "SELECT a FROM \"t\"", "grammar": "aws"`:                                                               "write message for",
 		`"sql": "SELECT a FROM \"t\"", "actions": [{"kafka": {}}]`:                                                     "kafka",
 		`"sql": "SELECT a FROM \"t\"", "actions": [{}]`:                                                                "exactly one",

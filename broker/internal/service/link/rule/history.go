@@ -27,7 +27,7 @@ func (t *target) appendPoints(ctx context.Context, tasks []*task) error {
 	}
 	points := make([]history.Point, len(tasks))
 	for i, k := range tasks {
-		points[i].Millis, points[i].Value = k.message.Sender().Time, string(k.Payload)
+		points[i].Millis, points[i].Value = t.senderOf(k.message).Time, string(k.Payload)
 	}
 	_, err := t.Fleets.Of(t.client.Host()).History.Append(ctx, history.Append{Key: tasks[0].Target, Points: points})
 	return err

@@ -85,7 +85,7 @@ type round struct {
 
 var rounds = sync.Pool{New: func() any {
 	r := new(round)
-	r.input.Properties = func() packet.Properties { return mapping.AppendMQTT(nil, r.current) }
+	r.input.Properties = func() packet.Properties { return mapping.AppendMQTT(mapping.AppendExpiry(nil, r.current), r.current) }
 	return r
 }}
 
@@ -193,7 +193,7 @@ func (r *round) begin(k *task, err error) {
 func (t *target) run(r *round, m *message.Message, now time.Time) (selected bool, err error) {
 	in := &r.input
 	if r.current == nil || m.Publisher != r.current.Publisher {
-		s := m.Sender()
+		s := t.senderOf(m)
 		in.ClientID, in.User, in.Address, in.Credential, in.Received = s.ClientID, s.User, s.Address, s.Credential, s.Time
 		in.Now, in.Node, in.Rule, in.Account = now.UnixMilli(), t.Hub.Node().NodeName(), t.Plan.Name, t.account
 		if s.Time == 0 {

@@ -84,7 +84,19 @@ func (e *End) concurrency() int {
 
 // Takes reports whether a message is for the rule. Its own output is not. Only the goroutine that sends calls it.
 func (e *End) Takes(m *message.Message) bool {
+	if m.Exchange == "" && e.Plan.Spec.Queue == "" { // the default exchange checks no topic, so the publisher may have made this one up
+		return false
+	}
 	return e.intakeOf(m) != ruleplan.Ignored && (m.ClientID() != e.clientID || m.Sender().User != e.Access.User())
+}
+
+// senderOf returns what the rule knows of a message's publisher. In a queue that is not the rule's own, a message has more than the client
+// id only by chance, as while a trace records.
+func (e *End) senderOf(m *message.Message) message.Sender {
+	if e.Plan.Spec.Queue != "" {
+		return message.Sender{ClientID: m.ClientID()}
+	}
+	return m.Sender()
 }
 
 func (e *End) intakeOf(m *message.Message) ruleplan.Intake {
