@@ -360,3 +360,22 @@ func TestLargeTransactionsTakeTurnsAndHappenOnce(t *testing.T) {
 		t.Errorf("%d documents are stored", n)
 	}
 }
+
+// The messages that fill the memory may be those that the rule has yet to settle, so its wait would have no end.
+func TestTheNoticesOfARuleDoNotWaitForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		b.queue("notices", object.QueueSpec{Durable: true})
+		check(t, b.host.Exchanges.Bind(t.Context(), b.access, hub.Binding{Source: "amq.topic", Destination: "notices", Key: "#"}))
+		memory, full, begun := hub.StateOf(b.host).Memory(), 2*b.hub.Budget().Limit(), time.Now()
+		memory.AddBacklog(full)
+		defer memory.AddBacklog(-full)
+		err := b.host.Documents().Update(document.WithTrail(t.Context(), []byte{}), "pump", func(tx *document.Tx) error {
+			tx.Notify("changed", func() []byte { return nil })
+			return nil
+		})
+		if !errors.Is(err, budget.ErrExhausted) || time.Since(begun) > 0 {
+			t.Errorf("the transaction ends after %v with %v", time.Since(begun), err)
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -225,6 +226,9 @@ func (tx *Tx) publish() error {
 	case behind:
 		return tx.commit()
 	}
+	if err := tx.admitNotices(); err != nil {
+		return err
+	}
 	return tx.store.host.PublishOwn(tx.ctx.Done(), tx.edit.Notices...)
 }
 
@@ -239,10 +243,19 @@ func (tx *Tx) admit() error {
 			return err
 		}
 	}
-	if len(tx.edit.Notices) == 0 {
+	return tx.admitNotices()
+}
+
+// admitNotices waits for room for the notices. A rule does not wait, since the messages that it has yet to settle may be what fills the memory.
+func (tx *Tx) admitNotices() error {
+	switch h := tx.store.host; {
+	case len(tx.edit.Notices) == 0:
 		return nil
+	case Trail(tx.ctx) != nil:
+		return batch.AdmitAtOnce(h.State)
+	default:
+		return h.AdmitOwn(tx.ctx.Done())
 	}
-	return h.AdmitOwn(tx.ctx.Done())
 }
 
 func (tx *Tx) commit() error {

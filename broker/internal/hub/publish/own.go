@@ -38,12 +38,9 @@ func (h *Host) AdmitOwn(ended <-chan struct{}) error {
 	return nil
 }
 
-// PublishOwn publishes results of OwnMessage after AdmitOwn, and does not wait until they are stored.
+// PublishOwn publishes results of OwnMessage that the caller has had admitted, and does not wait until they are stored.
 func (h *Host) PublishOwn(ended <-chan struct{}, all ...*message.Message) error {
 	if err := h.AwaitLease(ended); err != nil {
-		return err
-	}
-	if err := h.AdmitOwn(ended); err != nil {
 		return err
 	}
 	p := h.NewPublisher(Options{Access: internal, Encoding: message.MQTT})

@@ -101,7 +101,7 @@ func (in *Inbox) Submit(t ephemeral.Ticket, alarmed bool) []ephemeral.Refusal {
 func (in *Inbox) submit(t ephemeral.Ticket, alarmed bool) {
 	b := &in.batch
 	switch {
-	case alarmed && b.farExceedsShare():
+	case alarmed && farExceedsShare(b.host):
 		in.refuseAll()
 	case t != ephemeral.AtOnce:
 		in.reserve(t)

@@ -3,6 +3,7 @@ package batch
 import (
 	"unsafe"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
@@ -64,15 +65,20 @@ func (b *Batch) Admit() error {
 			return nil
 		}
 	}
-	if b.farExceedsShare() {
-		return errcode.Wrapf(errcode.TooMany, budget.ErrExhausted, "the messages in vhost '%s' exceed its share of limits.memoryBudgetBytes", b.host.Name())
+	return AdmitAtOnce(b.host)
+}
+
+// AdmitAtOnce is Admit for a publisher that cannot wait.
+func AdmitAtOnce(h *client.Host) error {
+	if farExceedsShare(h) {
+		return errcode.Wrapf(errcode.TooMany, budget.ErrExhausted, "the messages in vhost '%s' exceed its share of limits.memoryBudgetBytes", h.Name())
 	}
 	return nil
 }
 
-func (b *Batch) farExceedsShare() bool {
-	excess := b.host.Memory().Excess()
-	return excess > 0 && excess > b.host.Store().Budget().Limit()/excessFraction
+func farExceedsShare(h *client.Host) bool {
+	excess := h.Memory().Excess()
+	return excess > 0 && excess > h.Store().Budget().Limit()/excessFraction
 }
 
 // MustWait reports whether Admit would wait.
