@@ -74,6 +74,7 @@ var users = map[string]struct {
 	"backend":  {[]string{"administrator"}, everything},
 	"operator": {[]string{"policymaker"}, everything},
 	"observer": {[]string{"monitoring"}, object.PermissionSpec{Read: ".*"}},
+	"visitor":  {[]string{"management"}, everything},
 	"mistyped": {nil, everything}, // wrong signatures delay later logins, so they have a user of their own
 	"app": {nil, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*", Topics: []object.TopicRule{
 		{Filter: "app/#", Publish: true, Subscribe: true},

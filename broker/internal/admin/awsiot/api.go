@@ -155,7 +155,7 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 	}
 	changes := o.api == controlAPI && !slices.ContainsFunc([]string{"List", "Describe", "Get"}, func(verb string) bool { return strings.HasPrefix(o.name, verb) })
 	if o.api == controlAPI {
-		if err := fleet.MayManage(r.Access, changes); err != nil {
+		if err := cmp.Or(fleet.MayManage(r.Access, changes), maySeeRules(r.Access, o.name)); err != nil {
 			return deviceapi.Response{}, err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
@@ -39,6 +40,15 @@ const (
 )
 
 var ruleName = regexp.MustCompile(`^[a-zA-Z0-9_]{1,128}$`)
+
+// maySeeRules returns an error if an operation is about rules, and a user lacks the tags with which the admin API shows them.
+func maySeeRules(access *auth.Access, operation string) error {
+	tags := []management.Tag{management.Administrator, management.Policymaker, management.Monitoring}
+	if ruleOperations[operation] == nil || slices.ContainsFunc(tags, func(t management.Tag) bool { return slices.Contains(access.Tags(), string(t)) }) {
+		return nil
+	}
+	return errcode.Errorf(errcode.Refused, "user %q needs one of the tags %v for rules", access.User(), tags)
+}
 
 // A topicRule is the body of a request, and with its name and date a part of a response.
 type topicRule struct {

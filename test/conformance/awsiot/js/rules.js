@@ -117,4 +117,5 @@ scenario("rules: what is not supported is refused by name", async () => {
   await fails(newRule({ sql: "SELECT get_dynamodb('t') FROM 'a'", actions: [] }), 400, "SqlParseException", containing("line 1, column 8"));
   await forbidden(clients(keyOf("observer")).iot.createTopicRule({ ruleName: newName(), topicRulePayload: { sql, actions: [] } }));
   assert.ok((await clients(keyOf("observer")).iot.listTopicRules({})).rules);
+  await forbidden(clients(keyOf("visitor")).iot.listTopicRules({}));
 });
