@@ -157,11 +157,15 @@ func (w *Writer) add(o owner, v Value) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := w.waiting[o]
-	after := append(make([]Value, 0, len(before)+1), v)
+	after, room := append(make([]Value, 0, len(before)+1), v), maxBytes-v.size()
 	for _, old := range before {
-		if old.Name != v.Name && len(after) < MaxNames {
-			after = append(after, old)
+		if old.Name == v.Name {
+			continue
 		}
+		if room -= old.size(); room < 0 || len(after) == MaxNames {
+			break
+		}
+		after = append(after, old)
 	}
 	if v.size() > maxBytes || w.bytes+sizeOf(after)-sizeOf(before) > maxUnwrittenBytes {
 		w.Dropped.Add(1)
