@@ -303,4 +303,7 @@ func TestPolicymakersGetNoSecrets(t *testing.T) {
 	b.call("POST /api/v5/actions", fmt.Sprintf(action, "site"), 201, "")
 	b.call("GET /v1/list/rules?name=lookalike", "", 200, `{"items": [{"spec": {"actions": [{"webhook": {"url": "http://127.0.0.1:1", "secrets": null}}]}}]}`)
 	maker.call("POST /api/v5/rules", `{"sql": "SELECT * FROM \"a\"", "actions": ["http:store"]}`, 403, "")
+
+	b.call("DELETE /api/users/maker", "", 204, "")
+	b.call("PUT /api/v5/actions/http:store", `{"connector": "planted"}`, 400, "no administrator")
 }

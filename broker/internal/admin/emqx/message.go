@@ -21,6 +21,7 @@ type publication struct {
 	Encoding   string  `json:"payload_encoding"`
 	QoS        uint8   `json:"qos"`
 	Retain     bool    `json:"retain"`
+	ClientID   string  `json:"clientid"` // EMQX ignores it too
 	Properties struct {
 		Format      uint8             `json:"payload_format_indicator"`
 		Expiry      uint32            `json:"message_expiry_interval"`

@@ -53,10 +53,10 @@ func idOf(e rule) string {
 }
 
 // isOfLesserUser reports whether a rule may be the work of a policymaker, who can give it any name through the admin API. Such a rule
-// neither gets secrets nor says where they go.
+// neither gets secrets nor says where they go. The tags of a deleted user are unknown.
 func (r *request) isOfLesserUser(e rule) bool {
 	u, err := load[object.UserSpec](r, object.KindUser, e.spec.User)
-	return err == nil && !slices.Contains(u.spec.Tags, string(management.Administrator))
+	return err != nil || !slices.Contains(u.spec.Tags, string(management.Administrator))
 }
 
 // webhookOf joins an action with its connector. Changed replaces the stored part of its name.
