@@ -49,10 +49,10 @@ func TestOnThreeNodes(t *testing.T) {
 	t.Run("failover", func(t *testing.T) { failover(&site{T: t, cluster: c, user: "formats"}) })
 }
 
-func start(t *testing.T, nodes int) *loopback.Cluster {
+func start(t *testing.T, nodes int, settings ...string) *loopback.Cluster {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "turnstone.yaml")
-	process.Check(t, os.WriteFile(file, []byte("fleets: [{dialect: adafruit-io}]\nstorage: {shards: 3}\n"), 0o600))
+	process.Check(t, os.WriteFile(file, []byte("fleets: [{dialect: adafruit-io}]\nstorage: {shards: 3}\n"+strings.Join(settings, "\n")), 0o600))
 	c, err := loopback.Start(t.Context(), loopback.Options{
 		Program: process.Command().Path, Dir: t.TempDir(), Size: nodes, Standalone: nodes == 1, Schemes: []string{"iot", "amqp"}, User: root, Password: key,
 		Args: []string{"--config", file, "--user", root + ":" + key},
@@ -98,6 +98,18 @@ func TestAfterOneCommand(t *testing.T) {
 	p.Restart()
 	r := process.Must(http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+p.Address("iots")+"/api/v2/"+user+"/feeds/door/data/last?x-aio-key="+secret, nil))
 	s.send(&http.Transport{TLSClientConfig: trusted, DisableKeepAlives: true}, r).has(http.StatusOK, `{"value": "open"}`)
+}
+
+// A board stays connected after its own mistakes, but must not get an acknowledgement for a value that has found no room.
+func TestAValueWithoutRoomIsNotAcknowledged(t *testing.T) {
+	s := &site{T: t, cluster: start(t, 1, "limits: {documentBytes: 65536}"), user: root}
+	b := s.connectWith(s.options().SetAutoReconnect(false))
+	b.publish("~/f/a", "fits")
+	sent := b.client.Publish(s.own("~/f/a"), 1, false, strings.Repeat("x", 100<<10))
+	if !sent.WaitTimeout(process.WaitTimeout) || sent.Error() == nil {
+		t.Error("the connection has not ended without an acknowledgement")
+	}
+	s.ask("GET feeds/a/data/last", "").ok(`{"value": "fits"}`)
 }
 
 // A site is a user's view of a broker. Each connection and each request goes to the next live node.
@@ -229,7 +241,7 @@ type response struct {
 	body    []byte
 }
 
-// ask sends a request such as "GET feeds" below the user's path. A body that is not JSON goes as a form.
+// ask sends a request such as "GET feeds" below the user's path. A body that is not JSON goes as a form; one with parts has the boundary "part".
 func (s *site) ask(request, body string) *response {
 	s.Helper()
 	method, path, _ := strings.Cut(request, " ")
@@ -238,7 +250,9 @@ func (s *site) ask(request, body string) *response {
 	}
 	r := process.Must(http.NewRequestWithContext(s.Context(), method, "http://"+s.address("iot")+s.own(path), strings.NewReader(body)))
 	r.Header = http.Header{"X-AIO-Key": {key}, "Content-Type": {"application/json"}}
-	if body != "" && body[0] != '{' && body[0] != '[' {
+	if strings.HasPrefix(body, "--part") {
+		r.Header.Set("Content-Type", "multipart/form-data; boundary=part")
+	} else if body != "" && body[0] != '{' && body[0] != '[' {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	return s.send(http.DefaultTransport, r)

@@ -66,6 +66,10 @@ func dataRequests(s *site) {
 		s.ask("GET feeds/a/data/previous", "").ok(fmt.Sprintf(`{"value": %q}`, value))
 	}
 	s.ask("GET feeds/a/data/next", "").fails(http.StatusNotFound, "no unread")
+
+	const curlForm = "--part\r\nContent-Disposition: form-data; name=\"value\"\r\n\r\n42\r\n--part--\r\n"
+	s.ask("POST feeds/a/data", curlForm).ok(`{"value": "42"}`)
+	s.ask("POST feeds/a/data", curlForm[:20]).fails(http.StatusUnprocessableEntity, "JSON or a form")
 }
 
 // batch sends the values from 0 on to a feed, at a step of time.

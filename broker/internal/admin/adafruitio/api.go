@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"mime"
+	"mime/multipart"
 	"net/http"
 	"net/url"
 	"slices"
@@ -180,11 +181,11 @@ func (c *call) find(path []string) (_ *route, err error) {
 // decode reads a body in JSON or a form. The fields may be wrapped in an object with a name, or be written NAME[FIELD].
 func (c *call) decode(wrapper string, into any) error {
 	body := bytes.TrimSpace(c.request.Content)
-	kind, _, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")) // empty after an error
+	kind, parameters, _ := mime.ParseMediaType(c.request.Header.Get("Content-Type")) // empty after an error
 	if kind != "application/json" && !json.Valid(body) || len(body) == 0 {
-		form, err := url.ParseQuery(string(body))
-		if err != nil || kind == "multipart/form-data" {
-			return registry.Invalid("the body must be JSON, or a form of the type application/x-www-form-urlencoded")
+		form, err := formOf(body, parameters["boundary"])
+		if err != nil {
+			return registry.Invalid("the body must be JSON or a form")
 		}
 		fields := make(map[string]string)
 		for name := range form {
@@ -203,6 +204,18 @@ func (c *call) decode(wrapper string, into any) error {
 		return registry.Invalid("cannot use the body: %v", err)
 	}
 	return nil
+}
+
+// formOf returns the fields of a form. One with a boundary has parts, as "curl -F" sends them.
+func formOf(body []byte, boundary string) (url.Values, error) {
+	if boundary == "" {
+		return url.ParseQuery(string(body))
+	}
+	form, err := multipart.NewReader(bytes.NewReader(body), boundary).ReadForm(int64(len(body))) // no part goes to a file
+	if err != nil {
+		return nil, err
+	}
+	return form.Value, nil
 }
 
 func (c *call) checkSameKey(sent *text) error {

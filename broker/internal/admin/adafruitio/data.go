@@ -177,8 +177,10 @@ func listData(c *call) (any, error) {
 		return nil, err
 	}
 	h := http.Header{"X-Pagination-Count": {strconv.Itoa(len(page))}, "X-Pagination-Limit": {strconv.Itoa(limit)}}
-	if total, err := c.History.Count(c.ctx, c.topic, r); err == nil { // a page is of use without it
-		h.Set("X-Pagination-Total", strconv.FormatInt(total, 10))
+	if before == (history.ID{}) || r == (history.Range{}) { // counting a range reads all of it, which each further page would repeat
+		if total, err := c.History.Count(c.ctx, c.topic, r); err == nil { // a page is of use without it
+			h.Set("X-Pagination-Total", strconv.FormatInt(total, 10))
+		}
 	}
 	if h.Set("Link", fmt.Sprintf(`<%s>;rel="first"`, c.pageBefore(""))); hasMore {
 		// The Python library takes the link behind rel="next", and all others the link in front of it.

@@ -88,7 +88,7 @@ const (
 // Refusals is a Dialect that tells MQTT clients by a message what the broker has refused.
 type Refusals interface {
 	// Refused returns the notice about a refusal; the zero Notice for none. It is not asked about outages, nor about messages that a queue
-	// refuses later.
+	// refuses later. Of the filters in one packet, it is asked about the first that is refused.
 	Refused(r *Refusal) Notice
 }
 
@@ -105,6 +105,7 @@ type Refusal struct {
 type Notice struct {
 	Topic   string
 	Payload []byte
-	// KeepsConnection has a refused message dropped and acknowledged, where MQTT before version 5 would end the connection.
+	// KeepsConnection has a refused message dropped and acknowledged, where MQTT before version 5 would end the connection. It
+	// does not hold for a message with QoS 1 or 2 that has found no room.
 	KeepsConnection bool
 }

@@ -28,6 +28,9 @@ type enforcement struct {
 // Subscriptions returns the client's subscriptions, in the order of their filters.
 func (s *Session) Subscriptions() []state.Subscription { return s.state.List() }
 
+// HasFilter reports whether a function holds for the filter of any subscription. The function must not use the session.
+func (s *Session) HasFilter(holds func(string) bool) bool { return s.state.HasFilter(holds) }
+
 // Subscription returns the subscription with a filter, in force or suspended.
 func (s *Session) Subscription(filter string) (_ state.Subscription, ok bool) {
 	o, ok := s.state.Subscription(filter)

@@ -2,9 +2,7 @@ package mqtt
 
 import (
 	"errors"
-	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -27,8 +25,8 @@ func (c *connection) reportRefusal(r dialect.Refusal) (keepsConnection bool) {
 
 // subscribesTo reports whether a subscription of the session matches a topic.
 func (c *connection) subscribesTo(name string) bool {
-	return slices.ContainsFunc(c.session.Subscriptions(), func(s hub.Subscription) bool {
-		kind, filter, _ := topic.Parse(s.Filter)
+	return c.session.HasFilter(func(whole string) bool {
+		kind, filter, _ := topic.Parse(whole)
 		return kind != topic.OfQueue && topic.Match(filter, name)
 	})
 }

@@ -263,10 +263,14 @@ func (in *incoming) answer(p *packet.Publish, routed int, err error) error {
 	if err != nil {
 		in.conn.AuditRefusal(err)
 		keepsConnection := in.conn.reportRefusal(dialect.Refusal{Topic: string(p.Topic), Err: err})
-		switch code := errcode.CodeOf(err); {
+		code := errcode.CodeOf(err)
+		if code == errcode.Excess || code == errcode.TooMany && p.QoS > 0 { // a message that has found no room must come again
+			keepsConnection = false
+		}
+		switch {
 		case code == errcode.TooFast && p.QoS == 0:
 			return nil // dropped, and counted
-		case in.drops(p, err), keepsConnection && code != errcode.Excess && in.conn.version != packet.V5:
+		case in.drops(p, err), keepsConnection && in.conn.version != packet.V5:
 			dropped = true
 		case errors.Is(err, hub.ErrClaimLost):
 			return errClaimLost

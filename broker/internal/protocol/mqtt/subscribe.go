@@ -65,9 +65,9 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 		}
 		if refused != nil {
 			sub.conn.AuditRefusal(refused)
-			sub.conn.reportRefusal(dialect.Refusal{Subscribe: true, Topic: s.Filter, Err: refused})
 			ack.Reasons[i], ack.Properties = sub.subackReason(refused), sub.conn.fitting(sub.conn.reasonText(refused, false), len(ack.Reasons))
 			if len(granted) == i { // only the first refusal: a packet may have thousands of filters
+				sub.conn.reportRefusal(dialect.Refusal{Subscribe: true, Topic: s.Filter, Err: refused})
 				sub.conn.log(slog.LevelInfo, "subscription was refused", refused)
 			}
 			continue
@@ -80,10 +80,12 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 		return outage
 	}
 	if err != nil {
+		if i := slices.IndexFunc(ack.Reasons, func(r packet.ReasonCode) bool { return r < packet.Failure }); i >= 0 {
+			sub.conn.reportRefusal(dialect.Refusal{Subscribe: true, Topic: p.Subscriptions[i].Filter, Err: err})
+		}
 		for i, r := range ack.Reasons {
 			if r < packet.Failure {
 				ack.Reasons[i] = sub.subackReason(err)
-				sub.conn.reportRefusal(dialect.Refusal{Subscribe: true, Topic: p.Subscriptions[i].Filter, Err: err})
 			}
 		}
 		ack.Properties = sub.conn.fitting(sub.conn.reasonText(err, false), len(ack.Reasons))

@@ -109,6 +109,18 @@ func (s *Session) List() []Subscription {
 	return out
 }
 
+// HasFilter reports whether a function holds for the filter of any subscription. The function must not use the session.
+func (s *Session) HasFilter(holds func(string) bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for f := range s.subscriptions.All() {
+		if holds(f) {
+			return true
+		}
+	}
+	return false
+}
+
 // Subscription returns the options of a filter, if the session has it.
 func (s *Session) Subscription(filter string) (o router.Options, ok bool) {
 	s.mu.Lock()
