@@ -69,3 +69,10 @@ func (a *Authority) VerifyDevicePassword(ctx context.Context, c Credentials, dev
 	}
 	return nil
 }
+
+// HashDevicePassword is Hash in a turn, so that many registrations at once take no more processors and memory than many logins.
+func (a *Authority) HashDevicePassword(ctx context.Context, password string) (hash string, err error) {
+	err = errBusy(ctx)
+	a.verifier.inTurn(ctx, Source{}, true, nil, func() { hash, err = Hash(password) })
+	return hash, err
+}

@@ -112,7 +112,7 @@ func (in *newDevice) credential(ctx context.Context, r *registry.Registry, k cla
 	case len(in.Token) < minToken || len(in.Token) > maxToken:
 		return c, registry.Invalid("authToken must have %d to %d bytes", minToken, maxToken)
 	default:
-		if c, err = registry.NewPassword(in.Token); err != nil {
+		if c, err = r.NewPassword(ctx, in.Token); err != nil {
 			return c, err
 		}
 	}
@@ -132,7 +132,9 @@ func registerBehind(ctx context.Context, f *fleet.Fleet, gateway, id deviceID) e
 	if found, err := f.Host.Documents().Has(r.Devices.Key(id.name())); found || err != nil {
 		return err
 	}
-	if err := r.CheckRoomBehind(ctx, gateway.name()); err != nil { // before a type is created
+	if err := r.CheckRoomBehind(ctx, gateway.name()); errcode.CodeOf(err) == errcode.TooMany { // before a type is created
+		return errcode.Errorf(errcode.Refused, "%v", err) // repeating the message would not help, and the gateway serves other devices
+	} else if err != nil {
 		return err
 	}
 	if _, err := r.Types.Create(ctx, id.Type, registry.Type{Name: id.Type}); unlessExists(err) != nil {

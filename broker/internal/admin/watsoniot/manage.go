@@ -200,12 +200,12 @@ type entries struct {
 }
 
 type entry struct {
-	ID        string `json:"id,omitempty"`
-	Timestamp string `json:"timestamp"`
-	ErrorCode *int64 `json:"errorCode,omitempty"`
-	Message   string `json:"message,omitempty"`
-	Severity  *int   `json:"severity,omitempty"`
-	Data      string `json:"data,omitempty"`
+	ID        string  `json:"id,omitempty"`
+	Timestamp string  `json:"timestamp"`
+	ErrorCode *int64  `json:"errorCode,omitempty"`
+	Message   *string `json:"message,omitempty"`
+	Severity  *int    `json:"severity,omitempty"`
+	Data      *string `json:"data,omitempty"`
 	deviceID
 }
 
@@ -224,8 +224,8 @@ func (k diagnosis) add(ctx context.Context, f *fleet.Fleet, of deviceID, e entry
 		return registry.Invalid("errorCode is missing")
 	case len(deviceapi.Marshal(e)) > maxEntryBytes:
 		return registry.Invalid("an entry can have at most %d bytes", maxEntryBytes)
-	case k == logs:
-		e.Severity = cmp.Or(e.Severity, new(0))
+	case k == logs: // the SDK for Python requires all three
+		e.Severity, e.Message, e.Data = cmp.Or(e.Severity, new(0)), cmp.Or(e.Message, new("")), cmp.Or(e.Data, new(""))
 	}
 	return k.edit(ctx, f, of, func(all []entry) []entry { return append([]entry{e}, all[:min(len(all), maxEntries-1)]...) })
 }

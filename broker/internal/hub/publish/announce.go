@@ -37,7 +37,8 @@ func (a *Announcer) Publish(topic, payload string, properties []byte) {
 	a.send(message.Message{Key: topic, Properties: properties, Payload: []byte(payload)}, false)
 }
 
-// Send is Publish for a message of a dialect. With QoS 1, sessions keep it while their clients are away.
+// Send is Publish for a message of a dialect. With QoS 1, sessions keep it while their clients are away. An empty message
+// with the retain flag only removes the retained one, and reaches no subscriber.
 func (a *Announcer) Send(m dialect.Message) {
 	a.send(message.Message{Key: m.Topic, QoS: m.QoS, Durable: m.QoS > 0, Retain: m.Retain, Payload: m.Payload}, false)
 }
@@ -50,6 +51,10 @@ func (a *Announcer) send(m message.Message, ownShare bool) {
 	}
 	if err != nil || len(r.to) == 0 && !r.perMessage && !m.Retain {
 		return // the exchange does not exist, or has no subscribers
+	}
+	if m.Retain && len(m.Payload) == 0 {
+		defer r.invalidate()
+		r.to, r.perMessage = r.to[:0], false
 	}
 	m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, message.MQTT
 	if _, err := a.publisher.Publish(r, &m, nil, 0); err == nil {

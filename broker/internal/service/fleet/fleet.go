@@ -200,7 +200,9 @@ func (s *Service) Of(v *hub.VirtualHost) *Fleet {
 func (s *Service) newFleet(v *hub.VirtualHost) *Fleet {
 	store, d := v.Documents(), s.dialects[v.Name()]
 	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: d}, work: semaphore.NewWeighted(maxWorkBytes)}
-	f.Registry = registry.New(registry.Options{VirtualHost: v.Name(), Store: store, Changes: s.changes, Reviews: s.Reviews, OnDelete: f.clear})
+	f.Registry = registry.New(registry.Options{
+		VirtualHost: v.Name(), Store: store, Changes: s.changes, Reviews: s.Reviews, Authority: s.hub.Authority(), OnDelete: f.clear,
+	})
 	f.LastValues = &lastvalue.Values{Registry: f.Registry, Writer: s.LastValues}
 	f.History = history.New(store, &s.History)
 	f.Jobs = job.New(job.Options{VirtualHost: v.Name(), Store: store, Registry: f.Registry, Changes: s.changes, Changed: &s.jobChanged, Notifier: d})

@@ -36,7 +36,7 @@ func TestADialectNamesTheDeviceOfALogin(t *testing.T) {
 		s.dialect = byUserName{}
 		s.start()
 		s.addPolicy("all", "*")
-		token, password := registry.NewToken(), must(registry.NewPassword("chosen"))
+		token, password := registry.NewToken(), must(s.Registry.NewPassword(s.Context(), "chosen"))
 		s.addDevice("pump")
 		s.addDevice("valve")
 		s.addSecret("pump", registry.Credential{ID: registry.Fingerprint([]byte(token)), Status: registry.Active})

@@ -97,7 +97,8 @@ describe("Watson IoT", { concurrency: true, timeout: 60_000 }, () => {
     assert.equal(JSON.parse((await apps())[1]).User, key);
     brief.disconnect();
     assert.equal(JSON.parse((await apps())[1]).Action, "Disconnect");
-    assert.equal((await apps())[1], "");
+    await connected(t, application("brief")); // no empty message comes in between, which applications would fail to parse
+    assert.equal(JSON.parse((await apps())[1]).Action, "Connect");
   });
 
   test("events and commands over HTTP, and the last events", async (t) => {
@@ -176,6 +177,7 @@ describe("Watson IoT", { concurrency: true, timeout: 60_000 }, () => {
     assert.equal((await registry.getDeviceLocation("robot", "r")).latitude, 2);
     assert.equal((await registry.getDeviceErrorCodes("robot", "r"))[0].errorCode, 7);
     const [log] = await registry.getAllDiagnosticLogs("robot", "r");
+    assert.equal(log.data, ""); // the SDK for Python requires it
     assert.equal((await registry.getDiagnosticLog("robot", "r", log.id)).message, "stuck");
     assert.equal(await ask("clear/diag/log"), 200);
     assert.deepEqual(await registry.getAllDiagnosticLogs("robot", "r"), []);

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
@@ -69,8 +68,8 @@ func IsToken(password string) bool { return strings.HasPrefix(password, TokenPre
 
 // NewPassword returns an active credential for a secret that a person has chosen. That may be weak, and other devices may have it too. So it
 // gets a salt and a slow hash, and only AdmitAs finds it.
-func NewPassword(password string) (Credential, error) {
-	hash, err := auth.Hash(password)
+func (r *Registry) NewPassword(ctx context.Context, password string) (Credential, error) {
+	hash, err := r.o.Authority.HashDevicePassword(ctx, password)
 	return Credential{ID: Fingerprint([]byte(NewToken())), PasswordHash: hash, Status: Active}, err
 }
 

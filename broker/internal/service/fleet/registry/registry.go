@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
@@ -36,6 +37,7 @@ type Options struct {
 	Store       *document.Store
 	Changes     *document.Changes // must get the collections for which IsWatched holds
 	Reviews     *Reviews
+	Authority   *auth.Authority
 	// OnDelete removes whatever else belongs to a device that is deleted.
 	OnDelete func(ctx context.Context, device string) error
 }
