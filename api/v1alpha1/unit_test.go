@@ -117,6 +117,12 @@ var _ = Describe("sizes and durations", func() {
 		Expect([]any{q.Spec.MessageTTL.Duration, q.Spec.Expires.Duration, *q.Spec.MaxLengthBytes, string(q.Spec.Arguments["myBytes"].Raw)}).
 			To(Equal([]any{168 * time.Hour, 36 * time.Hour, int64(3 << 29), `"1Ki"`}))
 
+		o = object("Rule", "spelled", "{brokerRef: {name: b}, user: u, sql: s, annotations: {aSeconds: 1m}, actions: [{webhook: {url: 'https://example.com', timeoutSeconds: 2m}}]}")
+		Expect(create(ctx, o)).To(Succeed())
+		var r v1alpha1.Rule
+		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), &r)).To(Succeed())
+		Expect([]any{r.Spec.Actions[0].Webhook.TimeoutSeconds, r.Spec.Annotations["aSeconds"]}).To(Equal([]any{int32(120), "1m"}))
+
 		o = object("MessageBroker", "spelled", "{configuration: {drainSeconds: 2m, syncIntervalMillis: 1s500ms, additional: {a: {bBytes: 32Mi, cBytes: lots}}}}")
 		Expect(create(ctx, o)).To(Succeed())
 		var b v1alpha1.MessageBroker

@@ -29,6 +29,7 @@ func widenFields(schema any) (changed bool) {
 			changed = true
 		}
 		changed = widenFields(field) || changed
+		changed = widenFields(at(field, "items")) || changed
 	}
 	return changed
 }

@@ -277,10 +277,13 @@ spec:
                           type: object
                         timeoutSeconds:
                           description: TimeoutSeconds bounds one request; unset, 30.
-                          format: int32
                           maximum: 3600
                           minimum: 0
-                          type: integer
+                          pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at most 3600s
+                            rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''3600s''))'
                         tls:
                           description: TLS configures the connections to an https URL.
                           properties:

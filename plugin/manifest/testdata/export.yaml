@@ -480,6 +480,9 @@ spec:
   - webhook:
       url: https://far.example
       username: u
+  - history:
+      key: ${topic()}
+      value: ${t}
   annotations:
     a: b
   brokerRef:
