@@ -35,7 +35,8 @@ type Message struct {
 	Topic   string
 	Payload []byte
 	QoS     uint8 // 0 or 1
-	// Retain has it stored as the retained message of its topic, also over a restart. With an empty payload it clears that message.
+	// Retain has it stored as the retained message of its topic, also over a restart. With an empty payload it only clears that message,
+	// and reaches no subscriber.
 	Retain bool
 }
 

@@ -37,8 +37,7 @@ func (a *Announcer) Publish(topic, payload string, properties []byte) {
 	a.send(message.Message{Key: topic, Properties: properties, Payload: []byte(payload)}, false)
 }
 
-// Send is Publish for a message of a dialect. With QoS 1, sessions keep it while their clients are away. An empty message
-// with the retain flag only removes the retained one, and reaches no subscriber.
+// Send is Publish for a message of a dialect. With QoS 1, sessions keep it while their clients are away.
 func (a *Announcer) Send(m dialect.Message) {
 	a.send(message.Message{Key: m.Topic, QoS: m.QoS, Durable: m.QoS > 0, Retain: m.Retain, Payload: m.Payload}, false)
 }
