@@ -49,12 +49,13 @@ type Service struct {
 	Cluster *Cluster
 	Logins  *Logins
 
-	options *Options
-	hub     *hub.Hub
-	started time.Time
-	sampler *sampler
-	shares  shares
-	views   chan struct{} // a slot for each live view
+	options   *Options
+	hub       *hub.Hub
+	started   time.Time
+	sampler   *sampler
+	shares    shares
+	views     chan struct{} // a slot for each live view
+	ruleTests chan struct{} // one slot: the memory of a test is known only afterwards
 }
 
 // New returns the service of a hub.
@@ -82,7 +83,7 @@ func New(o Options) *Service {
 		Cluster: &Cluster{options: &o, hub: o.Hub, reports: reports{counted: make(map[string]client.Counters)}},
 		Logins:  &Logins{sampler: sampler, callers: make(map[tokenKey]*Caller)},
 		sampler: sampler, shares: shares{byUser: make(map[string]*share)},
-		options: &o, hub: o.Hub, started: time.Now(), views: make(chan struct{}, maxLiveViews),
+		options: &o, hub: o.Hub, started: time.Now(), views: make(chan struct{}, maxLiveViews), ruleTests: make(chan struct{}, 1),
 	}
 }
 

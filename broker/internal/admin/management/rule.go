@@ -106,11 +106,17 @@ func PutRule(ctx context.Context, h *hub.Hub, access *auth.Access, by audit.Acto
 }
 
 // TestRule returns what a rule would do with a sample. It needs the tag Policymaker or Monitoring.
-func (s *Service) TestRule(_ context.Context, c *Caller, t client.RuleTest) (out client.RuleOutcome, err error) {
+func (s *Service) TestRule(ctx context.Context, c *Caller, t client.RuleTest) (out client.RuleOutcome, err error) {
 	if !c.Has(Monitoring) {
 		if err := c.Require(Policymaker); err != nil {
 			return out, err
 		}
+	}
+	select {
+	case s.ruleTests <- struct{}{}:
+		defer func() { <-s.ruleTests }()
+	case <-ctx.Done():
+		return out, errcode.Errorf(errcode.Unavailable, "too many rules are being tested: try again")
 	}
 	t.Spec.User = cmp.Or(t.Spec.User, "-")
 	plan, err := ruleplan.Compile(cmp.Or(t.Name, "test"), &t.Spec)
@@ -129,7 +135,20 @@ func (s *Service) TestRule(_ context.Context, c *Caller, t client.RuleTest) (out
 		}
 		tryRule(plan, in, &out)
 	}
+	if err := c.Reserve(sizeOfOutcome(&out), "the outcome of a rule"); err != nil {
+		return client.RuleOutcome{}, err
+	}
 	return out, nil
+}
+
+// sizeOfOutcome estimates the memory of an outcome and of its response, in which JSON may write six bytes for one.
+func sizeOfOutcome(out *client.RuleOutcome) int64 {
+	const copies = 1 + 6
+	size := len(out.Result)
+	for _, e := range out.Effects {
+		size += len(e.Payload)
+	}
+	return copies * int64(size)
 }
 
 // tryRule adds the result and the effects of a rule to an outcome.

@@ -44,42 +44,51 @@ type Runner struct {
 	plan      *Plan
 	in        *rulesql.Input
 	values    *template.Input // for the templates of the present action, which share its budget
-	made      []byte          // the bytes of all outputs
-	begin     int             // of the present message's outputs in made
 	content   []byte          // the payload of actions without a template; nil until one needs it
 	line      []byte          // scratch
 	target    string          // the last one; most outputs have the same
+
+	arena []byte
+	free  []byte // empty; the rest of the arena, or of the last output that has outgrown it
+	size  int    // of all outputs
+	begin int    // the size before the present message
 }
 
 // Run runs a plan's statement on a message, which must not change until the last Fill for it.
 func (r *Runner) Run(p *Plan, in *rulesql.Input) (selected bool, err error) {
-	r.plan, r.in, r.begin, r.content = p, in, len(r.made), nil
+	r.plan, r.in, r.begin, r.content = p, in, r.size, nil
 	return r.evaluator.Run(p.Statement, in)
 }
 
 // Result returns the result of a Run that has selected its message.
 func (r *Runner) Result() []byte {
 	if r.content == nil {
-		r.content = r.keep(append(r.made, r.evaluator.Result()...))
+		r.content = r.keep(append(r.free, r.evaluator.Result()...))
 	}
 	return r.content
 }
 
-// keep makes a longer version of made the present one, and returns the new bytes.
-func (r *Runner) keep(longer []byte) []byte {
-	added := longer[len(r.made):len(longer):len(longer)]
-	r.made = longer
-	return added
+// keep makes what was appended to free a part of an output.
+func (r *Runner) keep(part []byte) []byte {
+	r.free, r.size = part[len(part):], r.size+len(part)
+	return slices.Clip(part)
 }
 
 // Size returns the bytes of all outputs.
-func (r *Runner) Size() int { return len(r.made) }
+func (r *Runner) Size() int { return r.size }
 
-// Reset ends all outputs. The runner keeps up to some bytes of their memory.
+// Trim frees what the last message has needed beside its outputs, and returns the memory that remains. No Fill may follow before the next Run.
+func (r *Runner) Trim() (bytes int) {
+	r.evaluator.Trim()
+	return max(r.size, cap(r.arena))
+}
+
+// Reset ends all outputs. The runner keeps up to some bytes of memory for the next ones.
 func (r *Runner) Reset(keptBytes int) {
-	if r.plan, r.in, r.content, r.made = nil, nil, nil, r.made[:0]; cap(r.made) > keptBytes {
-		r.made = nil
+	if wanted := min(2*r.size, keptBytes); cap(r.arena) < min(r.size, keptBytes) || cap(r.arena) > keptBytes {
+		r.arena = make([]byte, 0, wanted)
 	}
+	r.plan, r.in, r.content, r.free, r.size = nil, nil, nil, r.arena, 0
 }
 
 // Fill sets the output of an action for the message of the last Run.
@@ -87,8 +96,8 @@ func (r *Runner) Fill(a *Action, out *Output) (err error) {
 	*out, r.values = Output{}, r.evaluator.Template()
 	if a.payload == nil {
 		out.Payload = r.Result()
-	} else if longer, err := a.payload.Append(r.made, r.values, r.room()); err == nil {
-		out.Payload = r.keep(longer)
+	} else if payload, err := a.payload.Append(r.free, r.values, r.room()); err == nil {
+		out.Payload = r.keep(payload)
 	} else {
 		return fmt.Errorf("cannot fill the payload: %w", err)
 	}
@@ -104,7 +113,13 @@ func (r *Runner) Fill(a *Action, out *Output) (err error) {
 }
 
 // room returns how many more bytes the actions may make of the present message.
-func (r *Runner) room() int { return maxOutputBytes - (len(r.made) - r.begin) }
+func (r *Runner) room() int { return maxOutputBytes - (r.size - r.begin) }
+
+// keepLine returns line as a text of an output.
+func (r *Runner) keepLine() string {
+	r.size += len(r.line)
+	return string(r.line)
+}
 
 // fillLine sets line.
 func (r *Runner) fillLine(what string, t *template.Template) (err error) {
@@ -129,13 +144,13 @@ func (r *Runner) fillTarget(a *Action, out *Output) error {
 		return err
 	}
 	if r.target != string(r.line) {
-		r.target = string(r.line)
+		r.target = r.keepLine()
 	}
 	if out.Target = r.target; a.document == nil {
 		return nil
 	}
 	err := r.fillLine("name of the document", a.document)
-	out.Document = string(r.line)
+	out.Document = r.keepLine()
 	return err
 }
 
@@ -143,19 +158,19 @@ func (r *Runner) fillRequest(w *template.Webhook, out *Output) error {
 	if err := r.fillLine("URL", w.URLs[0]); err != nil {
 		return err
 	}
-	out.Lines = append(make([]string, 0, 1+len(w.Headers)), string(r.line))
+	out.Lines = append(make([]string, 0, 1+len(w.Headers)), r.keepLine())
 	for _, h := range w.Headers {
 		if err := r.fillLine("headers", h.Value); err != nil {
 			return err
 		}
-		out.Lines = append(out.Lines, string(r.line))
+		out.Lines = append(out.Lines, r.keepLine())
 	}
 	return nil
 }
 
 // fillProperties leaves out a property whose value is empty or missing. As in EMQX, a user property keeps the text for a missing value.
 func (r *Runner) fillProperties(a *Action, out *Output) error {
-	all := packet.Properties(r.made)
+	all := packet.Properties(r.free)
 	if a.keepsProperties && r.in.Properties != nil {
 		original := r.in.Properties()
 		all, out.ExpirySeconds = append(all, original.Keep(a.keeps)...), original.Number(packet.MessageExpiry, 0)
@@ -239,7 +254,7 @@ func (r *Runner) FillReport(failures []Failure, out *Output) error {
 	if err != nil {
 		return err
 	}
-	r.content = r.keep(append(r.made, report...))
-	r.begin = len(r.made)
+	r.content = r.keep(append(r.free, report...))
+	r.begin = r.size
 	return r.Fill(r.plan.ErrorAction, out)
 }

@@ -67,9 +67,7 @@ type run struct {
 
 // Run runs a statement for a message, and reports whether WHERE holds.
 func (e *Evaluator) Run(s *Statement, in *Input) (selected bool, err error) {
-	if e.made+len(e.payload) > maxKeptBytes {
-		*e = Evaluator{}
-	} else if e.made > cap(e.arena) {
+	if e.Trim(); e.made > cap(e.arena) {
 		e.arena = make([]byte, 0, 2*e.made)
 	}
 	e.run = run{in: in, payload: in.Payload, grammar: s.grammar, free: e.arena, work: MaxWork, room: MaxMadeBytes}
@@ -87,6 +85,13 @@ func (e *Evaluator) Run(s *Statement, in *Input) (selected bool, err error) {
 		return false, e.err
 	}
 	return true, nil
+}
+
+// Trim frees the memory of the last Run if that is much. The result and the templates of that Run are no longer valid.
+func (e *Evaluator) Trim() {
+	if e.made+len(e.payload) > maxKeptBytes {
+		*e = Evaluator{}
+	}
 }
 
 // Result returns the JSON that the last Run selected, or the payload for a lone * in the Payload grammar. It is valid until the next Run.

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
@@ -21,6 +22,8 @@ type StreamOptions struct {
 	Limit int
 	// Selector leaves other messages in the queue; empty selects all.
 	Selector string
+	// Account counts the deliveries that OnDeliver keeps. Large ones wait in the queue until it has room for them.
+	Account *budget.Account
 	// OnDeliver gets deliveries, which are valid during the call unless their messages are Owned. If it returns false, the stream
 	// pauses until Resume.
 	OnDeliver func([]queue.Delivery) (hasRoom bool)
@@ -101,6 +104,9 @@ func (s *streamSink) Deliver(_ *hub.Consumer, ds []queue.Delivery) (hasRoom bool
 	}
 	return s.options.OnDeliver(ds)
 }
+
+// Account implements client.CountedSink.
+func (s *streamSink) Account() *budget.Account { return s.options.Account }
 
 // Cancelled implements hub.Sink.
 func (s *streamSink) Cancelled(*hub.Consumer) {

@@ -59,6 +59,9 @@ func NewInbox(limit int, account *budget.Account, wake Signal) *Inbox {
 // Limit returns how many unsettled deliveries the source asks its peer for.
 func (in *Inbox) Limit() int { return in.limit }
 
+// Account returns the account in which Put counts deliveries.
+func (in *Inbox) Account() *budget.Account { return in.account }
+
 // Put adds deliveries. If it returns false, it has taken them all the same, and the source puts no more until there is room. A peer that
 // keeps to Limit fills an inbox only with large messages, or while the broker's memory is short.
 func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {

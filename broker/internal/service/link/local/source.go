@@ -41,7 +41,7 @@ func (e *End) OpenSource(ctx context.Context, inbox *end.Inbox) (end.Source, err
 		return nil, err
 	}
 	s := &source{end: e, inbox: inbox}
-	o := inproc.StreamOptions{Tag: e.Name(), Limit: inbox.Limit(), OnDeliver: s.deliver, OnEnd: inbox.Fail, Logger: e.Logger}
+	o := inproc.StreamOptions{Tag: e.Name(), Limit: inbox.Limit(), Account: inbox.Account(), OnDeliver: s.deliver, OnEnd: inbox.Fail, Logger: e.Logger}
 	if e.Buffer == "" {
 		o.Selector = e.Spec.Selector
 	}

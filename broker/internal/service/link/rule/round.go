@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -32,15 +31,7 @@ const (
 	roundTimeout  = 5 * time.Millisecond
 	// sendTimeout is how long one Send begins rounds. The messages are settled only when it has returned.
 	sendTimeout = 100 * time.Millisecond
-	// heavyCost is the time for each message from which a rule waits for its turn.
-	heavyCost = 200 * time.Microsecond
 )
-
-// Turns keeps heavy rules to half of a node's processors, so that they delay neither clients nor other rules.
-type Turns chan struct{}
-
-// NewTurns returns the turns for all rules of a node.
-func NewTurns() Turns { return make(Turns, max(runtime.GOMAXPROCS(0)/2, 1)) }
 
 // A target is an end.Target.
 type target struct {
@@ -50,6 +41,7 @@ type target struct {
 	publisher *publisher // nil before the first Send, whose context ends its waits
 	answered  uint64     // the number of the last message that has its answer
 	isHeavy   bool
+	holding   holding // its account is open during a Send
 }
 
 // A task is one action for one message.
@@ -79,6 +71,7 @@ type round struct {
 	current  *message.Message // of the input
 	tasks    []task
 	calls    int
+	maxBytes int     // of outputs, after which it takes no further message
 	awaited  []*task // see publisher.publish
 	property []byte  // scratch
 }
@@ -103,6 +96,9 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 	}
 	r := rounds.Get().(*round)
 	defer rounds.Put(r)
+	t.holding = holding{account: t.Hub.Budget().Open(budget.Connections, t.Plan.Spec.User), overdraft: t.Turns.overdraft}
+	defer t.holding.account.Close()
+	defer t.holding.release()
 	for begun := time.Now(); len(messages) > 0 && time.Since(begun) < sendTimeout; {
 		n, err := t.runRound(ctx, r, messages)
 		if err != nil {
@@ -116,44 +112,42 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 }
 
 // runRound handles and answers the first messages, and returns their number.
-func (t *target) runRound(ctx context.Context, r *round, messages []*message.Message) (n int, err error) {
+func (t *target) runRound(ctx context.Context, r *round, messages []*message.Message) (int, error) {
 	defer r.reset()
-	if err = t.inTurn(ctx, func() int { n = t.evaluate(r, messages); return n }); err == nil {
-		err = t.perform(ctx, r, r.tasks)
-	}
+	b, err := t.compute(ctx, r, func() batch { return t.evaluate(r, messages) })
 	if err != nil {
 		return 0, err
 	}
-	for failed := slices.DeleteFunc(r.tasks, func(k task) bool { return k.err == nil }); len(failed) > 0; {
+	t.Counts.matched.Add(uint64(b.messages))
+	t.Counts.selected.Add(uint64(b.selected))
+	if err := t.perform(ctx, r, b.tasks); err != nil {
+		return 0, err
+	}
+	for failed := failuresIn(b.tasks); len(failed) > 0; {
 		if failed, err = t.handleFailures(ctx, r, failed); err != nil {
 			return 0, err
 		}
 	}
-	t.outcomes.AnswerRange(t.answered+1, t.answered+uint64(n), nil)
-	return n, nil
+	t.outcomes.AnswerRange(t.answered+1, t.answered+uint64(b.messages), nil)
+	return b.messages, nil
 }
 
-// inTurn calls a function that runs the statement on some messages and returns their number.
-func (t *target) inTurn(ctx context.Context, compute func() int) error {
-	if t.isHeavy {
-		select {
-		case t.Turns <- struct{}{}:
-			defer func() { <-t.Turns }()
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+// failuresIn reduces tasks to those that have failed, and their outputs to their targets.
+func failuresIn(tasks []task) []task {
+	failed := slices.DeleteFunc(tasks, func(k task) bool { return k.err == nil })
+	for i := range failed {
+		failed[i].Output = ruleplan.Output{Target: failed[i].Target}
 	}
-	begun := time.Now()
-	n := compute()
-	t.isHeavy = time.Since(begun) >= time.Duration(n)*heavyCost
-	return nil
+	return failed
 }
 
-// evaluate makes the tasks of the first messages, and returns their number.
-func (t *target) evaluate(r *round, messages []*message.Message) (n int) {
-	selected, begun, maxCalls, traced := 0, time.Now(), maxLaneCalls*t.concurrency(), t.Host.Traces.On()
-	for n == 0 || n < len(messages) && len(r.tasks) < maxRoundTasks && r.calls < maxCalls && r.hasRoom(begun) {
+// evaluate makes the tasks of the first messages.
+func (t *target) evaluate(r *round, messages []*message.Message) (b batch) {
+	r.tasks, r.calls = r.tasks[:0], 0
+	begun, maxCalls, traced := time.Now(), maxLaneCalls*t.concurrency(), t.Host.Traces.On()
+	for n := 0; n == 0 || n < len(messages) && len(r.tasks) < maxRoundTasks && r.calls < maxCalls && r.hasRoom(begun); n++ {
 		m := messages[n]
+		b.messages++
 		ok, err := t.run(r, m, begun)
 		if traced && err == nil && !ok {
 			t.Trace(m, "it does not pass WHERE")
@@ -161,22 +155,20 @@ func (t *target) evaluate(r *round, messages []*message.Message) (n int) {
 		if err != nil {
 			r.tasks = append(r.tasks, task{message: m, index: n, state: ended, err: err})
 		} else if ok {
-			selected++
+			b.selected++
 			for _, a := range t.Plan.Actions {
 				r.tasks = append(r.tasks, task{action: a, message: m, index: n})
 				k := &r.tasks[len(r.tasks)-1]
 				r.begin(k, r.runner.Fill(a, &k.Output))
 			}
 		}
-		n++
 	}
-	t.Counts.matched.Add(uint64(n))
-	t.Counts.selected.Add(uint64(selected))
-	return n
+	b.tasks = r.tasks
+	return b
 }
 
 func (r *round) hasRoom(begun time.Time) bool {
-	return r.runner.Size() < maxRoundBytes && time.Since(begun) < roundTimeout
+	return r.runner.Size() < r.maxBytes && time.Since(begun) < roundTimeout
 }
 
 // begin sets the first state of a task, whose output was filled with an error or without.
@@ -212,9 +204,6 @@ func (t *target) run(r *round, m *message.Message, now time.Time) (selected bool
 
 // perform ends some tasks, and counts their outcomes. Its error is that ctx has ended.
 func (t *target) perform(ctx context.Context, r *round, tasks []task) error {
-	account := t.Hub.Budget().Open(budget.Connections, t.Access.Account())
-	defer account.Close()
-	account.Add(int64(r.runner.Size()))
 	if err := t.publisher.publishAll(ctx, r, tasks); err != nil {
 		return err
 	}
@@ -239,19 +228,19 @@ func (t *target) perform(ctx context.Context, r *round, tasks []task) error {
 // handleFailures runs the error action for the first messages of some failed tasks, and returns the other tasks. It refuses the messages
 // that no error action has taken.
 func (t *target) handleFailures(ctx context.Context, r *round, failed []task) (rest []task, err error) {
-	var reports []task
 	var causes []error
-	r.runner.Reset(2 * maxRoundBytes) // failures need only the targets of their outputs
-	err = t.inTurn(ctx, func() int {
-		for begun := time.Now(); len(reports) == 0 || len(failed) > 0 && r.hasRoom(begun); {
+	b, err := t.compute(ctx, r, func() (b batch) {
+		rest, causes = failed, nil
+		for begun := time.Now(); b.messages == 0 || len(rest) > 0 && r.hasRoom(begun); b.messages++ {
 			n := 1
-			for n < len(failed) && failed[n].index == failed[0].index {
+			for n < len(rest) && rest[n].index == rest[0].index {
 				n++
 			}
-			reports, causes, failed = append(reports, t.report(r, failed[:n], begun)), append(causes, failed[0].describe()), failed[n:]
+			b.tasks, causes, rest = append(b.tasks, t.report(r, rest[:n], begun)), append(causes, rest[0].describe()), rest[n:]
 		}
-		return len(reports)
+		return b
 	})
+	reports := b.tasks
 	if err == nil && t.Plan.ErrorAction != nil {
 		err = t.perform(ctx, r, reports)
 	}
@@ -269,7 +258,7 @@ func (t *target) handleFailures(ctx context.Context, r *round, failed []task) (r
 			t.OnFailure(causes[i])
 		}
 	}
-	return failed, nil
+	return rest, nil
 }
 
 // report returns the task of the error action for the failed tasks of one message. It has no action if the rule has none.

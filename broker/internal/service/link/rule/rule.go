@@ -1,8 +1,8 @@
 // Package rule is the target of the link that a rule is: it runs the rule's statement on messages, and carries out the actions. Package
 // link does the rest as for any link: it places the rule on a node, gathers its messages in a queue, and settles those that are answered.
 //
-// The target takes messages in rounds. A round first makes the outputs of its messages as tasks (round.go), then publishes those for
-// topics and queues in one batch (publish.go), and then makes its calls (call.go). The error action follows in the same way. A message is
+// The target takes messages in rounds. A round first makes the outputs of its messages as tasks (round.go, turn.go), then publishes those
+// for topics and queues in one batch (publish.go), and then makes its calls (call.go). The error action follows in the same way. A message is
 // answered when its round has ended, so each action runs at least once. Only the task that has failed is tried again.
 package rule
 

@@ -1,0 +1,136 @@
+package rule
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A rule can make megabytes of a small message, and their size is known only afterwards. So rules compute in turns, which bounds the memory
+// that nobody has counted yet. A rule keeps its outputs beyond its turn only if the budget has room for them.
+
+const (
+	// heavyCost is the time for each message from which a rule is heavy.
+	heavyCost = 200 * time.Microsecond
+	// modestBytes of outputs are never refused. They count as a part of the rule's object.
+	modestBytes = 16 << 10
+)
+
+// Turns are shared by all rules of a node.
+type Turns struct {
+	all   semaphore // one for each processor
+	heavy semaphore // half as many, so that heavy rules delay neither clients nor other rules
+	// overdraft lets one rule at a time exceed the budget, which the unsettled messages of the waiting rules may fill.
+	overdraft semaphore
+}
+
+// NewTurns returns the turns of a node.
+func NewTurns() Turns {
+	n := runtime.GOMAXPROCS(0)
+	return Turns{all: make(semaphore, max(n, 2)), heavy: make(semaphore, max(n/2, 1)), overdraft: make(semaphore, 1)}
+}
+
+type semaphore chan struct{}
+
+func (s semaphore) acquire(ctx context.Context) error {
+	select {
+	case s <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+func (s semaphore) tryAcquire() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (s semaphore) release() { <-s }
+
+// A batch is the tasks that one turn has made of some messages.
+type batch struct {
+	tasks              []task
+	messages, selected int
+}
+
+// A holding counts the outputs that a rule holds.
+type holding struct {
+	account   *budget.Account
+	overdraft semaphore
+	overdraws bool
+}
+
+// take counts outputs, or returns why there is no room for them.
+func (h *holding) take(outputBytes int) error {
+	if outputBytes > modestBytes {
+		err := h.account.TakeUrgent(int64(outputBytes), "the outputs of a rule")
+		if h.overdraws = err != nil && h.overdraft.tryAcquire(); !h.overdraws {
+			return err
+		}
+	}
+	h.account.Add(int64(outputBytes))
+	return nil
+}
+
+// release ends the count.
+func (h *holding) release() {
+	if h.account.Add(-h.account.Used()); h.overdraws {
+		h.overdraws = false
+		h.overdraft.release()
+	}
+}
+
+// compute returns the batch that a function makes with a round's runner, in place of the runner's earlier outputs. It calls the function
+// again while the memory is short. Its error is that ctx has ended.
+func (t *target) compute(ctx context.Context, r *round, makeBatch func() batch) (b batch, err error) {
+	t.holding.release()
+	for pause := (end.Backoff{Longest: object.DefaultLinkRetry}); ; {
+		if r.maxBytes = maxRoundBytes; !t.holding.account.Fits(2 * maxRoundBytes) {
+			r.maxBytes = modestBytes / 2
+		}
+		r.runner.Reset(2 * r.maxBytes)
+		var shortage error
+		err = t.inTurn(ctx, func() (messages int) {
+			b = makeBatch()
+			if shortage = t.holding.take(r.runner.Trim()); shortage != nil {
+				clear(b.tasks)
+				r.runner.Reset(0)
+			}
+			return b.messages
+		})
+		if err != nil || shortage == nil {
+			return b, err
+		}
+		if t.OnRetry(shortage); !syncs.Sleep(pause.Next(), ctx.Done()) {
+			return b, context.Cause(ctx)
+		}
+	}
+}
+
+// inTurn calls a function that runs the statement on some messages and returns their number.
+func (t *target) inTurn(ctx context.Context, run func() (messages int)) error {
+	if t.isHeavy {
+		if err := t.Turns.heavy.acquire(ctx); err != nil {
+			return err
+		}
+		defer t.Turns.heavy.release()
+	}
+	if err := t.Turns.all.acquire(ctx); err != nil {
+		return err
+	}
+	defer t.Turns.all.release()
+	begun := time.Now()
+	n := run()
+	t.isHeavy = time.Since(begun) >= time.Duration(n)*heavyCost
+	return nil
+}
