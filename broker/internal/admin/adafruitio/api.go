@@ -31,16 +31,16 @@ const (
 	edits = reads | writes // the response shows what was there
 )
 
-// A route is an operation below /api/v2/USER. In its pattern, * is one segment. The first route that fits serves a request.
+// A route is an operation below /api/v2/USER. The first route that fits serves a request.
 type route struct {
-	pattern string
-	needs   rights
-	serve   func(*call) (any, error)
+	deviceapi.Pattern
+	needs rights
+	serve func(*call) (any, error)
 }
 
 var routes = []route{
 	{"GET feeds", 0, listFeeds},
-	{"POST feeds", 0, creating(createFeed)},
+	{"POST feeds", 0, createFeed},
 	{"GET feeds/*", reads, getFeed},
 	{"PUT feeds/*", edits, updateFeed},
 	{"DELETE feeds/*", edits, deleteFeed},
@@ -56,22 +56,15 @@ var routes = []route{
 	{"DELETE feeds/*/data/*", edits, deleteValue},
 
 	{"GET groups", 0, listGroups},
-	{"POST groups", 0, creating(createGroup)},
+	{"POST groups", 0, createGroup},
 	{"GET groups/*", reads, getGroup},
 	{"PUT groups/*", edits, updateGroup},
 	{"DELETE groups/*", edits, deleteGroup},
 	{"GET groups/*/feeds", reads, listMembers},
-	{"POST groups/*/feeds", writes, creating(createFeed)},
+	{"POST groups/*/feeds", writes, createFeed},
 	{"POST groups/*/add", writes, changeMember(true)},
 	{"POST groups/*/remove", writes, changeMember(false)},
 	{"POST groups/*/data", writes, postToGroup},
-}
-
-func creating(serve func(*call) (any, error)) func(*call) (any, error) {
-	return func(c *call) (any, error) {
-		c.response.Status = http.StatusCreated
-		return serve(c)
-	}
 }
 
 // pathOf returns the user in the path of a request, and the segments behind it. The Python library sends empty ones.
@@ -81,19 +74,6 @@ func pathOf(r *deviceapi.Request) (user string, rest []string) {
 		return "", nil
 	}
 	return path[2], path[3:]
-}
-
-func match(method string, path []string) *route {
-	if method == http.MethodPatch {
-		method = http.MethodPut
-	}
-	fits := func(segment, want string) bool { return want == "*" || want == segment }
-	for i := range routes {
-		if pattern, ok := strings.CutPrefix(routes[i].pattern, method+" "); ok && slices.EqualFunc(path, strings.Split(pattern, "/"), fits) {
-			return &routes[i]
-		}
-	}
-	return nil
 }
 
 // keyParameter has the key of a request without the header X-AIO-Key.
@@ -142,8 +122,9 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 	if err != nil {
 		return c.response, err
 	}
-	if r.Method != http.MethodGet && !strings.HasSuffix(route.pattern, "/data") && !strings.HasSuffix(route.pattern, "/batch") { // values are messages
-		r.Actor.Change("feeds changed", "vhost", d.vhost, "operation", route.pattern, "name", c.topic)
+	operation := string(route.Pattern)
+	if r.Method != http.MethodGet && !strings.HasSuffix(operation, "/data") && !strings.HasSuffix(operation, "/batch") { // values are messages
+		r.Actor.Change("feeds changed", "vhost", d.vhost, "operation", operation, "name", c.topic)
 	}
 	if out != nil {
 		c.response.Body = deviceapi.Marshal(out)
@@ -160,7 +141,11 @@ func (c *call) find(path []string) (_ *route, err error) {
 		}
 		path = append([]string{ofFeeds, key}, path[4:]...)
 	}
-	route := match(c.request.Method, path)
+	method := c.request.Method
+	if method == http.MethodPatch {
+		method = http.MethodPut
+	}
+	route, _ := deviceapi.Find(routes, method, path)
 	if route == nil || c.user == ofTime || strings.ContainsAny(c.user, "/+#") {
 		return nil, errcode.Errorf(errcode.NotFound, "Turnstone does not serve %.16s %.256s", c.request.Method, c.request.URL.Path)
 	}

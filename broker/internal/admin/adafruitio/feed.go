@@ -5,6 +5,7 @@ import (
 	"context"
 	"hash/crc32"
 	"iter"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -249,6 +250,7 @@ func createFeed(c *call) (any, error) {
 		}
 		return in.apply(s)
 	})
+	c.response.Status = http.StatusCreated
 	return c.feedOf(s), err
 }
 

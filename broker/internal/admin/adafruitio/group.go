@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -204,6 +205,7 @@ func createGroup(c *call) (any, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	c.response.Status = http.StatusCreated
 	return c.group(d.Key)
 }
 

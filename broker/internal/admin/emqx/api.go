@@ -31,9 +31,9 @@ func NewAPI(service *management.Service, fleets []config.Fleet, mqttExchange str
 	return &API{service: service, fleets: fleets, topics: "^" + regexp.QuoteMeta(mqttExchange) + "$"}
 }
 
-// A route serves a method and a path below /api/v5, in which * is any segment. Its result is the body, a reply, or nil for the status 204.
+// A route serves a method and a path below /api/v5. Its result is the body, a reply, or nil for the status 204.
 type route struct {
-	pattern    string
+	deviceapi.Pattern
 	serve      func(*request) (any, error)
 	parameters string // of the query
 }
@@ -97,22 +97,6 @@ var routes = []route{
 	{"GET trace/*/download", downloadTrace, "node"},
 }
 
-// match returns the segments of a path at the stars of the route.
-func (rt *route) match(method string, segments []string) (args []string, ok bool) {
-	own, path, _ := strings.Cut(rt.pattern, " ")
-	if own != method || strings.Count(path, "/")+1 != len(segments) {
-		return nil, false
-	}
-	for i, part := range strings.Split(path, "/") {
-		if part == "*" && segments[i] != "" {
-			args = append(args, segments[i])
-		} else if part != segments[i] {
-			return nil, false
-		}
-	}
-	return args, true
-}
-
 // Serve implements httpapi.Adapter.
 func (a *API) Serve(w http.ResponseWriter, in *http.Request, c *management.Caller) error {
 	// EscapedPath ignores a RawPath with a character that the client should have escaped, and would lose every %2F with it.
@@ -120,24 +104,21 @@ func (a *API) Serve(w http.ResponseWriter, in *http.Request, c *management.Calle
 	for i, s := range segments {
 		segments[i], _ = url.PathUnescape(s) // net/http has checked the path
 	}
-	for i := range routes {
-		args, ok := routes[i].match(in.Method, segments)
-		if !ok {
-			continue
-		}
-		r := &request{API: a, Request: in, caller: c, vhost: a.VirtualHostOf(in), args: args, query: in.URL.Query()}
-		for name := range r.query {
-			if !slices.Contains(strings.Fields(routes[i].parameters), name) {
-				return unsupported("the parameter", name)
-			}
-		}
-		result, err := routes[i].serve(r)
-		if err == nil {
-			respond(w, result)
-		}
-		return err
+	route, args := deviceapi.Find(routes, in.Method, segments)
+	if route == nil || slices.Contains(args, "") {
+		return errcode.Errorf(errcode.NotFound, "Turnstone does not support %s %.200s", in.Method, in.URL.Path)
 	}
-	return errcode.Errorf(errcode.NotFound, "Turnstone does not support %s %.200s", in.Method, in.URL.Path)
+	r := &request{API: a, Request: in, caller: c, vhost: a.VirtualHostOf(in), args: args, query: in.URL.Query()}
+	for name := range r.query {
+		if !slices.Contains(strings.Fields(route.parameters), name) {
+			return unsupported("the parameter", name)
+		}
+	}
+	result, err := route.serve(r)
+	if err == nil {
+		respond(w, result)
+	}
+	return err
 }
 
 // A reply is a body with a status other than 200.

@@ -20,11 +20,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
-// A route is an operation below /api/v0002. In its pattern, * is one segment.
+// A route is an operation below /api/v0002.
 type route struct {
-	pattern string
-	status  int
-	serve   func(*call) (any, error)
+	deviceapi.Pattern
+	status int
+	serve  func(*call) (any, error)
 	// byTopic has the rights on topics decide, instead of fleet.MayManage.
 	byTopic bool
 }
@@ -82,19 +82,7 @@ func match(r *deviceapi.Request) (_ *route, args []string) {
 	if len(path) < 2 || path[0] != "api" || path[1] != "v0002" {
 		return nil, nil
 	}
-	fits := func(segment, want string) bool {
-		if want == "*" {
-			args = append(args, segment)
-		}
-		return want == "*" || want == segment
-	}
-	for i := range routes {
-		args = nil
-		if pattern, ok := strings.CutPrefix(routes[i].pattern, r.Method+" "); ok && slices.EqualFunc(path[2:], strings.Split(pattern, "/"), fits) {
-			return &routes[i], args
-		}
-	}
-	return nil, nil
+	return deviceapi.Find(routes, r.Method, path[2:])
 }
 
 // A call is a request with its route.
@@ -161,7 +149,7 @@ func (d *Dialect) Serve(r *deviceapi.Request) (response deviceapi.Response, err 
 		return response, err
 	}
 	if changes {
-		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", route.pattern, "names", strings.Join(c.args, " "))
+		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", string(route.Pattern), "names", strings.Join(c.args, " "))
 	}
 	if response.Status = c.status; out != nil {
 		response.Body = deviceapi.Marshal(out)
