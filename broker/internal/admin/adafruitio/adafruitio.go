@@ -23,12 +23,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
-	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/devicedoc"
-	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
@@ -51,12 +48,6 @@ var _ interface {
 func New(fleets *fleet.Service, settings config.Fleet) *Dialect {
 	return &Dialect{fleets: fleets, vhost: settings.VirtualHost}
 }
-
-// NotifyOfDocument implements devicedoc.Notifier. The dialect has no topic for such changes.
-func (*Dialect) NotifyOfDocument(*document.Tx, *devicedoc.Change) {}
-
-// NotifyOfJobs implements job.Notifier. The dialect has no jobs.
-func (*Dialect) NotifyOfJobs(*document.Tx, *job.Change) {}
 
 // Login implements dialect.Logins. Sketches share their client ids, so each user gets ids of its own.
 func (*Dialect) Login(sent auth.Credentials) (dialect.Login, error) {

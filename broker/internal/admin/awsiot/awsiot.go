@@ -21,6 +21,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/devicedoc"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 )
 
 // A Dialect serves one fleet.
@@ -30,10 +32,12 @@ type Dialect struct {
 	issuing  *rate.Limiter // of the certificates that devices ask this node for
 }
 
-var (
-	_ deviceapi.Dialect = (*Dialect)(nil)
-	_ dialect.Presence  = (*Dialect)(nil)
-)
+var _ interface {
+	deviceapi.Dialect
+	dialect.Presence
+	devicedoc.Notifier
+	job.Notifier
+} = (*Dialect)(nil)
 
 // New returns the dialect for an entry of config.Config.AllFleets.
 func New(fleets *fleet.Service, settings config.Fleet) *Dialect {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/devicedoc"
@@ -138,6 +137,3 @@ func bodyOf(v any) (jsondoc.Value, error) {
 	}
 	return body, nil
 }
-
-// NotifyOfDocument implements devicedoc.Notifier. The platform has no topic for such changes.
-func (*Dialect) NotifyOfDocument(*document.Tx, *devicedoc.Change) {}

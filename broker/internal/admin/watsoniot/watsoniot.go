@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
@@ -38,6 +39,7 @@ var _ interface {
 	dialect.Refusals
 	dialect.Reporter
 	fleet.Runner
+	job.Notifier
 } = (*Dialect)(nil)
 
 // New returns the dialect for an entry of config.Config.AllFleets.

@@ -74,12 +74,8 @@ func (f *Fleet) Serve(ctx context.Context, size int, serve func() error) error {
 	return serve()
 }
 
-// A Dialect is the topics of a fleet.
-type Dialect interface {
-	dialect.Dialect
-	devicedoc.Notifier
-	job.Notifier
-}
+// A Dialect is the topics of a fleet. If it has topics for changes, it is also a devicedoc.Notifier or a job.Notifier.
+type Dialect = dialect.Dialect
 
 // A Runner is a Dialect with work of its own, on every node.
 type Runner interface {
@@ -159,7 +155,7 @@ func (s *Service) allHistories() map[string]*history.History {
 	return all
 }
 
-// DialectOf implements hub.Dialects. The result is a Dialect.
+// DialectOf implements hub.Dialects.
 func (s *Service) DialectOf(vhost string) dialect.Dialect { return s.dialects[vhost] }
 
 // DocumentChanged implements hub.Dialects.
@@ -199,13 +195,15 @@ func (s *Service) Of(v *hub.VirtualHost) *Fleet {
 
 func (s *Service) newFleet(v *hub.VirtualHost) *Fleet {
 	store, d := v.Documents(), s.dialects[v.Name()]
-	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: d}, work: semaphore.NewWeighted(maxWorkBytes)}
+	ofDocuments, _ := d.(devicedoc.Notifier)
+	ofJobs, _ := d.(job.Notifier)
+	f := &Fleet{Host: v, Documents: &devicedoc.Documents{Store: store, Notifier: ofDocuments}, work: semaphore.NewWeighted(maxWorkBytes)}
 	f.Registry = registry.New(registry.Options{
 		VirtualHost: v.Name(), Store: store, Changes: s.changes, Reviews: s.Reviews, Authority: s.hub.Authority(), OnDelete: f.clear,
 	})
 	f.LastValues = &lastvalue.Values{Registry: f.Registry, Writer: s.LastValues}
 	f.History = history.New(store, &s.History)
-	f.Jobs = job.New(job.Options{VirtualHost: v.Name(), Store: store, Registry: f.Registry, Changes: s.changes, Changed: &s.jobChanged, Notifier: d})
+	f.Jobs = job.New(job.Options{VirtualHost: v.Name(), Store: store, Registry: f.Registry, Changes: s.changes, Changed: &s.jobChanged, Notifier: ofJobs})
 	return f
 }
 
