@@ -9,7 +9,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/awsiot"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -81,7 +80,7 @@ func (t *fleetTrial) createThing(ctx context.Context) error {
 	_, noDevice := r.Devices.Create(ctx, firstDevice, registry.Device{Name: firstDevice})
 	_, noCredential := r.Credentials.Create(ctx, c.ID, c)
 	for _, err := range [...]error{noPolicy, noDevice, noCredential, r.Attach(ctx, firstDevice, c.ID, true)} {
-		if err != nil && !errors.Is(err, document.ErrExists) {
+		if registry.IgnoreExisting(err) != nil {
 			return err
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -38,12 +37,7 @@ func (a account) mayWrite(topic string) error {
 	return deviceapi.MayPublish(a.access, a.exchange, topic)
 }
 
-func (a account) mayRead(topic string) error {
-	if !a.access.MayReceive(topic) {
-		return errcode.Errorf(errcode.Refused, "user %q may not subscribe to %.256q", a.access.User(), topic)
-	}
-	return nil
-}
+func (a account) mayRead(topic string) error { return deviceapi.MayReceive(a.access, topic) }
 
 func (a account) seriesOf(key string) string { return a.user + "/" + ofFeeds + "/" + key }
 

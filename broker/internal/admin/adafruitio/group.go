@@ -72,7 +72,7 @@ func (a account) memberNamed(group, name string) (string, error) {
 		return keyOf(name), nil
 	}
 	key := keyIn(group, name)
-	return key, cmp.Or(checkKey(ofFeeds, key), unlessMissing(err))
+	return key, cmp.Or(checkKey(ofFeeds, key), registry.IgnoreAbsence(err))
 }
 
 // storeInGroup stores values in the feeds of a group, once all have proved valid. The group's message is in the commit of the last value.
@@ -161,10 +161,10 @@ func (c *call) group(key string) (g *group, err error) {
 	d, err := c.groupDocuments().Get(c.ctx, c.topicOfGroup(key))
 	if err == nil {
 		g.groupDocument = *d
-	} else if unlessMissing(err) == nil && len(g.Feeds) == 0 {
+	} else if registry.IgnoreAbsence(err) == nil && len(g.Feeds) == 0 {
 		return nil, errMissing("group", key)
 	}
-	return g, unlessMissing(err)
+	return g, registry.IgnoreAbsence(err)
 }
 
 func getGroup(c *call) (any, error) { return c.group(c.key) }
@@ -236,11 +236,11 @@ func deleteGroup(c *call) (any, error) {
 		} else if err = c.mayWrite(c.seriesOf(f.Key)); err == nil {
 			err = c.History.Delete(c.ctx, c.seriesOf(f.Key))
 		}
-		if unlessMissing(err) != nil {
+		if registry.IgnoreAbsence(err) != nil {
 			return nil, err
 		}
 	}
-	return g, unlessMissing(c.groupDocuments().Delete(c.ctx, c.topic, nil))
+	return g, registry.IgnoreAbsence(c.groupDocuments().Delete(c.ctx, c.topic, nil))
 }
 
 // changeMember returns the operation that adds a feed to a group, or takes it out.

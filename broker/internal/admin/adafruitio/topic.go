@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
 // The second levels of topics. Those of feeds and groups may be cut to their first letters.
@@ -146,14 +147,7 @@ func (a account) respond(r *dialect.Request, p place) error {
 	if err == nil {
 		r.Respond(p.canonical(), deviceapi.Marshal(a.datumOf(p.key, last)))
 	}
-	return unlessMissing(err)
-}
-
-func unlessMissing(err error) error {
-	if errcode.CodeOf(err) == errcode.NotFound {
-		return nil
-	}
-	return err
+	return registry.IgnoreAbsence(err)
 }
 
 // Subscription implements dialect.Subscribing. A filter that begins with a wildcard gets the canonical messages.

@@ -269,14 +269,7 @@ func (p *plan) credential(ctx context.Context, r *registry.Registry) (_ *registr
 	if err == nil {
 		_, err = r.Credentials.Create(ctx, c.ID, c)
 	}
-	return &c, unlessExists(err)
-}
-
-func unlessExists(err error) error {
-	if errors.Is(err, document.ErrExists) {
-		return nil
-	}
-	return err
+	return &c, registry.IgnoreExisting(err)
 }
 
 // carryOut registers the thing, and gives the certificate with an ID its policies, the thing and at last its status. Each step can be
@@ -290,7 +283,7 @@ func (p *plan) carryOut(ctx context.Context, r *registry.Registry, id string, ch
 		} else {
 			_, err = r.Policies.Get(ctx, policy.PolicyName)
 		}
-		if unlessExists(err) != nil {
+		if registry.IgnoreExisting(err) != nil {
 			return err
 		}
 	}

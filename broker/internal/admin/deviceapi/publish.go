@@ -75,6 +75,14 @@ func MayPublish(access *auth.Access, exchange, name string) error {
 	return access.InMode(auth.ModeOf(1, false)).PublishTo(exchange, name)
 }
 
+// MayReceive returns an error unless a peer may get the messages of a topic or a filter.
+func MayReceive(access *auth.Access, filter string) error {
+	if !access.MayReceive(filter) {
+		return errcode.Errorf(errcode.Refused, "user %q may not subscribe to %.256q", access.User(), filter)
+	}
+	return nil
+}
+
 // A Right is what a request about the documents or the jobs of a device needs. A device needs the action on the resource. A user needs
 // what the same request takes over MQTT: to publish to one topic, and to read another. Either may be empty.
 type Right struct {

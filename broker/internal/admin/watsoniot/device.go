@@ -51,10 +51,10 @@ func entryOf(id deviceID) registry.Device {
 // Register adds a device with a result of registry.NewToken, and its type unless that exists. It does nothing if the device exists.
 func Register(ctx context.Context, f *fleet.Fleet, typeID, id, token string) error {
 	_, err := f.Registry.Types.Create(ctx, typeID, registry.Type{Name: typeID})
-	if unlessExists(err) == nil {
+	if registry.IgnoreExisting(err) == nil {
 		_, err = register(ctx, f, newDevice{deviceID: deviceID{typeID, id}}, token)
 	}
-	return unlessExists(err)
+	return registry.IgnoreExisting(err)
 }
 
 // register adds a device. It gets a generated token unless the request has one. The credential comes first, and grants nothing until the device
@@ -120,7 +120,7 @@ func (in *newDevice) credential(ctx context.Context, r *registry.Registry, k cla
 	if c.Policies, c.Devices, c.Exclusive = []string{policy}, []string{in.name()}, true; err == nil {
 		_, err = r.Credentials.Create(ctx, c.ID, c)
 	}
-	return c, unlessExists(err) // Register repeats a token after an interruption
+	return c, registry.IgnoreExisting(err) // Register repeats a token after an interruption
 }
 
 // registerBehind adds a device for which a gateway acts, and its type, unless they exist. Such a device has no token.
@@ -137,13 +137,13 @@ func registerBehind(ctx context.Context, f *fleet.Fleet, gateway, id deviceID) e
 	} else if err != nil {
 		return err
 	}
-	if _, err := r.Types.Create(ctx, id.Type, registry.Type{Name: id.Type}); unlessExists(err) != nil {
+	if _, err := r.Types.Create(ctx, id.Type, registry.Type{Name: id.Type}); registry.IgnoreExisting(err) != nil {
 		return err
 	}
 	entry := entryOf(id)
 	entry.Gateway = gateway.name()
 	_, err := r.Devices.Create(ctx, entry.Name, entry)
-	return unlessExists(err)
+	return registry.IgnoreExisting(err)
 }
 
 // takeCredential takes a credential from a device, and deletes it unless another device has it.

@@ -5,6 +5,7 @@ import (
 	"mime"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -44,8 +45,8 @@ func lastEvents(c *call) (any, error) {
 	if err := of.check(); err != nil {
 		return nil, err
 	}
-	if filter := messageTopic(of, ofEvents, cmp.Or(wanted, "+"), "+"); !c.Access.MayReceive(filter) {
-		return nil, errcode.Errorf(errcode.Refused, "user %q may not subscribe to %.256q", c.Access.User(), filter)
+	if err := deviceapi.MayReceive(c.Access, messageTopic(of, ofEvents, cmp.Or(wanted, "+"), "+")); err != nil {
+		return nil, err
 	}
 	values, err := c.Fleet.LastValues.Of(c.ctx, of.name())
 	all := []lastEvent{}

@@ -2,10 +2,8 @@ package watsoniot
 
 import (
 	"context"
-	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
@@ -46,12 +44,5 @@ func ensurePolicy(ctx context.Context, r *registry.Registry, k class) (name stri
 		p.Add(statementsOf(k), "")
 		_, err = r.Policies.Create(ctx, p.Name, p)
 	}
-	return p.Name, unlessExists(err)
-}
-
-func unlessExists(err error) error {
-	if errors.Is(err, document.ErrExists) {
-		return nil
-	}
-	return err
+	return p.Name, registry.IgnoreExisting(err)
 }

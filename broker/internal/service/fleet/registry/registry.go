@@ -208,6 +208,14 @@ func IgnoreAbsence(err error) error {
 	return err
 }
 
+// IgnoreExisting returns an error unless its cause is document.ErrExists.
+func IgnoreExisting(err error) error {
+	if errors.Is(err, document.ErrExists) {
+		return nil
+	}
+	return err
+}
+
 // orZero returns a value, or for nil an empty one.
 func orZero[T any](v *T) *T {
 	if v == nil {
