@@ -40,15 +40,15 @@ type route struct {
 
 var routes = []route{
 	{"GET feeds", 0, listFeeds},
-	{"POST feeds", 0, createFeed},
+	{"POST feeds", 0, withBody("feed", createFeed)},
 	{"GET feeds/*", reads, getFeed},
-	{"PUT feeds/*", edits, updateFeed},
+	{"PUT feeds/*", edits, withBody("feed", updateFeed)},
 	{"DELETE feeds/*", edits, deleteFeed},
 	{"GET feeds/*/details", reads, getDetails},
 
 	{"GET feeds/*/data", reads, listData},
-	{"POST feeds/*/data", writes, postValue},
-	{"POST feeds/*/data/batch", writes, postBatch},
+	{"POST feeds/*/data", writes, withBody("datum", postValue)},
+	{"POST feeds/*/data/batch", writes, withBody("data", postBatch)},
 	{"GET feeds/*/data/chart", reads, getChart},
 	{"GET feeds/*/data/retain", reads, getRetained},
 	{"GET feeds/*/data/*", reads, getValue},
@@ -56,15 +56,15 @@ var routes = []route{
 	{"DELETE feeds/*/data/*", edits, deleteValue},
 
 	{"GET groups", 0, listGroups},
-	{"POST groups", 0, createGroup},
+	{"POST groups", 0, withBody("group", createGroup)},
 	{"GET groups/*", reads, getGroup},
 	{"PUT groups/*", edits, updateGroup},
 	{"DELETE groups/*", edits, deleteGroup},
 	{"GET groups/*/feeds", reads, listMembers},
-	{"POST groups/*/feeds", writes, createFeed},
+	{"POST groups/*/feeds", writes, withBody("feed", createFeed)},
 	{"POST groups/*/add", writes, changeMember(true)},
 	{"POST groups/*/remove", writes, changeMember(false)},
-	{"POST groups/*/data", writes, postToGroup},
+	{"POST groups/*/data", writes, withBody("", postToGroup)},
 }
 
 // pathOf returns the user in the path of a request, and the segments behind it. The Python library sends empty ones.
@@ -161,6 +161,17 @@ func (c *call) find(path []string) (_ *route, err error) {
 		err = c.mayWrite(c.topic)
 	}
 	return route, err
+}
+
+// withBody returns an operation that decodes the body for a function.
+func withBody[T any](wrapper string, serve func(*call, T) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		var in T
+		if err := c.decode(wrapper, &in); err != nil {
+			return nil, err
+		}
+		return serve(c, in)
+	}
 }
 
 // decode reads a body in JSON or a form. The fields may be wrapped in an object with a name, or be written NAME[FIELD].

@@ -18,11 +18,7 @@ const (
 	maxPageBytes = 256 << 10
 )
 
-func postValue(c *call) (any, error) {
-	var v sentValue
-	if err := c.decode("datum", &v); err != nil {
-		return nil, err
-	}
+func postValue(c *call, v sentValue) (any, error) {
 	stored, err := c.post([]sentValue{v})
 	if err != nil {
 		return nil, err
@@ -30,13 +26,7 @@ func postValue(c *call) (any, error) {
 	return stored[0], nil
 }
 
-func postBatch(c *call) (any, error) {
-	var values []sentValue
-	if err := c.decode("data", &values); err != nil {
-		return nil, err
-	}
-	return c.post(values)
-}
+func postBatch(c *call, values []sentValue) (any, error) { return c.post(values) }
 
 func (c *call) post(values []sentValue) (_ []datum, err error) {
 	if len(values) > history.MaxAppendPoints {

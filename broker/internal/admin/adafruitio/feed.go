@@ -226,11 +226,7 @@ func annotate(s *history.Settings, name, value string) {
 }
 
 // createFeed creates a feed, in the group of the path or of the parameter group_key if there is one.
-func createFeed(c *call) (any, error) {
-	var in feedChange
-	if err := c.decode("feed", &in); err != nil {
-		return nil, err
-	}
+func createFeed(c *call, in feedChange) (any, error) {
 	key := keyOf(cmp.Or(orEmpty(in.Key), orEmpty(in.Name)))
 	if group := cmp.Or(c.key, keyOf(c.query.Get("group_key"))); group != "" {
 		key = keyIn(group, key)
@@ -259,9 +255,8 @@ func (a account) configure(key string, edit func(*history.Settings) error) (feed
 	return a.feedOf(s), err
 }
 
-func updateFeed(c *call) (any, error) {
-	var in feedChange
-	if err := cmp.Or(c.decode("feed", &in), c.checkSameKey(in.Key)); err != nil {
+func updateFeed(c *call, in feedChange) (any, error) {
+	if err := c.checkSameKey(in.Key); err != nil {
 		return nil, err
 	}
 	return c.configure(c.key, in.apply)

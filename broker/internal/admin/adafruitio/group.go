@@ -191,11 +191,7 @@ func (g *groupChange) apply(d *groupDocument) error {
 	return nil
 }
 
-func createGroup(c *call) (any, error) {
-	var in groupChange
-	if err := c.decode("group", &in); err != nil {
-		return nil, err
-	}
+func createGroup(c *call, in groupChange) (any, error) {
 	d := c.newGroup(keyOf(cmp.Or(orEmpty(in.Key), orEmpty(in.Name)))).groupDocument
 	if err := cmp.Or(checkKey(ofGroups, d.Key), c.mayWrite(c.topicOfGroup(d.Key)), in.apply(&d)); err != nil {
 		return nil, err
@@ -278,11 +274,7 @@ func (c *call) setMember(key string, isMember bool) (feed, error) {
 	})
 }
 
-func postToGroup(c *call) (any, error) {
-	var values sentValues
-	if err := c.decode("", &values); err != nil {
-		return nil, err
-	}
+func postToGroup(c *call, values sentValues) (any, error) {
 	if err := c.charge(len(values.Feeds)); err != nil {
 		return nil, err
 	}

@@ -181,10 +181,7 @@ func (r *call) decode(into any) error {
 	if len(r.Content) == 0 {
 		return nil
 	}
-	if err := deviceapi.DecodeStrictly(r.Content, into); err != nil {
-		return invalid("cannot use the request: %v", err)
-	}
-	return nil
+	return r.Decode(into)
 }
 
 func (r *call) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Marshal returns the JSON of plain data, without the escapes for HTML that small parsers do not know.
@@ -36,6 +38,14 @@ func DecodeStrictly(text []byte, into any) error {
 		return fmt.Errorf("the field %.200s is not supported", field)
 	}
 	return err
+}
+
+// Decode reads the body of a request with DecodeStrictly.
+func (r *Request) Decode(into any) error {
+	if err := DecodeStrictly(r.Content, into); err != nil {
+		return errcode.Errorf(errcode.Invalid, "cannot use the request: %v", err)
+	}
+	return nil
 }
 
 // IsUndecided reports whether an error says nothing about a request, which may even have taken effect. A request over MQTT then gets neither a

@@ -39,34 +39,34 @@ var routes = []route{
 	{"GET " + devicePath + "/events/*", http.StatusOK, lastEvents, true},
 
 	{"GET device/types", http.StatusOK, listTypes, false},
-	{"POST device/types", http.StatusCreated, createType, false},
+	{"POST device/types", http.StatusCreated, withBody(createType), false},
 	{"GET device/types/*", http.StatusOK, getType, false},
-	{"PUT device/types/*", http.StatusOK, updateType, false},
+	{"PUT device/types/*", http.StatusOK, withBody(updateType), false},
 	{"DELETE device/types/*", http.StatusNoContent, deleteType, false},
 
 	{"GET device/types/*/devices", http.StatusOK, listDevices, false},
-	{"POST device/types/*/devices", http.StatusCreated, createDevice, false},
+	{"POST device/types/*/devices", http.StatusCreated, withBody(createDevice), false},
 	{"GET " + devicePath, http.StatusOK, getDevice, false},
-	{"PUT " + devicePath, http.StatusOK, updateDevice, false},
+	{"PUT " + devicePath, http.StatusOK, withBody(updateDevice), false},
 	{"DELETE " + devicePath, http.StatusNoContent, deleteDevice, false},
 	{"GET bulk/devices", http.StatusOK, listDevices, false},
-	{"POST bulk/devices/add", http.StatusCreated, addDevices, false},
-	{"POST bulk/devices/remove", http.StatusCreated, removeDevices, false},
+	{"POST bulk/devices/add", http.StatusCreated, withBody(addDevices), false},
+	{"POST bulk/devices/remove", http.StatusCreated, withBody(removeDevices), false},
 
 	{"GET " + devicePath + "/mgmt", http.StatusOK, getManagement, false},
 	{"GET " + devicePath + "/location", http.StatusOK, getLocation, false},
-	{"PUT " + devicePath + "/location", http.StatusOK, putLocation, false},
+	{"PUT " + devicePath + "/location", http.StatusOK, withBody(putLocation), false},
 	{"GET " + devicePath + "/diag/logs", http.StatusOK, logs.list, false},
-	{"POST " + devicePath + "/diag/logs", http.StatusCreated, logs.post, false},
+	{"POST " + devicePath + "/diag/logs", http.StatusCreated, withBody(logs.post), false},
 	{"DELETE " + devicePath + "/diag/logs", http.StatusNoContent, logs.delete, false},
 	{"GET " + devicePath + "/diag/logs/*", http.StatusOK, logs.list, false},
 	{"DELETE " + devicePath + "/diag/logs/*", http.StatusNoContent, logs.delete, false},
 	{"GET " + devicePath + "/diag/errorCodes", http.StatusOK, errorCodes.list, false},
-	{"POST " + devicePath + "/diag/errorCodes", http.StatusCreated, errorCodes.post, false},
+	{"POST " + devicePath + "/diag/errorCodes", http.StatusCreated, withBody(errorCodes.post), false},
 	{"DELETE " + devicePath + "/diag/errorCodes", http.StatusNoContent, errorCodes.delete, false},
 
 	{"GET mgmt/requests", http.StatusOK, listRequests, false},
-	{"POST mgmt/requests", http.StatusAccepted, createRequest, false},
+	{"POST mgmt/requests", http.StatusAccepted, withBody(createRequest), false},
 	{"GET mgmt/requests/*", http.StatusOK, getRequest, false},
 	{"DELETE mgmt/requests/*", http.StatusNoContent, deleteRequest, false},
 	{"GET mgmt/requests/*/deviceStatus", http.StatusOK, listOutcomes, false},
@@ -105,11 +105,15 @@ func (c *call) arg(i int) string {
 	return c.args[i]
 }
 
-func (c *call) decode(into any) error {
-	if err := deviceapi.DecodeStrictly(c.Content, into); err != nil {
-		return registry.Invalid("cannot use the request: %v", err)
+// withBody returns an operation that decodes the body for a function.
+func withBody[T any](serve func(*call, T) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		var in T
+		if err := c.Decode(&in); err != nil {
+			return nil, err
+		}
+		return serve(c, in)
 	}
-	return nil
 }
 
 // Prove implements deviceapi.Dialect. The user name of a device leaves it to the path which device it is. That of a gateway is g/ORG/TYPE/ID.

@@ -217,11 +217,7 @@ func listDevices(c *call) (any, error) {
 	}, "typeId")
 }
 
-func createDevice(c *call) (any, error) {
-	var in newDevice
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+func createDevice(c *call, in newDevice) (any, error) {
 	in.Type, c.args = c.args[0], append(c.args, in.ID) // for the audit log
 	return c.add(in)
 }
@@ -234,14 +230,12 @@ func getDevice(c *call) (any, error) {
 	return c.show(d)
 }
 
-func updateDevice(c *call) (any, error) {
-	var in struct {
-		traits
-		Status json.RawMessage `json:"status"`
-	}
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+type deviceChange struct {
+	traits
+	Status json.RawMessage `json:"status"`
+}
+
+func updateDevice(c *call, in deviceChange) (any, error) {
 	_, err := edit(c.ctx, c.Fleet, c.device(), "", func(d *details) (err error) {
 		d.Status, err = replaced("status", d.Status, in.Status)
 		return cmp.Or(err, d.update(in.traits))
@@ -264,11 +258,7 @@ type result struct {
 }
 
 // bulk calls a function for each device of a request. If it fails for some, the status is 202.
-func (c *call) bulk(do func(newDevice, *result) error) (any, error) {
-	var all []newDevice
-	if err := c.decode(&all); err != nil {
-		return nil, err
-	}
+func (c *call) bulk(all []newDevice, do func(newDevice, *result) error) (any, error) {
 	if len(all) > maxBulk {
 		return nil, registry.Invalid("a request can have at most %d devices", maxBulk)
 	}
@@ -286,8 +276,8 @@ func (c *call) bulk(do func(newDevice, *result) error) (any, error) {
 	return results, nil
 }
 
-func addDevices(c *call) (any, error) {
-	return c.bulk(func(in newDevice, r *result) error {
+func addDevices(c *call, all []newDevice) (any, error) {
+	return c.bulk(all, func(in newDevice, r *result) error {
 		d, err := c.add(in)
 		if err == nil {
 			r.ClientID, r.Token = d.ClientID, d.Token
@@ -296,9 +286,9 @@ func addDevices(c *call) (any, error) {
 	})
 }
 
-func removeDevices(c *call) (any, error) {
+func removeDevices(c *call, all []newDevice) (any, error) {
 	if strings.HasPrefix(c.UserAgent(), "python-requests/") { // the SDK for Python takes 201 for a failure, and that for Node.js 200
 		c.status = http.StatusOK
 	}
-	return c.bulk(func(in newDevice, _ *result) error { return registry.IgnoreAbsence(c.unregister(in.deviceID)) })
+	return c.bulk(all, func(in newDevice, _ *result) error { return registry.IgnoreAbsence(c.unregister(in.deviceID)) })
 }

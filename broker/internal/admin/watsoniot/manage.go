@@ -172,11 +172,7 @@ func getLocation(c *call) (any, error) {
 	return d.Location, nil
 }
 
-func putLocation(c *call) (any, error) {
-	var l location
-	if err := c.decode(&l); err != nil {
-		return nil, err
-	}
+func putLocation(c *call, l location) (any, error) {
 	d, err := edit(c.ctx, c.Fleet, c.device(), "", func(d *details) error { return d.setLocation(l) })
 	if err != nil {
 		return nil, err
@@ -242,11 +238,7 @@ func (k diagnosis) clear(x *exchange) error {
 	return k.edit(x.ctx, x.fleet, x.device, func([]entry) []entry { return nil })
 }
 
-func (k diagnosis) post(c *call) (any, error) {
-	var e entry
-	if err := c.decode(&e); err != nil {
-		return nil, err
-	}
+func (k diagnosis) post(c *call, e entry) (any, error) {
 	return nil, k.add(c.ctx, c.Fleet, c.device(), e)
 }
 

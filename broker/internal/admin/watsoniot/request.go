@@ -103,15 +103,13 @@ func listRequests(c *call) (any, error) {
 	return page(c, func(after string) iter.Seq2[*job.Job, error] { return c.Fleet.Jobs.Table.All(c.ctx, after) }, c.showRequest)
 }
 
-func createRequest(c *call) (any, error) {
-	var in struct {
-		order
-		Parameters []json.RawMessage `json:"parameters"`
-		Devices    []deviceID        `json:"devices"`
-	}
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+type newRequest struct {
+	order
+	Parameters []json.RawMessage `json:"parameters"`
+	Devices    []deviceID        `json:"devices"`
+}
+
+func createRequest(c *call, in newRequest) (any, error) {
 	if actionTopics[in.Action] == "" || len(in.Parameters) > 0 || len(in.Devices) > maxBulk {
 		return nil, registry.Invalid("Turnstone supports the actions device/reboot and device/factoryReset, without parameters and for up to %d devices; this is %.100q", maxBulk, in.Action)
 	}

@@ -64,11 +64,7 @@ func listTypes(c *call) (any, error) {
 	})
 }
 
-func createType(c *call) (any, error) {
-	var in deviceType
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+func createType(c *call, in deviceType) (any, error) {
 	t := registry.Type{Name: in.ID}
 	switch in.Class {
 	case classNames[ofGateway]:
@@ -86,11 +82,7 @@ func createType(c *call) (any, error) {
 
 func getType(c *call) (any, error) { return showType(c.Fleet.Registry.Types.Get(c.ctx, c.args[0])) }
 
-func updateType(c *call) (any, error) {
-	var in deviceType
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+func updateType(c *call, in deviceType) (any, error) {
 	return showType(c.Fleet.Registry.Types.Update(c.ctx, c.args[0], func(t *registry.Type) error {
 		if cmp.Or(in.ID, t.Name) != t.Name || in.Class != "" && in.Class != classNames[classOf(t)] {
 			return registry.Invalid("the id and the class of a type cannot be changed")
