@@ -198,9 +198,11 @@ const (
 // orders are the values of _sort that mean the order of names, which is the only one.
 var orders = []string{"", "id", "deviceId", "typeId,deviceId"}
 
-// page returns the page of a list that a request asks for. Items yields those behind a name. Show returns an item's name, and what the page
-// has for it. The request may have some further parameters.
-func page[T any](c *call, items func(after string) iter.Seq2[T, error], show func(T) (string, any, error), parameters ...string) (any, error) {
+// A listing yields the items behind the one with a name, which is empty for the beginning.
+type listing[T any] func(ctx context.Context, after string) iter.Seq2[T, error]
+
+// page returns the page of a list that a request asks for, with what show returns for its items. The request may have some further parameters.
+func page[T, S any](c *call, items listing[T], nameOf func(T) string, show func(T) (S, error), parameters ...string) (any, error) {
 	query := c.URL.Query()
 	for name := range query {
 		if name != "_limit" && name != "_bookmark" && !slices.Contains(parameters, name) && (name != "_sort" || !slices.Contains(orders, query.Get(name))) {
@@ -220,7 +222,7 @@ func page[T any](c *call, items func(after string) iter.Seq2[T, error], show fun
 		Bookmark string            `json:"bookmark,omitempty"`
 	}{Results: []json.RawMessage{}}
 	last, size := "", 0
-	for item, err := range items(string(after)) {
+	for item, err := range items(c.ctx, string(after)) {
 		if err != nil {
 			return nil, err
 		}
@@ -228,12 +230,12 @@ func page[T any](c *call, items func(after string) iter.Seq2[T, error], show fun
 			out.Bookmark = base64.RawURLEncoding.EncodeToString([]byte(last))
 			break
 		}
-		var shown any
-		if last, shown, err = show(item); err != nil {
+		shown, err := show(item)
+		if err != nil {
 			return nil, err
 		}
 		text := deviceapi.Marshal(shown)
-		out.Results, size = append(out.Results, text), size+len(text)
+		out.Results, size, last = append(out.Results, text), size+len(text), nameOf(item)
 	}
 	return out, nil
 }

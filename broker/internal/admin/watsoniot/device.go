@@ -205,16 +205,13 @@ func listDevices(c *call) (any, error) {
 			return nil, err
 		}
 	}
-	all := func(after string) iter.Seq2[*registry.Device, error] {
+	all := func(ctx context.Context, after string) iter.Seq2[*registry.Device, error] {
 		if typeID == "" {
-			return r.Devices.All(c.ctx, after)
+			return r.Devices.All(ctx, after)
 		}
-		return r.DevicesOfType(c.ctx, typeID, after)
+		return r.DevicesOfType(ctx, typeID, after)
 	}
-	return page(c, all, func(d *registry.Device) (string, any, error) {
-		shown, err := c.show(d)
-		return d.Name, shown, err
-	}, "typeId")
+	return page(c, all, func(d *registry.Device) string { return d.Name }, c.show, "typeId")
 }
 
 func createDevice(c *call, in newDevice) (any, error) {

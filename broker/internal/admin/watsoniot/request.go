@@ -2,6 +2,7 @@ package watsoniot
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"iter"
 	"net/http"
@@ -88,10 +89,10 @@ func progressOf(pending, failed bool) progress {
 	return progress{success, true}
 }
 
-func (c *call) showRequest(j *job.Job) (string, any, error) {
+func (c *call) showRequest(j *job.Job) (any, error) {
 	counts, err := c.Fleet.Jobs.Counts(c.ctx, j.ID)
 	pending, succeeded := counts[job.Queued]+counts[job.InProgress], counts[job.Succeeded]
-	return j.ID, struct {
+	return struct {
 		ID string `json:"id"`
 		order
 		progress
@@ -100,7 +101,7 @@ func (c *call) showRequest(j *job.Job) (string, any, error) {
 }
 
 func listRequests(c *call) (any, error) {
-	return page(c, func(after string) iter.Seq2[*job.Job, error] { return c.Fleet.Jobs.Table.All(c.ctx, after) }, c.showRequest)
+	return page(c, c.Fleet.Jobs.Table.All, func(j *job.Job) string { return j.ID }, c.showRequest)
 }
 
 type newRequest struct {
@@ -132,8 +133,7 @@ func getRequest(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, shown, err := c.showRequest(j)
-	return shown, err
+	return c.showRequest(j)
 }
 
 func deleteRequest(c *call) (any, error) {
@@ -141,8 +141,8 @@ func deleteRequest(c *call) (any, error) {
 	return nil, c.Fleet.Jobs.Delete(c.ctx, c.args[0], force)
 }
 
-func showOutcome(e *job.Execution) (string, any, error) {
-	return e.Device, struct {
+func showOutcome(e *job.Execution) (any, error) {
+	return struct {
 		deviceID
 		progress
 		Message string `json:"message,omitempty"`
@@ -153,9 +153,10 @@ func listOutcomes(c *call) (any, error) {
 	if _, err := c.Fleet.Jobs.Table.Get(c.ctx, c.args[0]); err != nil {
 		return nil, err
 	}
-	return page(c, func(after string) iter.Seq2[*job.Execution, error] {
-		return c.Fleet.Jobs.OfJob(c.ctx, c.args[0], "", after)
-	}, showOutcome)
+	all := func(ctx context.Context, after string) iter.Seq2[*job.Execution, error] {
+		return c.Fleet.Jobs.OfJob(ctx, c.args[0], "", after)
+	}
+	return page(c, all, func(e *job.Execution) string { return e.Device }, showOutcome)
 }
 
 func getOutcome(c *call) (any, error) {
@@ -163,6 +164,5 @@ func getOutcome(c *call) (any, error) {
 	if err != nil || e == nil {
 		return nil, cmp.Or(err, registry.CheckName("request", c.args[0])) // job.Next is no name
 	}
-	_, shown, err := showOutcome(e)
-	return shown, err
+	return showOutcome(e)
 }

@@ -3,7 +3,6 @@ package watsoniot
 import (
 	"cmp"
 	"encoding/json"
-	"iter"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -57,11 +56,8 @@ func showType(t *registry.Type, err error) (any, error) {
 }
 
 func listTypes(c *call) (any, error) {
-	all := func(after string) iter.Seq2[*registry.Type, error] { return c.Fleet.Registry.Types.All(c.ctx, after) }
-	return page(c, all, func(t *registry.Type) (string, any, error) {
-		shown, err := showType(t, nil)
-		return t.Name, shown, err
-	})
+	show := func(t *registry.Type) (any, error) { return showType(t, nil) }
+	return page(c, c.Fleet.Registry.Types.All, func(t *registry.Type) string { return t.Name }, show)
 }
 
 func createType(c *call, in deviceType) (any, error) {
