@@ -37,30 +37,12 @@ func (r *request) sessions() (iter.Seq[client.Session], error) {
 	}, err
 }
 
-// clients asks the nodes for the connections of sessions, for many at a time.
 func (r *request) clients(sessions iter.Seq[client.Session]) iter.Seq[fields] {
-	return func(yield func(fields) bool) {
-		var batch []client.Session
-		var ids []uint64
-		flush := func() bool {
-			found := r.service.Locate(r.Context(), r.caller, ids)
-			stopped := slices.ContainsFunc(batch, func(s client.Session) bool { return !yield(showClient(s, found[s.Connection])) })
-			batch, ids = batch[:0], ids[:0]
-			return !stopped
-		}
-		for s := range sessions {
-			if batch = append(batch, s); s.Connection != 0 {
-				ids = append(ids, s.Connection)
-			}
-			if len(batch) == management.MaxLocated && !flush() {
-				return
-			}
-		}
-		flush()
-	}
+	return management.Map(r.service.Locate(r.Context(), r.caller, sessions), showClient)
 }
 
-func showClient(s client.Session, c management.NodeConnection) fields {
+func showClient(l management.LocatedSession) fields {
+	s, c := l.Session, l.Connection
 	f := fields{
 		"clientid": s.ClientID, "username": s.User, "connected": s.Connection != 0, "is_persistent": s.Persistent, "expiry_interval": s.ExpirySeconds,
 		"subscriptions_cnt": len(s.Subscriptions), "mqueue_len": s.Ready, "inflight_cnt": s.Unacked,
