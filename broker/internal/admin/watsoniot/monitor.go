@@ -9,12 +9,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -102,30 +98,18 @@ func stateOf(e *events.Event) state {
 
 // Run implements fleet.Runner. It corrects the states of clients whose connections have ended with all nodes, so that none could report that.
 func (d *Dialect) Run(ctx context.Context) {
-	const retryInterval = time.Second
 	f, err := d.fleet()
 	if err != nil {
 		return // a virtual host that does not exist has no states
 	}
-	for _, filter := range [...]string{monitorTopic(deviceID{"+", "+"}), applicationTopic("+")} {
-		for reportLost(ctx, f.Host, filter) != nil && ctx.Err() == nil && !f.Host.Deleted() {
-			syncs.Sleep(retryInterval, ctx.Done())
-		}
-	}
+	f.ReportLost(ctx, monitorTopic(deviceID{"+", "+"}), connectedIn)
+	f.ReportLost(ctx, applicationTopic("+"), connectedIn)
 }
 
-func reportLost(ctx context.Context, v *hub.VirtualHost, filter string) error {
-	const pageSize = 512
-	err := v.CatchUpRetained(ctx, filter)
-	var page []*message.Message
-	for at, more := (retain.Cursor{}), true; more && err == nil; {
-		page, at, more = v.Retained().Match(filter, at, pageSize)
-		for _, m := range v.LoadRetained(page) {
-			var s state
-			if err = cmp.Or(err, ctx.Err()); err == nil && json.Unmarshal(m.Payload, &s) == nil && s.Action == connectAction {
-				err = v.Sessions().ReportIfAbsent(ctx, s.ClientID)
-			}
-		}
+func connectedIn(payload []byte) (clientID string) {
+	var s state
+	if json.Unmarshal(payload, &s) != nil || s.Action != connectAction {
+		return ""
 	}
-	return err
+	return s.ClientID
 }
