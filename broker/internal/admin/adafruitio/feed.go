@@ -5,6 +5,7 @@ import (
 	"context"
 	"hash/crc32"
 	"iter"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -37,12 +37,7 @@ func (a account) mayWrite(topic string) error {
 	return deviceapi.MayPublish(a.access, a.exchange, topic)
 }
 
-func (a account) mayRead(topic string) error {
-	if !a.access.MayReceive(topic) {
-		return errcode.Errorf(errcode.Refused, "user %q may not subscribe to %.256q", a.access.User(), topic)
-	}
-	return nil
-}
+func (a account) mayRead(topic string) error { return deviceapi.MayReceive(a.access, topic) }
 
 func (a account) seriesOf(key string) string { return a.user + "/" + ofFeeds + "/" + key }
 
@@ -231,11 +226,7 @@ func annotate(s *history.Settings, name, value string) {
 }
 
 // createFeed creates a feed, in the group of the path or of the parameter group_key if there is one.
-func createFeed(c *call) (any, error) {
-	var in feedChange
-	if err := c.decode("feed", &in); err != nil {
-		return nil, err
-	}
+func createFeed(c *call, in feedChange) (any, error) {
 	key := keyOf(cmp.Or(orEmpty(in.Key), orEmpty(in.Name)))
 	if group := cmp.Or(c.key, keyOf(c.query.Get("group_key"))); group != "" {
 		key = keyIn(group, key)
@@ -249,6 +240,7 @@ func createFeed(c *call) (any, error) {
 		}
 		return in.apply(s)
 	})
+	c.response.Status = http.StatusCreated
 	return c.feedOf(s), err
 }
 
@@ -263,9 +255,8 @@ func (a account) configure(key string, edit func(*history.Settings) error) (feed
 	return a.feedOf(s), err
 }
 
-func updateFeed(c *call) (any, error) {
-	var in feedChange
-	if err := cmp.Or(c.decode("feed", &in), c.checkSameKey(in.Key)); err != nil {
+func updateFeed(c *call, in feedChange) (any, error) {
+	if err := c.checkSameKey(in.Key); err != nil {
 		return nil, err
 	}
 	return c.configure(c.key, in.apply)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -71,7 +72,7 @@ func (a account) memberNamed(group, name string) (string, error) {
 		return keyOf(name), nil
 	}
 	key := keyIn(group, name)
-	return key, cmp.Or(checkKey(ofFeeds, key), unlessMissing(err))
+	return key, cmp.Or(checkKey(ofFeeds, key), registry.IgnoreAbsence(err))
 }
 
 // storeInGroup stores values in the feeds of a group, once all have proved valid. The group's message is in the commit of the last value.
@@ -160,10 +161,10 @@ func (c *call) group(key string) (g *group, err error) {
 	d, err := c.groupDocuments().Get(c.ctx, c.topicOfGroup(key))
 	if err == nil {
 		g.groupDocument = *d
-	} else if unlessMissing(err) == nil && len(g.Feeds) == 0 {
+	} else if registry.IgnoreAbsence(err) == nil && len(g.Feeds) == 0 {
 		return nil, errMissing("group", key)
 	}
-	return g, unlessMissing(err)
+	return g, registry.IgnoreAbsence(err)
 }
 
 func getGroup(c *call) (any, error) { return c.group(c.key) }
@@ -190,11 +191,7 @@ func (g *groupChange) apply(d *groupDocument) error {
 	return nil
 }
 
-func createGroup(c *call) (any, error) {
-	var in groupChange
-	if err := c.decode("group", &in); err != nil {
-		return nil, err
-	}
+func createGroup(c *call, in groupChange) (any, error) {
 	d := c.newGroup(keyOf(cmp.Or(orEmpty(in.Key), orEmpty(in.Name)))).groupDocument
 	if err := cmp.Or(checkKey(ofGroups, d.Key), c.mayWrite(c.topicOfGroup(d.Key)), in.apply(&d)); err != nil {
 		return nil, err
@@ -204,6 +201,7 @@ func createGroup(c *call) (any, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	c.response.Status = http.StatusCreated
 	return c.group(d.Key)
 }
 
@@ -234,11 +232,11 @@ func deleteGroup(c *call) (any, error) {
 		} else if err = c.mayWrite(c.seriesOf(f.Key)); err == nil {
 			err = c.History.Delete(c.ctx, c.seriesOf(f.Key))
 		}
-		if unlessMissing(err) != nil {
+		if registry.IgnoreAbsence(err) != nil {
 			return nil, err
 		}
 	}
-	return g, unlessMissing(c.groupDocuments().Delete(c.ctx, c.topic, nil))
+	return g, registry.IgnoreAbsence(c.groupDocuments().Delete(c.ctx, c.topic, nil))
 }
 
 // changeMember returns the operation that adds a feed to a group, or takes it out.
@@ -276,11 +274,7 @@ func (c *call) setMember(key string, isMember bool) (feed, error) {
 	})
 }
 
-func postToGroup(c *call) (any, error) {
-	var values sentValues
-	if err := c.decode("", &values); err != nil {
-		return nil, err
-	}
+func postToGroup(c *call, values sentValues) (any, error) {
 	if err := c.charge(len(values.Feeds)); err != nil {
 		return nil, err
 	}

@@ -20,11 +20,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
-// A route is an operation below /api/v0002. In its pattern, * is one segment.
+// A route is an operation below /api/v0002.
 type route struct {
-	pattern string
-	status  int
-	serve   func(*call) (any, error)
+	deviceapi.Pattern
+	status int
+	serve  func(*call) (any, error)
 	// byTopic has the rights on topics decide, instead of fleet.MayManage.
 	byTopic bool
 }
@@ -39,34 +39,34 @@ var routes = []route{
 	{"GET " + devicePath + "/events/*", http.StatusOK, lastEvents, true},
 
 	{"GET device/types", http.StatusOK, listTypes, false},
-	{"POST device/types", http.StatusCreated, createType, false},
+	{"POST device/types", http.StatusCreated, withBody(createType), false},
 	{"GET device/types/*", http.StatusOK, getType, false},
-	{"PUT device/types/*", http.StatusOK, updateType, false},
+	{"PUT device/types/*", http.StatusOK, withBody(updateType), false},
 	{"DELETE device/types/*", http.StatusNoContent, deleteType, false},
 
 	{"GET device/types/*/devices", http.StatusOK, listDevices, false},
-	{"POST device/types/*/devices", http.StatusCreated, createDevice, false},
+	{"POST device/types/*/devices", http.StatusCreated, withBody(createDevice), false},
 	{"GET " + devicePath, http.StatusOK, getDevice, false},
-	{"PUT " + devicePath, http.StatusOK, updateDevice, false},
+	{"PUT " + devicePath, http.StatusOK, withBody(updateDevice), false},
 	{"DELETE " + devicePath, http.StatusNoContent, deleteDevice, false},
 	{"GET bulk/devices", http.StatusOK, listDevices, false},
-	{"POST bulk/devices/add", http.StatusCreated, addDevices, false},
-	{"POST bulk/devices/remove", http.StatusCreated, removeDevices, false},
+	{"POST bulk/devices/add", http.StatusCreated, withBody(addDevices), false},
+	{"POST bulk/devices/remove", http.StatusCreated, withBody(removeDevices), false},
 
 	{"GET " + devicePath + "/mgmt", http.StatusOK, getManagement, false},
 	{"GET " + devicePath + "/location", http.StatusOK, getLocation, false},
-	{"PUT " + devicePath + "/location", http.StatusOK, putLocation, false},
+	{"PUT " + devicePath + "/location", http.StatusOK, withBody(putLocation), false},
 	{"GET " + devicePath + "/diag/logs", http.StatusOK, logs.list, false},
-	{"POST " + devicePath + "/diag/logs", http.StatusCreated, logs.post, false},
+	{"POST " + devicePath + "/diag/logs", http.StatusCreated, withBody(logs.post), false},
 	{"DELETE " + devicePath + "/diag/logs", http.StatusNoContent, logs.delete, false},
 	{"GET " + devicePath + "/diag/logs/*", http.StatusOK, logs.list, false},
 	{"DELETE " + devicePath + "/diag/logs/*", http.StatusNoContent, logs.delete, false},
 	{"GET " + devicePath + "/diag/errorCodes", http.StatusOK, errorCodes.list, false},
-	{"POST " + devicePath + "/diag/errorCodes", http.StatusCreated, errorCodes.post, false},
+	{"POST " + devicePath + "/diag/errorCodes", http.StatusCreated, withBody(errorCodes.post), false},
 	{"DELETE " + devicePath + "/diag/errorCodes", http.StatusNoContent, errorCodes.delete, false},
 
 	{"GET mgmt/requests", http.StatusOK, listRequests, false},
-	{"POST mgmt/requests", http.StatusAccepted, createRequest, false},
+	{"POST mgmt/requests", http.StatusAccepted, withBody(createRequest), false},
 	{"GET mgmt/requests/*", http.StatusOK, getRequest, false},
 	{"DELETE mgmt/requests/*", http.StatusNoContent, deleteRequest, false},
 	{"GET mgmt/requests/*/deviceStatus", http.StatusOK, listOutcomes, false},
@@ -82,19 +82,7 @@ func match(r *deviceapi.Request) (_ *route, args []string) {
 	if len(path) < 2 || path[0] != "api" || path[1] != "v0002" {
 		return nil, nil
 	}
-	fits := func(segment, want string) bool {
-		if want == "*" {
-			args = append(args, segment)
-		}
-		return want == "*" || want == segment
-	}
-	for i := range routes {
-		args = nil
-		if pattern, ok := strings.CutPrefix(routes[i].pattern, r.Method+" "); ok && slices.EqualFunc(path[2:], strings.Split(pattern, "/"), fits) {
-			return &routes[i], args
-		}
-	}
-	return nil, nil
+	return deviceapi.Find(routes, r.Method, path[2:])
 }
 
 // A call is a request with its route.
@@ -117,11 +105,15 @@ func (c *call) arg(i int) string {
 	return c.args[i]
 }
 
-func (c *call) decode(into any) error {
-	if err := deviceapi.DecodeStrictly(c.Content, into); err != nil {
-		return registry.Invalid("cannot use the request: %v", err)
+// withBody returns an operation that decodes the body for a function.
+func withBody[T any](serve func(*call, T) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		var in T
+		if err := c.Decode(&in); err != nil {
+			return nil, err
+		}
+		return serve(c, in)
 	}
-	return nil
 }
 
 // Prove implements deviceapi.Dialect. The user name of a device leaves it to the path which device it is. That of a gateway is g/ORG/TYPE/ID.
@@ -161,7 +153,7 @@ func (d *Dialect) Serve(r *deviceapi.Request) (response deviceapi.Response, err 
 		return response, err
 	}
 	if changes {
-		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", route.pattern, "names", strings.Join(c.args, " "))
+		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", string(route.Pattern), "names", strings.Join(c.args, " "))
 	}
 	if response.Status = c.status; out != nil {
 		response.Body = deviceapi.Marshal(out)
@@ -206,9 +198,11 @@ const (
 // orders are the values of _sort that mean the order of names, which is the only one.
 var orders = []string{"", "id", "deviceId", "typeId,deviceId"}
 
-// page returns the page of a list that a request asks for. Items yields those behind a name. Show returns an item's name, and what the page
-// has for it. The request may have some further parameters.
-func page[T any](c *call, items func(after string) iter.Seq2[T, error], show func(T) (string, any, error), parameters ...string) (any, error) {
+// A listing yields the items behind the one with a name, which is empty for the beginning.
+type listing[T any] func(ctx context.Context, after string) iter.Seq2[T, error]
+
+// page returns the page of a list that a request asks for, with what show returns for its items. The request may have some further parameters.
+func page[T, S any](c *call, items listing[T], nameOf func(T) string, show func(T) (S, error), parameters ...string) (any, error) {
 	query := c.URL.Query()
 	for name := range query {
 		if name != "_limit" && name != "_bookmark" && !slices.Contains(parameters, name) && (name != "_sort" || !slices.Contains(orders, query.Get(name))) {
@@ -228,7 +222,7 @@ func page[T any](c *call, items func(after string) iter.Seq2[T, error], show fun
 		Bookmark string            `json:"bookmark,omitempty"`
 	}{Results: []json.RawMessage{}}
 	last, size := "", 0
-	for item, err := range items(string(after)) {
+	for item, err := range items(c.ctx, string(after)) {
 		if err != nil {
 			return nil, err
 		}
@@ -236,12 +230,12 @@ func page[T any](c *call, items func(after string) iter.Seq2[T, error], show fun
 			out.Bookmark = base64.RawURLEncoding.EncodeToString([]byte(last))
 			break
 		}
-		var shown any
-		if last, shown, err = show(item); err != nil {
+		shown, err := show(item)
+		if err != nil {
 			return nil, err
 		}
 		text := deviceapi.Marshal(shown)
-		out.Results, size = append(out.Results, text), size+len(text)
+		out.Results, size, last = append(out.Results, text), size+len(text), nameOf(item)
 	}
 	return out, nil
 }

@@ -51,10 +51,10 @@ func entryOf(id deviceID) registry.Device {
 // Register adds a device with a result of registry.NewToken, and its type unless that exists. It does nothing if the device exists.
 func Register(ctx context.Context, f *fleet.Fleet, typeID, id, token string) error {
 	_, err := f.Registry.Types.Create(ctx, typeID, registry.Type{Name: typeID})
-	if unlessExists(err) == nil {
+	if registry.IgnoreExisting(err) == nil {
 		_, err = register(ctx, f, newDevice{deviceID: deviceID{typeID, id}}, token)
 	}
-	return unlessExists(err)
+	return registry.IgnoreExisting(err)
 }
 
 // register adds a device. It gets a generated token unless the request has one. The credential comes first, and grants nothing until the device
@@ -120,7 +120,7 @@ func (in *newDevice) credential(ctx context.Context, r *registry.Registry, k cla
 	if c.Policies, c.Devices, c.Exclusive = []string{policy}, []string{in.name()}, true; err == nil {
 		_, err = r.Credentials.Create(ctx, c.ID, c)
 	}
-	return c, unlessExists(err) // Register repeats a token after an interruption
+	return c, registry.IgnoreExisting(err) // Register repeats a token after an interruption
 }
 
 // registerBehind adds a device for which a gateway acts, and its type, unless they exist. Such a device has no token.
@@ -137,13 +137,13 @@ func registerBehind(ctx context.Context, f *fleet.Fleet, gateway, id deviceID) e
 	} else if err != nil {
 		return err
 	}
-	if _, err := r.Types.Create(ctx, id.Type, registry.Type{Name: id.Type}); unlessExists(err) != nil {
+	if _, err := r.Types.Create(ctx, id.Type, registry.Type{Name: id.Type}); registry.IgnoreExisting(err) != nil {
 		return err
 	}
 	entry := entryOf(id)
 	entry.Gateway = gateway.name()
 	_, err := r.Devices.Create(ctx, entry.Name, entry)
-	return unlessExists(err)
+	return registry.IgnoreExisting(err)
 }
 
 // takeCredential takes a credential from a device, and deletes it unless another device has it.
@@ -205,23 +205,16 @@ func listDevices(c *call) (any, error) {
 			return nil, err
 		}
 	}
-	all := func(after string) iter.Seq2[*registry.Device, error] {
+	all := func(ctx context.Context, after string) iter.Seq2[*registry.Device, error] {
 		if typeID == "" {
-			return r.Devices.All(c.ctx, after)
+			return r.Devices.All(ctx, after)
 		}
-		return r.DevicesOfType(c.ctx, typeID, after)
+		return r.DevicesOfType(ctx, typeID, after)
 	}
-	return page(c, all, func(d *registry.Device) (string, any, error) {
-		shown, err := c.show(d)
-		return d.Name, shown, err
-	}, "typeId")
+	return page(c, all, func(d *registry.Device) string { return d.Name }, c.show, "typeId")
 }
 
-func createDevice(c *call) (any, error) {
-	var in newDevice
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+func createDevice(c *call, in newDevice) (any, error) {
 	in.Type, c.args = c.args[0], append(c.args, in.ID) // for the audit log
 	return c.add(in)
 }
@@ -234,14 +227,12 @@ func getDevice(c *call) (any, error) {
 	return c.show(d)
 }
 
-func updateDevice(c *call) (any, error) {
-	var in struct {
-		traits
-		Status json.RawMessage `json:"status"`
-	}
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+type deviceChange struct {
+	traits
+	Status json.RawMessage `json:"status"`
+}
+
+func updateDevice(c *call, in deviceChange) (any, error) {
 	_, err := edit(c.ctx, c.Fleet, c.device(), "", func(d *details) (err error) {
 		d.Status, err = replaced("status", d.Status, in.Status)
 		return cmp.Or(err, d.update(in.traits))
@@ -264,11 +255,7 @@ type result struct {
 }
 
 // bulk calls a function for each device of a request. If it fails for some, the status is 202.
-func (c *call) bulk(do func(newDevice, *result) error) (any, error) {
-	var all []newDevice
-	if err := c.decode(&all); err != nil {
-		return nil, err
-	}
+func (c *call) bulk(all []newDevice, do func(newDevice, *result) error) (any, error) {
 	if len(all) > maxBulk {
 		return nil, registry.Invalid("a request can have at most %d devices", maxBulk)
 	}
@@ -286,8 +273,8 @@ func (c *call) bulk(do func(newDevice, *result) error) (any, error) {
 	return results, nil
 }
 
-func addDevices(c *call) (any, error) {
-	return c.bulk(func(in newDevice, r *result) error {
+func addDevices(c *call, all []newDevice) (any, error) {
+	return c.bulk(all, func(in newDevice, r *result) error {
 		d, err := c.add(in)
 		if err == nil {
 			r.ClientID, r.Token = d.ClientID, d.Token
@@ -296,9 +283,9 @@ func addDevices(c *call) (any, error) {
 	})
 }
 
-func removeDevices(c *call) (any, error) {
+func removeDevices(c *call, all []newDevice) (any, error) {
 	if strings.HasPrefix(c.UserAgent(), "python-requests/") { // the SDK for Python takes 201 for a failure, and that for Node.js 200
 		c.status = http.StatusOK
 	}
-	return c.bulk(func(in newDevice, _ *result) error { return registry.IgnoreAbsence(c.unregister(in.deviceID)) })
+	return c.bulk(all, func(in newDevice, _ *result) error { return registry.IgnoreAbsence(c.unregister(in.deviceID)) })
 }

@@ -3,7 +3,6 @@ package watsoniot
 import (
 	"cmp"
 	"encoding/json"
-	"iter"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -57,18 +56,11 @@ func showType(t *registry.Type, err error) (any, error) {
 }
 
 func listTypes(c *call) (any, error) {
-	all := func(after string) iter.Seq2[*registry.Type, error] { return c.Fleet.Registry.Types.All(c.ctx, after) }
-	return page(c, all, func(t *registry.Type) (string, any, error) {
-		shown, err := showType(t, nil)
-		return t.Name, shown, err
-	})
+	show := func(t *registry.Type) (any, error) { return showType(t, nil) }
+	return page(c, c.Fleet.Registry.Types.All, func(t *registry.Type) string { return t.Name }, show)
 }
 
-func createType(c *call) (any, error) {
-	var in deviceType
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+func createType(c *call, in deviceType) (any, error) {
 	t := registry.Type{Name: in.ID}
 	switch in.Class {
 	case classNames[ofGateway]:
@@ -86,11 +78,7 @@ func createType(c *call) (any, error) {
 
 func getType(c *call) (any, error) { return showType(c.Fleet.Registry.Types.Get(c.ctx, c.args[0])) }
 
-func updateType(c *call) (any, error) {
-	var in deviceType
-	if err := c.decode(&in); err != nil {
-		return nil, err
-	}
+func updateType(c *call, in deviceType) (any, error) {
 	return showType(c.Fleet.Registry.Types.Update(c.ctx, c.args[0], func(t *registry.Type) error {
 		if cmp.Or(in.ID, t.Name) != t.Name || in.Class != "" && in.Class != classNames[classOf(t)] {
 			return registry.Invalid("the id and the class of a type cannot be changed")
