@@ -108,27 +108,14 @@ func (e FleetEditor) DeleteDevice(ctx context.Context, name string, how client.D
 	return nil
 }
 
-// takeCredential takes a credential from a device, and deletes it unless another device has it. The device lists the credential until the
-// end, so that a request which was interrupted finds it again.
 func (e FleetEditor) takeCredential(ctx context.Context, device, id string) error {
-	c, err := e.fleet.Registry.Credentials.Update(ctx, id, func(c *registry.Credential) error {
-		c.Devices = registry.Without(c.Devices, device)
-		c.Exclusive = c.Exclusive && len(c.Devices) > 0
-		if len(c.Devices) == 0 && c.Status == registry.Active {
-			c.Status = registry.Inactive
-		}
-		return nil
-	})
-	if err == nil && len(c.Devices) == 0 {
-		const force = false
-		if err = e.DeleteCredential(ctx, id, force); err == nil {
-			return e.fleet.Registry.Detach(ctx, device, id)
-		}
+	deleted, err := e.fleet.Registry.TakeCredential(ctx, device, id)
+	if deleted {
+		e.record("credential deleted", id)
+	} else if err == nil {
+		e.record("credential detached", id, "device", device)
 	}
-	if err := registry.IgnoreAbsence(err); err != nil {
-		return err
-	}
-	return e.DetachCredential(ctx, id, device)
+	return err
 }
 
 func describeGroup(g *registry.Group) (string, client.DeviceGroup) {

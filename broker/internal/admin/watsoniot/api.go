@@ -79,7 +79,7 @@ func match(r *deviceapi.Request) (_ *route, args []string) {
 	if path[len(path)-1] == "" {
 		path = path[:len(path)-1]
 	}
-	if len(path) < 2 || path[0] != "api" || path[1] != "v0002" {
+	if len(path) < 2 || path[0] != "api" || path[1] != "v0002" || slices.Contains(path, "") {
 		return nil, nil
 	}
 	return deviceapi.Find(routes, r.Method, path[2:])

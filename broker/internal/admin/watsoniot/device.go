@@ -83,7 +83,8 @@ func register(ctx context.Context, f *fleet.Fleet, in newDevice, generated strin
 	entry.Credentials = []string{c.ID}
 	created, err := r.Devices.Create(ctx, entry.Name, entry)
 	if err != nil && !deviceapi.IsUndecided(err) {
-		return nil, errors.Join(err, takeCredential(ctx, r, entry.Name, c.ID))
+		_, left := r.TakeCredential(ctx, entry.Name, c.ID)
+		return nil, errors.Join(err, registry.IgnoreAbsence(left))
 	}
 	if err == nil && (len(first.Info) > 0 || first.Metadata != nil || first.Location != nil) {
 		err = write(ctx, f, devicedoc.Edit{Target: devicedoc.Target{Device: entry.Name}}, first)
@@ -146,23 +147,11 @@ func registerBehind(ctx context.Context, f *fleet.Fleet, gateway, id deviceID) e
 	return registry.IgnoreExisting(err)
 }
 
-// takeCredential takes a credential from a device, and deletes it unless another device has it.
-func takeCredential(ctx context.Context, r *registry.Registry, device, id string) error {
-	err := r.Detach(ctx, device, id)
-	if err == nil {
-		err = r.Credentials.Delete(ctx, id, nil)
-	}
-	if errors.Is(err, registry.ErrInUse) {
-		return nil
-	}
-	return registry.IgnoreAbsence(err)
-}
-
 func (c *call) unregister(id deviceID) error {
 	r := c.Fleet.Registry
 	d, err := r.Devices.Get(c.ctx, id.name())
 	for i := 0; err == nil && i < len(d.Credentials); i++ {
-		err = takeCredential(c.ctx, r, d.Name, d.Credentials[i])
+		_, err = r.TakeCredential(c.ctx, d.Name, d.Credentials[i])
 	}
 	if err == nil {
 		err = r.DeleteDevice(c.ctx, d.Name, nil)

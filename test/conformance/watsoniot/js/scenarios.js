@@ -178,6 +178,7 @@ describe("Watson IoT", { concurrency: true, timeout: 60_000 }, () => {
     assert.equal((await registry.getDeviceErrorCodes("robot", "r"))[0].errorCode, 7);
     const [log] = await registry.getAllDiagnosticLogs("robot", "r");
     assert.equal(log.data, ""); // the SDK for Python requires it
+    await assert.rejects(registry.deleteDiagnosticLog("robot", "r", "/")); // an empty id does not stand for all
     assert.equal((await registry.getDiagnosticLog("robot", "r", log.id)).message, "stuck");
     assert.equal(await ask("clear/diag/log"), 200);
     assert.deepEqual(await registry.getAllDiagnosticLogs("robot", "r"), []);

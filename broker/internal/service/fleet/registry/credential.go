@@ -149,6 +149,27 @@ func (r *Registry) Attach(ctx context.Context, device, id string, exclusive bool
 	return err
 }
 
+// TakeCredential takes a credential from a device, and deletes it unless another device has it. The device lists the credential until the
+// end, so that a request which was interrupted finds it again.
+func (r *Registry) TakeCredential(ctx context.Context, device, id string) (deleted bool, err error) {
+	c, err := r.Credentials.Update(ctx, id, func(c *Credential) error {
+		c.Devices = Without(c.Devices, device)
+		c.Exclusive = c.Exclusive && len(c.Devices) > 0
+		if len(c.Devices) == 0 && c.Status == Active {
+			c.Status = Inactive
+		}
+		return nil
+	})
+	if err == nil && len(c.Devices) == 0 {
+		err = r.Credentials.Delete(ctx, id, nil)
+		deleted = err == nil
+	}
+	if err := IgnoreAbsence(err); err != nil {
+		return false, err
+	}
+	return deleted, r.Detach(ctx, device, id)
+}
+
 // Detach is the reverse of Attach. It fails for absence only if neither the device nor the credential exists.
 func (r *Registry) Detach(ctx context.Context, device, id string) error {
 	_, noDevice := r.Devices.Update(ctx, device, func(d *Device) error {
