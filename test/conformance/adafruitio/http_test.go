@@ -109,7 +109,11 @@ func pages(s *site) {
 					s.Fatalf("%s: got %s, want %d", query, d.Value, next+1)
 				}
 			}
-			if h := r.header; h.Get("Link") == "" || h.Get("X-Pagination-Count") != strconv.Itoa(len(page)) || h.Get("X-Pagination-Total") != strconv.Itoa(want.count) {
+			wantTotal := strconv.Itoa(want.count)
+			if pages > 0 && strings.HasSuffix(query, between) {
+				wantTotal = "" // a range is counted once
+			}
+			if h := r.header; h.Get("Link") == "" || h.Get("X-Pagination-Count") != strconv.Itoa(len(page)) || h.Get("X-Pagination-Total") != wantTotal {
 				s.Errorf("%s: a page of %d has the header %v", query, len(page), h)
 			}
 			link = nextLink.FindStringSubmatch(r.header.Get("Link"))
