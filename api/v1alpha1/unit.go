@@ -2,7 +2,6 @@ package v1alpha1
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -112,15 +111,6 @@ func (s *LinkSpec) UnmarshalWith(data []byte, unmarshal func([]byte, any) error)
 	return decodeUnits(data, (*plain)(s), unmarshal)
 }
 
-// UnmarshalJSON accepts durations as text.
-func (s *RuleSpec) UnmarshalJSON(data []byte) error { return s.UnmarshalWith(data, kubejson.Unmarshal) }
-
-// UnmarshalWith implements UnitDecoder.
-func (s *RuleSpec) UnmarshalWith(data []byte, unmarshal func([]byte, any) error) error {
-	type plain RuleSpec
-	return decodeUnits(data, (*plain)(s), unmarshal)
-}
-
 // UnmarshalJSON accepts sizes and durations as text.
 func (s *UserSpec) UnmarshalJSON(data []byte) error { return s.UnmarshalWith(data, kubejson.Unmarshal) }
 
@@ -173,7 +163,7 @@ func normalized(data []byte) ([]byte, error) {
 }
 
 // userMaps are the fields whose keys the user chooses.
-var userMaps = []string{"arguments", "queueArguments", "consumerArguments", "headers", "properties", "annotations"}
+var userMaps = []string{"arguments", "queueArguments", "consumerArguments", "headers", "properties"}
 
 // normalize rewrites every field that it can, and returns the error of another field if there is one.
 func normalize(fields map[string]any) (failed error) {
@@ -192,12 +182,6 @@ func normalize(fields map[string]any) (failed error) {
 			// No schema checks additional. Its wrong values stay, and the operator reports them in the status.
 			if err := normalize(value); err != nil && name != "additional" {
 				failed = err
-			}
-		case []any:
-			for _, item := range value {
-				if inner, ok := item.(map[string]any); ok {
-					failed = cmp.Or(normalize(inner), failed)
-				}
 			}
 		}
 	}

@@ -47,7 +47,9 @@ func unitFields() (all []unitField) {
 		Expect(err).NotTo(HaveOccurred())
 		var crd apiextensionsv1.CustomResourceDefinition
 		Expect(yaml.Unmarshal(text, &crd)).To(Succeed())
-		visit(crd.Spec.Names.Kind, []string{"spec"}, crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"])
+		if crd.Spec.Names.Kind != "Rule" { // it takes only numbers
+			visit(crd.Spec.Names.Kind, []string{"spec"}, crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"])
+		}
 	}
 	return all
 }
@@ -57,14 +59,10 @@ func (f unitField) with(value any) *unstructured.Unstructured {
 	spec := map[string]string{
 		"MessageBroker": "{configuration: {flapping: {maxDisconnects: 1}}}",
 		"Link":          "{brokerRef: {name: b}, user: u}",
-		"Rule":          "{brokerRef: {name: b}, user: u, sql: s}",
 		"TopicPolicy":   "{brokerRef: {name: b}, filter: a, queues: {pattern: a, maxLength: 1}}",
 	}[f.kind]
 	if spec == "" {
 		spec = "{brokerRef: {name: b}}"
-	}
-	if slices.Contains(f.path, "errorAction") {
-		spec = "{brokerRef: {name: b}, user: u, sql: s, errorAction: {webhook: {url: 'https://example.com'}}}"
 	}
 	o := object(f.kind, "units", spec)
 	Expect(unstructured.SetNestedField(o.Object, value, f.path...)).To(Succeed())
@@ -116,12 +114,6 @@ var _ = Describe("sizes and durations", func() {
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), &q)).To(Succeed())
 		Expect([]any{q.Spec.MessageTTL.Duration, q.Spec.Expires.Duration, *q.Spec.MaxLengthBytes, string(q.Spec.Arguments["myBytes"].Raw)}).
 			To(Equal([]any{168 * time.Hour, 36 * time.Hour, int64(3 << 29), `"1Ki"`}))
-
-		o = object("Rule", "spelled", "{brokerRef: {name: b}, user: u, sql: s, annotations: {aSeconds: 1m}, actions: [{webhook: {url: 'https://example.com', timeoutSeconds: 2m}}]}")
-		Expect(create(ctx, o)).To(Succeed())
-		var r v1alpha1.Rule
-		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), &r)).To(Succeed())
-		Expect([]any{r.Spec.Actions[0].Webhook.TimeoutSeconds, r.Spec.Annotations["aSeconds"]}).To(Equal([]any{int32(120), "1m"}))
 
 		o = object("MessageBroker", "spelled", "{configuration: {drainSeconds: 2m, syncIntervalMillis: 1s500ms, additional: {a: {bBytes: 32Mi, cBytes: lots}}}}")
 		Expect(create(ctx, o)).To(Succeed())

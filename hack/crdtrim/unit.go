@@ -18,6 +18,9 @@ func widenSpec(spec any) bool {
 		widenFields(at(spec, "properties", "probes"))
 		return widenFields(configuration)
 	}
+	if at(spec, "properties", "errorAction") != nil { // a Rule: in its list of actions, the check of a text would exceed the API server's budget
+		return false
+	}
 	return widenFields(spec)
 }
 
@@ -29,7 +32,6 @@ func widenFields(schema any) (changed bool) {
 			changed = true
 		}
 		changed = widenFields(field) || changed
-		changed = widenFields(at(field, "items")) || changed
 	}
 	return changed
 }

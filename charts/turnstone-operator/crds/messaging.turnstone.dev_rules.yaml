@@ -62,36 +62,53 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Rule selects and reshapes messages with a statement in SQL, and sends the results to topics, queues, the documents of devices, the history and web services.
+        description: |-
+          Rule selects and reshapes messages with a statement in SQL, and sends the results to topics, queues, the documents of devices, the
+          history and web services.
         properties:
           apiVersion:
-            description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
             type: string
           kind:
-            description: 'Kind is a string value representing the REST resource this object represents. Servers may infer this from the endpoint the client submits requests to. Cannot be updated. In CamelCase. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds'
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
             type: string
           metadata:
             type: object
           spec:
-            description: RuleSpec is the wanted state of a Rule. Each Secret that it names must be in its namespace, and have the label messaging.turnstone.dev/shared=true, as for a Link.
+            description: |-
+              RuleSpec is the wanted state of a Rule. Each Secret that it names must be in its namespace, and have the label
+              messaging.turnstone.dev/shared=true, as for a Link.
             properties:
               actions:
                 description: Actions run for each result.
                 items:
-                  description: RuleAction is one thing to do with a result. Its texts are templates with placeholders such as ${topic}.
+                  description: RuleAction is one thing to do with a result. Its texts
+                    are templates with placeholders such as ${topic}.
                   properties:
                     document:
-                      description: Document merges an object into the document of a device.
+                      description: Document merges an object into the document of
+                        a device.
                       properties:
                         device:
                           description: Device is the name of the device.
                           minLength: 1
                           type: string
                         name:
-                          description: Name of the document; unset, the device's main document.
+                          description: Name of the document; unset, the device's main
+                            document.
                           type: string
                         patch:
-                          description: Patch is the object; unset, the statement's result.
+                          description: Patch is the object; unset, the statement's
+                            result.
                           type: string
                       required:
                       - device
@@ -104,17 +121,20 @@ spec:
                           minLength: 1
                           type: string
                         value:
-                          description: Value of the point; unset, the statement's result.
+                          description: Value of the point; unset, the statement's
+                            result.
                           type: string
                       required:
                       - key
                       type: object
                     name:
-                      description: Name stands for the action in counts and errors; unset, the name of its field.
+                      description: Name stands for the action in counts and errors;
+                        unset, the name of its field.
                       maxLength: 255
                       type: string
                     queue:
-                      description: Queue writes a durable message to a queue that exists.
+                      description: Queue writes a durable message to a queue that
+                        exists.
                       properties:
                         name:
                           description: Name of the queue in the broker. It is no template.
@@ -122,7 +142,8 @@ spec:
                           minLength: 1
                           type: string
                         payload:
-                          description: Payload of the message; unset, the statement's result.
+                          description: Payload of the message; unset, the statement's
+                            result.
                           type: string
                         properties:
                           description: Properties of the message.
@@ -131,25 +152,31 @@ spec:
                               description: ContentType of the payload.
                               type: string
                             correlationBase64:
-                              description: CorrelationBase64 replaces correlationData for bytes that are no text.
+                              description: CorrelationBase64 replaces correlationData
+                                for bytes that are no text.
                               type: string
                             correlationData:
-                              description: CorrelationData ties a response to its request.
+                              description: CorrelationData ties a response to its
+                                request.
                               type: string
                             expiry:
-                              description: Expiry is a text that gives a whole number of seconds.
+                              description: Expiry is a text that gives a whole number
+                                of seconds.
                               type: string
                             headers:
                               additionalProperties:
                                 type: string
-                              description: Headers are the user properties of MQTT 5, and the headers of AMQP.
+                              description: Headers are the user properties of MQTT
+                                5, and the headers of AMQP.
                               maxProperties: 32
                               type: object
                             keep:
-                              description: Keep begins with the properties of the original message.
+                              description: Keep begins with the properties of the
+                                original message.
                               type: boolean
                             payloadFormat:
-                              description: PayloadFormat marks the payload as text if it gives 1 or UTF8_DATA.
+                              description: PayloadFormat marks the payload as text
+                                if it gives 1 or UTF8_DATA.
                               type: string
                             responseTopic:
                               description: ResponseTopic is the topic for a response.
@@ -162,10 +189,12 @@ spec:
                       description: Republish publishes to a topic.
                       properties:
                         keepRetain:
-                          description: KeepRetain passes on the retain flag of the original.
+                          description: KeepRetain passes on the retain flag of the
+                            original.
                           type: boolean
                         payload:
-                          description: Payload of the message; unset, the statement's result.
+                          description: Payload of the message; unset, the statement's
+                            result.
                           type: string
                         properties:
                           description: Properties of the message.
@@ -174,25 +203,31 @@ spec:
                               description: ContentType of the payload.
                               type: string
                             correlationBase64:
-                              description: CorrelationBase64 replaces correlationData for bytes that are no text.
+                              description: CorrelationBase64 replaces correlationData
+                                for bytes that are no text.
                               type: string
                             correlationData:
-                              description: CorrelationData ties a response to its request.
+                              description: CorrelationData ties a response to its
+                                request.
                               type: string
                             expiry:
-                              description: Expiry is a text that gives a whole number of seconds.
+                              description: Expiry is a text that gives a whole number
+                                of seconds.
                               type: string
                             headers:
                               additionalProperties:
                                 type: string
-                              description: Headers are the user properties of MQTT 5, and the headers of AMQP.
+                              description: Headers are the user properties of MQTT
+                                5, and the headers of AMQP.
                               maxProperties: 32
                               type: object
                             keep:
-                              description: Keep begins with the properties of the original message.
+                              description: Keep begins with the properties of the
+                                original message.
                               type: boolean
                             payloadFormat:
-                              description: PayloadFormat marks the payload as text if it gives 1 or UTF8_DATA.
+                              description: PayloadFormat marks the payload as text
+                                if it gives 1 or UTF8_DATA.
                               type: string
                             responseTopic:
                               description: ResponseTopic is the topic for a response.
@@ -218,13 +253,16 @@ spec:
                       description: Webhook sends a request to a web service.
                       properties:
                         batchSize:
-                          description: BatchSize is how many messages one request may have, as a JSON array; unset, each message is sent by itself.
+                          description: BatchSize is how many messages one request
+                            may have, as a JSON array; unset, each message is sent
+                            by itself.
                           format: int32
                           maximum: 10000
                           minimum: 0
                           type: integer
                         body:
-                          description: Body of the requests; unset, the message's payload.
+                          description: Body of the requests; unset, the message's
+                            payload.
                           type: string
                         headers:
                           additionalProperties:
@@ -251,7 +289,8 @@ spec:
                           type: object
                         secretRefs:
                           additionalProperties:
-                            description: SecretKeyReference names a key of a Secret in the namespace.
+                            description: SecretKeyReference names a key of a Secret
+                              in the namespace.
                             properties:
                               key:
                                 type: string
@@ -261,11 +300,13 @@ spec:
                             - key
                             - name
                             type: object
-                          description: SecretRefs name the values of ${secret.NAME} in templates, by NAME.
+                          description: SecretRefs name the values of ${secret.NAME}
+                            in templates, by NAME.
                           maxProperties: 32
                           type: object
                         signingKeySecretRef:
-                          description: SigningKeySecretRef names the key that signs each request with HMAC-SHA256.
+                          description: SigningKeySecretRef names the key that signs
+                            each request with HMAC-SHA256.
                           properties:
                             key:
                               type: string
@@ -277,18 +318,17 @@ spec:
                           type: object
                         timeoutSeconds:
                           description: TimeoutSeconds bounds one request; unset, 30.
+                          format: int32
                           maximum: 3600
                           minimum: 0
-                          pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
-                          x-kubernetes-int-or-string: true
-                          x-kubernetes-validations:
-                          - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at most 3600s
-                            rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''3600s''))'
+                          type: integer
                         tls:
-                          description: TLS configures the connections to an https URL.
+                          description: TLS configures the connections to an https
+                            URL.
                           properties:
                             caSecretRef:
-                              description: CASecretRef names the authorities of the peer's certificate; unset, the public ones.
+                              description: CASecretRef names the authorities of the
+                                peer's certificate; unset, the public ones.
                               properties:
                                 key:
                                   type: string
@@ -299,7 +339,9 @@ spec:
                               - name
                               type: object
                             certificateSecretRef:
-                              description: CertificateSecretRef names the link's client certificate. With it and without a username, AMQP logs in by EXTERNAL.
+                              description: CertificateSecretRef names the link's client
+                                certificate. With it and without a username, AMQP
+                                logs in by EXTERNAL.
                               properties:
                                 key:
                                   type: string
@@ -313,7 +355,8 @@ spec:
                               description: Insecure accepts any certificate.
                               type: boolean
                             keySecretRef:
-                              description: KeySecretRef names the private key of that certificate.
+                              description: KeySecretRef names the private key of that
+                                certificate.
                               properties:
                                 key:
                                   type: string
@@ -324,21 +367,27 @@ spec:
                               - name
                               type: object
                             serverName:
-                              description: ServerName is the name that the peer's certificate must have, in place of the URL's host.
+                              description: ServerName is the name that the peer's
+                                certificate must have, in place of the URL's host.
                               type: string
                           type: object
                           x-kubernetes-validations:
-                          - message: a client certificate needs both certificateSecretRef and keySecretRef
+                          - message: a client certificate needs both certificateSecretRef
+                              and keySecretRef
                             rule: has(self.certificateSecretRef) == has(self.keySecretRef)
                         url:
-                          description: URL of the web service. Its path and its query are templates.
+                          description: URL of the web service. Its path and its query
+                            are templates.
                           maxLength: 4096
                           type: string
                           x-kubernetes-validations:
-                          - message: 'url must begin with http:// or https://, and have no login: use username and passwordSecretRef, or urlSecretRef'
+                          - message: 'url must begin with http:// or https://, and
+                              have no login: use username and passwordSecretRef, or
+                              urlSecretRef'
                             rule: self.matches('^https?://[^/?#@]+([/?#]|$)')
                         urlSecretRef:
-                          description: URLSecretRef names the URL in a Secret. A login in it replaces username and passwordSecretRef.
+                          description: URLSecretRef names the URL in a Secret. A login
+                            in it replaces username and passwordSecretRef.
                           properties:
                             key:
                               type: string
@@ -359,24 +408,33 @@ spec:
                         rule: '!has(self.batchSize)'
                   type: object
                   x-kubernetes-validations:
-                  - message: an action needs exactly one of republish, queue, document, history and webhook
-                    rule: '[has(self.republish), has(self.queue), has(self.document), has(self.history), has(self.webhook)].exists_one(x, x)'
+                  - message: an action needs exactly one of republish, queue, document,
+                      history and webhook
+                    rule: '[has(self.republish), has(self.queue), has(self.document),
+                      has(self.history), has(self.webhook)].exists_one(x, x)'
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
               adopt:
-                description: Adopt takes over a resource that exists in the broker with another owner or other settings, and updates it. Settings that cannot change in place are reported in the condition Ready. A resource without an owner and with equal settings is taken over without this field.
+                description: |-
+                  Adopt takes over a resource that exists in the broker with another owner or other settings, and updates it. Settings
+                  that cannot change in place are reported in the condition Ready. A resource without an owner and with equal settings
+                  is taken over without this field.
                 type: boolean
               annotations:
                 additionalProperties:
                   type: string
-                description: Annotations are kept in the broker for tools, and have no effect.
+                description: Annotations are kept in the broker for tools, and have
+                  no effect.
                 type: object
               brokerRef:
                 description: BrokerRef names the broker.
                 properties:
                   connectionSecret:
-                    description: 'ConnectionSecret names a Secret in the object''s namespace that says how to reach the admin API of a broker which this operator does not run: url (https://HOST:PORT), username and password or token or tls.crt and tls.key, and ca.crt if its certificate is from a private CA.'
+                    description: |-
+                      ConnectionSecret names a Secret in the object's namespace that says how to reach the admin API of a broker which this
+                      operator does not run: url (https://HOST:PORT), username and password or token or tls.crt and tls.key, and ca.crt if its
+                      certificate is from a private CA.
                     properties:
                       name:
                         description: Name of the object.
@@ -392,25 +450,31 @@ spec:
                     minLength: 1
                     type: string
                   namespace:
-                    description: Namespace of the MessageBroker; unset, that of the object. Another one has to be allowed by the MessageBroker's spec.allowedNamespaces.
+                    description: |-
+                      Namespace of the MessageBroker; unset, that of the object. Another one has to be allowed by the MessageBroker's
+                      spec.allowedNamespaces.
                     maxLength: 63
                     minLength: 1
                     type: string
                 type: object
                 x-kubernetes-validations:
-                - message: brokerRef needs exactly one of name, for a MessageBroker, and connectionSecret, for a broker elsewhere
+                - message: brokerRef needs exactly one of name, for a MessageBroker,
+                    and connectionSecret, for a broker elsewhere
                   rule: has(self.name) != has(self.connectionSecret)
-                - message: 'brokerRef.namespace is that of a MessageBroker and goes with name: a connectionSecret is always in the object''s own namespace'
+                - message: 'brokerRef.namespace is that of a MessageBroker and goes
+                    with name: a connectionSecret is always in the object''s own namespace'
                   rule: '!has(self.__namespace__) || has(self.name)'
               concurrency:
-                description: Concurrency is how many requests to web services and writes of documents or points run at once; unset, 8.
+                description: Concurrency is how many requests to web services and
+                  writes of documents or points run at once; unset, 8.
                 format: int32
                 maximum: 64
                 minimum: 0
                 type: integer
               deletionPolicy:
                 default: Delete
-                description: DeletionPolicy is the action in the broker when this object is deleted.
+                description: DeletionPolicy is the action in the broker when this
+                  object is deleted.
                 enum:
                 - Retain
                 - Delete
@@ -419,28 +483,34 @@ spec:
                 description: Description is for people.
                 type: string
               disabled:
-                description: Disabled stops the rule. It gathers no new messages, and keeps those that wait.
+                description: Disabled stops the rule. It gathers no new messages,
+                  and keeps those that wait.
                 type: boolean
               driftPolicy:
                 default: Correct
-                description: 'DriftPolicy is the reaction to a change or deletion made directly in the broker: Correct reverts it, Report only sets the condition Drifted with the differences, Ignore does nothing.'
+                description: |-
+                  DriftPolicy is the reaction to a change or deletion made directly in the broker: Correct reverts it, Report only
+                  sets the condition Drifted with the differences, Ignore does nothing.
                 enum:
                 - Correct
                 - Report
                 - Ignore
                 type: string
               errorAction:
-                description: ErrorAction runs once for a message whose statement or actions have failed. Its payload is a report unless it has a template.
+                description: ErrorAction runs once for a message whose statement or
+                  actions have failed. Its payload is a report unless it has a template.
                 properties:
                   document:
-                    description: Document merges an object into the document of a device.
+                    description: Document merges an object into the document of a
+                      device.
                     properties:
                       device:
                         description: Device is the name of the device.
                         minLength: 1
                         type: string
                       name:
-                        description: Name of the document; unset, the device's main document.
+                        description: Name of the document; unset, the device's main
+                          document.
                         type: string
                       patch:
                         description: Patch is the object; unset, the statement's result.
@@ -462,7 +532,8 @@ spec:
                     - key
                     type: object
                   name:
-                    description: Name stands for the action in counts and errors; unset, the name of its field.
+                    description: Name stands for the action in counts and errors;
+                      unset, the name of its field.
                     maxLength: 255
                     type: string
                   queue:
@@ -474,7 +545,8 @@ spec:
                         minLength: 1
                         type: string
                       payload:
-                        description: Payload of the message; unset, the statement's result.
+                        description: Payload of the message; unset, the statement's
+                          result.
                         type: string
                       properties:
                         description: Properties of the message.
@@ -483,25 +555,30 @@ spec:
                             description: ContentType of the payload.
                             type: string
                           correlationBase64:
-                            description: CorrelationBase64 replaces correlationData for bytes that are no text.
+                            description: CorrelationBase64 replaces correlationData
+                              for bytes that are no text.
                             type: string
                           correlationData:
                             description: CorrelationData ties a response to its request.
                             type: string
                           expiry:
-                            description: Expiry is a text that gives a whole number of seconds.
+                            description: Expiry is a text that gives a whole number
+                              of seconds.
                             type: string
                           headers:
                             additionalProperties:
                               type: string
-                            description: Headers are the user properties of MQTT 5, and the headers of AMQP.
+                            description: Headers are the user properties of MQTT 5,
+                              and the headers of AMQP.
                             maxProperties: 32
                             type: object
                           keep:
-                            description: Keep begins with the properties of the original message.
+                            description: Keep begins with the properties of the original
+                              message.
                             type: boolean
                           payloadFormat:
-                            description: PayloadFormat marks the payload as text if it gives 1 or UTF8_DATA.
+                            description: PayloadFormat marks the payload as text if
+                              it gives 1 or UTF8_DATA.
                             type: string
                           responseTopic:
                             description: ResponseTopic is the topic for a response.
@@ -517,7 +594,8 @@ spec:
                         description: KeepRetain passes on the retain flag of the original.
                         type: boolean
                       payload:
-                        description: Payload of the message; unset, the statement's result.
+                        description: Payload of the message; unset, the statement's
+                          result.
                         type: string
                       properties:
                         description: Properties of the message.
@@ -526,25 +604,30 @@ spec:
                             description: ContentType of the payload.
                             type: string
                           correlationBase64:
-                            description: CorrelationBase64 replaces correlationData for bytes that are no text.
+                            description: CorrelationBase64 replaces correlationData
+                              for bytes that are no text.
                             type: string
                           correlationData:
                             description: CorrelationData ties a response to its request.
                             type: string
                           expiry:
-                            description: Expiry is a text that gives a whole number of seconds.
+                            description: Expiry is a text that gives a whole number
+                              of seconds.
                             type: string
                           headers:
                             additionalProperties:
                               type: string
-                            description: Headers are the user properties of MQTT 5, and the headers of AMQP.
+                            description: Headers are the user properties of MQTT 5,
+                              and the headers of AMQP.
                             maxProperties: 32
                             type: object
                           keep:
-                            description: Keep begins with the properties of the original message.
+                            description: Keep begins with the properties of the original
+                              message.
                             type: boolean
                           payloadFormat:
-                            description: PayloadFormat marks the payload as text if it gives 1 or UTF8_DATA.
+                            description: PayloadFormat marks the payload as text if
+                              it gives 1 or UTF8_DATA.
                             type: string
                           responseTopic:
                             description: ResponseTopic is the topic for a response.
@@ -570,7 +653,8 @@ spec:
                     description: Webhook sends a request to a web service.
                     properties:
                       batchSize:
-                        description: BatchSize is how many messages one request may have, as a JSON array; unset, each message is sent by itself.
+                        description: BatchSize is how many messages one request may
+                          have, as a JSON array; unset, each message is sent by itself.
                         format: int32
                         maximum: 10000
                         minimum: 0
@@ -603,7 +687,8 @@ spec:
                         type: object
                       secretRefs:
                         additionalProperties:
-                          description: SecretKeyReference names a key of a Secret in the namespace.
+                          description: SecretKeyReference names a key of a Secret
+                            in the namespace.
                           properties:
                             key:
                               type: string
@@ -613,11 +698,13 @@ spec:
                           - key
                           - name
                           type: object
-                        description: SecretRefs name the values of ${secret.NAME} in templates, by NAME.
+                        description: SecretRefs name the values of ${secret.NAME}
+                          in templates, by NAME.
                         maxProperties: 32
                         type: object
                       signingKeySecretRef:
-                        description: SigningKeySecretRef names the key that signs each request with HMAC-SHA256.
+                        description: SigningKeySecretRef names the key that signs
+                          each request with HMAC-SHA256.
                         properties:
                           key:
                             type: string
@@ -629,18 +716,16 @@ spec:
                         type: object
                       timeoutSeconds:
                         description: TimeoutSeconds bounds one request; unset, 30.
+                        format: int32
                         maximum: 3600
                         minimum: 0
-                        pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
-                        x-kubernetes-int-or-string: true
-                        x-kubernetes-validations:
-                        - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at most 3600s
-                          rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''3600s''))'
+                        type: integer
                       tls:
                         description: TLS configures the connections to an https URL.
                         properties:
                           caSecretRef:
-                            description: CASecretRef names the authorities of the peer's certificate; unset, the public ones.
+                            description: CASecretRef names the authorities of the
+                              peer's certificate; unset, the public ones.
                             properties:
                               key:
                                 type: string
@@ -651,7 +736,9 @@ spec:
                             - name
                             type: object
                           certificateSecretRef:
-                            description: CertificateSecretRef names the link's client certificate. With it and without a username, AMQP logs in by EXTERNAL.
+                            description: CertificateSecretRef names the link's client
+                              certificate. With it and without a username, AMQP logs
+                              in by EXTERNAL.
                             properties:
                               key:
                                 type: string
@@ -665,7 +752,8 @@ spec:
                             description: Insecure accepts any certificate.
                             type: boolean
                           keySecretRef:
-                            description: KeySecretRef names the private key of that certificate.
+                            description: KeySecretRef names the private key of that
+                              certificate.
                             properties:
                               key:
                                 type: string
@@ -676,21 +764,26 @@ spec:
                             - name
                             type: object
                           serverName:
-                            description: ServerName is the name that the peer's certificate must have, in place of the URL's host.
+                            description: ServerName is the name that the peer's certificate
+                              must have, in place of the URL's host.
                             type: string
                         type: object
                         x-kubernetes-validations:
-                        - message: a client certificate needs both certificateSecretRef and keySecretRef
+                        - message: a client certificate needs both certificateSecretRef
+                            and keySecretRef
                           rule: has(self.certificateSecretRef) == has(self.keySecretRef)
                       url:
-                        description: URL of the web service. Its path and its query are templates.
+                        description: URL of the web service. Its path and its query
+                          are templates.
                         maxLength: 4096
                         type: string
                         x-kubernetes-validations:
-                        - message: 'url must begin with http:// or https://, and have no login: use username and passwordSecretRef, or urlSecretRef'
+                        - message: 'url must begin with http:// or https://, and have
+                            no login: use username and passwordSecretRef, or urlSecretRef'
                           rule: self.matches('^https?://[^/?#@]+([/?#]|$)')
                       urlSecretRef:
-                        description: URLSecretRef names the URL in a Secret. A login in it replaces username and passwordSecretRef.
+                        description: URLSecretRef names the URL in a Secret. A login
+                          in it replaces username and passwordSecretRef.
                         properties:
                           key:
                             type: string
@@ -711,24 +804,31 @@ spec:
                       rule: '!has(self.batchSize)'
                 type: object
                 x-kubernetes-validations:
-                - message: an action needs exactly one of republish, queue, document, history and webhook
-                  rule: '[has(self.republish), has(self.queue), has(self.document), has(self.history), has(self.webhook)].exists_one(x, x)'
+                - message: an action needs exactly one of republish, queue, document,
+                    history and webhook
+                  rule: '[has(self.republish), has(self.queue), has(self.document),
+                    has(self.history), has(self.webhook)].exists_one(x, x)'
               grammar:
-                description: Grammar is message for the SQL of EMQX, or payload for the SQL of AWS IoT; unset, message.
+                description: Grammar is message for the SQL of EMQX, or payload for
+                  the SQL of AWS IoT; unset, message.
                 enum:
                 - message
                 - payload
                 type: string
               ingestTopic:
-                description: IngestTopic is a topic for this rule alone. The rule takes the messages below it, and sees only their further levels.
+                description: IngestTopic is a topic for this rule alone. The rule
+                  takes the messages below it, and sees only their further levels.
                 type: string
               maxAttempts:
-                description: MaxAttempts is how often an action is tried whose web service or queue refuses it; unset, 3 with an error action, and else no limit.
+                description: MaxAttempts is how often an action is tried whose web
+                  service or queue refuses it; unset, 3 with an error action, and
+                  else no limit.
                 format: int32
                 minimum: 0
                 type: integer
               maxHops:
-                description: MaxHops is how many rules and links a message may pass, this one included; unset, 16.
+                description: MaxHops is how many rules and links a message may pass,
+                  this one included; unset, 16.
                 format: int32
                 maximum: 255
                 minimum: 0
@@ -743,28 +843,34 @@ spec:
                   rule: "size(bytes(self)) <= 250 && !self.contains('\0')"
               ownershipPolicy:
                 default: Exclusive
-                description: OwnershipPolicy is Exclusive when only this object may manage the resource in the broker. Several Shared objects with the same content manage it together; it is deleted with the last of them.
+                description: |-
+                  OwnershipPolicy is Exclusive when only this object may manage the resource in the broker. Several Shared objects
+                  with the same content manage it together; it is deleted with the last of them.
                 enum:
                 - Exclusive
                 - Shared
                 type: string
               queue:
-                description: Queue is a queue that the rule consumes in place of its own.
+                description: Queue is a queue that the rule consumes in place of its
+                  own.
                 maxLength: 255
                 type: string
               queueArguments:
                 additionalProperties:
                   x-kubernetes-preserve-unknown-fields: true
-                description: QueueArguments apply to the rule's own queue, which otherwise holds 100,000 messages or 64 MiB, and then drops the oldest.
+                description: QueueArguments apply to the rule's own queue, which otherwise
+                  holds 100,000 messages or 64 MiB, and then drops the oldest.
                 maxProperties: 64
                 type: object
               sql:
-                description: SQL is the statement. Its FROM clause names topic filters and events of clients.
+                description: SQL is the statement. Its FROM clause names topic filters
+                  and events of clients.
                 maxLength: 16384
                 minLength: 1
                 type: string
               user:
-                description: User is the name in the broker of the user with whose permissions the rule acts. Restricted namespaces must use userRef.
+                description: User is the name in the broker of the user with whose
+                  permissions the rule acts. Restricted namespaces must use userRef.
                 maxLength: 255
                 minLength: 1
                 type: string
@@ -798,48 +904,68 @@ spec:
             - message: 'vhost cannot be changed: delete and recreate the object'
               rule: self.vhost == oldSelf.vhost
             - message: 'name cannot be changed: delete and recreate the object'
-              rule: '(has(self.name) ? [self.name] : []) == (has(oldSelf.name) ? [oldSelf.name] : [])'
-            - message: 'a rule needs exactly one of user and userRef: it acts with that user''s permissions'
+              rule: '(has(self.name) ? [self.name] : []) == (has(oldSelf.name) ? [oldSelf.name]
+                : [])'
+            - message: 'a rule needs exactly one of user and userRef: it acts with
+                that user''s permissions'
               rule: has(self.user) != has(self.userRef)
           status:
             default:
               observedGeneration: -1
-            description: LinkStatus is the observed state of a Link or a Rule. Its conditions also have Running. Ready is False while it keeps retrying.
+            description: LinkStatus is the observed state of a Link or a Rule. Its
+              conditions also have Running. Ready is False while it keeps retrying.
             properties:
               applied:
-                description: Applied records which generation of this object was last sent to the broker, and to which data directory.
+                description: Applied records which generation of this object was last
+                  sent to the broker, and to which data directory.
                 properties:
                   generation:
                     description: Generation of the object.
                     format: int64
                     type: integer
                   incarnation:
-                    description: Incarnation identifies the broker's data directory. A broker that lost its data has a new one.
+                    description: Incarnation identifies the broker's data directory.
+                      A broker that lost its data has a new one.
                     type: string
                 required:
                 - generation
                 - incarnation
                 type: object
               conditions:
-                description: Conditions are Ready (the broker has the object with these settings), Reconciling, Stalled and, with driftPolicy Report, Drifted, whose message lists the differences. All but Ready are present only while true.
+                description: |-
+                  Conditions are Ready (the broker has the object with these settings), Reconciling, Stalled and, with driftPolicy
+                  Report, Drifted, whose message lists the differences. All but Ready are present only while true.
                 items:
-                  description: Condition contains details for one aspect of the current state of this API Resource.
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
                   properties:
                     lastTransitionTime:
-                      description: lastTransitionTime is the last time the condition transitioned from one status to another. This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
                       format: date-time
                       type: string
                     message:
-                      description: message is a human readable message indicating details about the transition. This may be an empty string.
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: observedGeneration represents the .metadata.generation that the condition was set based upon. For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date with respect to the current state of the instance.
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
                       format: int64
                       minimum: 0
                       type: integer
                     reason:
-                      description: reason contains a programmatic identifier indicating the reason for the condition's last transition. Producers of specific condition types may define expected values and meanings for this field, and whether the values are considered a guaranteed API. The value should be a CamelCase string. This field may not be empty.
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
                       maxLength: 1024
                       minLength: 1
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
@@ -868,28 +994,35 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               lag:
-                description: Lag is how many messages the link has yet to move, as far as its source tells. It is updated when it changes by a tenth.
+                description: Lag is how many messages the link has yet to move, as
+                  far as its source tells. It is updated when it changes by a tenth.
                 format: int64
                 type: integer
               lastError:
-                description: LastError is the link's last error, also after it has passed.
+                description: LastError is the link's last error, also after it has
+                  passed.
                 type: string
               lastErrorTime:
-                description: LastErrorTime is when that error occurred. It is not updated while the same error keeps the link retrying.
+                description: LastErrorTime is when that error occurred. It is not
+                  updated while the same error keeps the link retrying.
                 format: date-time
                 type: string
               node:
                 description: Node is the member of the broker that runs the link.
                 type: string
               observedGeneration:
-                description: ObservedGeneration is the generation to which the conditions refer.
+                description: ObservedGeneration is the generation to which the conditions
+                  refer.
                 format: int64
                 type: integer
               plan:
-                description: Plan is the result of a dry run, present while the object has the annotation messaging.turnstone.dev/plan.
+                description: Plan is the result of a dry run, present while the object
+                  has the annotation messaging.turnstone.dev/plan.
                 properties:
                   action:
-                    description: 'Action is create, update, recreate, delete, adopt or none. For recreate, delete the resource in the broker yourself: the operator never does.'
+                    description: |-
+                      Action is create, update, recreate, delete, adopt or none. For recreate, delete the resource in the broker yourself:
+                      the operator never does.
                     enum:
                     - create
                     - update
@@ -899,13 +1032,16 @@ spec:
                     - none
                     type: string
                   bindingsLost:
-                    description: BindingsLost is the number of bindings that would be deleted too, or that block the deletion.
+                    description: BindingsLost is the number of bindings that would
+                      be deleted too, or that block the deletion.
                     format: int64
                     type: integer
                   changes:
-                    description: Changes are the fields that would change, by their names in the broker's admin API.
+                    description: Changes are the fields that would change, by their
+                      names in the broker's admin API.
                     items:
-                      description: PlannedChange is one field that would change. Old and new are JSON; absent where the field is not set.
+                      description: PlannedChange is one field that would change. Old
+                        and new are JSON; absent where the field is not set.
                       properties:
                         field:
                           description: Field is its path, such as arguments.x-max-length.
@@ -923,32 +1059,40 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   connectionsCut:
-                    description: ConnectionsCut is the number of connections that would be closed, or that block the deletion.
+                    description: ConnectionsCut is the number of connections that
+                      would be closed, or that block the deletion.
                     format: int64
                     type: integer
                   consumersCut:
-                    description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
+                    description: ConsumersCut is the number of consumers that would
+                      be cancelled, or that block the deletion.
                     format: int64
                     type: integer
                   message:
-                    description: Message is the reason why there is nothing to do, or why the change is not possible.
+                    description: Message is the reason why there is nothing to do,
+                      or why the change is not possible.
                     type: string
                   messagesLost:
-                    description: MessagesLost is the number of messages that would be lost, or that block the deletion.
+                    description: MessagesLost is the number of messages that would
+                      be lost, or that block the deletion.
                     format: int64
                     type: integer
                 required:
                 - action
                 type: object
               rate:
-                description: Rate is how many messages the target confirms per second. It is updated when it changes by a tenth.
+                description: Rate is how many messages the target confirms per second.
+                  It is updated when it changes by a tenth.
                 format: int64
                 type: integer
               secretsVersion:
-                description: SecretsVersion identifies the versions of the Secrets whose values the broker has.
+                description: SecretsVersion identifies the versions of the Secrets
+                  whose values the broker has.
                 type: string
               state:
-                description: State is starting, running, idle, retrying, paused, or completed for a link of mode once. A rule is disabled in place of paused.
+                description: State is starting, running, idle, retrying, paused, or
+                  completed for a link of mode once. A rule is disabled in place of
+                  paused.
                 type: string
             type: object
         required:
