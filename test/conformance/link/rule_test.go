@@ -1,7 +1,9 @@
 package link_test
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -347,6 +349,25 @@ func TestARuleDrainsAFullVirtualHost(t *testing.T) {
 	b.put(object.KindQueue, "out", durable)
 	check(t, process.Receive(t, "the end of the publisher", done))
 	b.awaitQueue("out", messages)
+}
+
+// The outputs of all rules together are larger than the budget, and stay in memory until their queue exists.
+func TestRulesWaitForMemory(t *testing.T) {
+	b := newBroker(t, process.StartAlone(t, schemes, "--user", user+":"+password, "--config", writeFile(t, "limits: {memoryBytes: 16777216, memoryBudgetBytes: 33554432}")).Address)
+	const rules = 16
+	for n := range rules {
+		b.rule(fmt.Sprint(n), `SELECT payload FROM "in"`, `"actions": [{"queue": {"name": "out", "payload": %q}}]`, strings.Repeat("${payload}", 48))
+	}
+	b.device().publish("in", strings.Repeat("x", 64<<10), false)
+	b.await(func() error {
+		all, err := b.admin.Rules(b.Context(), client.Query{})
+		if !slices.ContainsFunc(all, func(r client.Rule) bool { return strings.Contains(r.Error, "no memory for the outputs of a rule") }) {
+			return cmp.Or(err, errors.New("no rule waits for memory"))
+		}
+		return nil
+	})
+	b.put(object.KindQueue, "out", durable)
+	b.awaitQueue("out", rules)
 }
 
 func TestARuleContinuesOnAnotherNode(t *testing.T) {
