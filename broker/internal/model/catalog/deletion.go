@@ -17,7 +17,9 @@ func (d *Draft) remove(c object.Change) object.Result {
 		d.pauseLinks(c.Name)
 		d.disableRules(c.Name)
 	}
-	d.cascade(c.Key)
+	if d.cascade(c.Key); c.Kind == object.KindRule {
+		d.removeQueueOf(c.Key)
+	}
 	return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision, Toll: object.Toll{Bindings: bindings}}
 }
 
@@ -44,6 +46,8 @@ func (d *Draft) spare(c object.Change) (_ object.Result, spared bool) {
 		return conflict(before), true
 	case d.get(c.Key) == nil: // it was deleted with another object of this draft
 		return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision}, true
+	case d.owner == object.LinkOwner && d.isQueueOfRule(c.Key): // the rule was made after the broker had found the queue unused
+		return refused(c.Key, object.ReasonInUse, "%s belongs to a rule", c.Key), true
 	case c.Kind == object.KindVirtualHost && Stored[object.VirtualHostSpec](before).ProtectedFromDeletion:
 		return refused(c.Key, object.ReasonProtected, "%s is protected from deletion: apply it without protectedFromDeletion first", c.Key), true
 	case c.Delete == object.DeleteIfExpired && !Stored[object.BanSpec](before).Expired(d.with.Now()):

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -42,6 +43,24 @@ func (d *Draft) admitRule(o *object.Object) error {
 	}
 	o.Spec = encode(s)
 	return s.Check() // a new certificate may not fit the stored key
+}
+
+// removeQueueOf deletes the own queue of a deleted rule. A later deletion could hit the queue of the next rule with that name.
+func (d *Draft) removeQueueOf(rule object.Key) {
+	queue := object.Key{Kind: object.KindQueue, VirtualHost: rule.VirtualHost, Name: object.RuleQueuePrefix + rule.Name}
+	if o := d.get(queue); o != nil && o.Owner == object.LinkOwner {
+		d.cascade(queue)
+	}
+}
+
+// isQueueOfRule reports whether a key is that of an existing rule's own queue.
+func (d *Draft) isQueueOfRule(k object.Key) bool {
+	name, ok := strings.CutPrefix(k.Name, object.RuleQueuePrefix)
+	if !ok || k.Kind != object.KindQueue {
+		return false
+	}
+	rule := d.get(object.Key{Kind: object.KindRule, VirtualHost: k.VirtualHost, Name: name})
+	return rule != nil && Stored[object.RuleSpec](rule).Queue == ""
 }
 
 // disableRules disables the rules of a deleted user, for the reasons of pauseLinks.

@@ -19,7 +19,7 @@ func checkTrace(s *object.TraceSpec) error {
 		}
 	}
 	if err := topic.CheckFilter(s.Topic, 0); err != nil && s.Topic != "" {
-		return fmt.Errorf("topic: %w", err)
+		return fmt.Errorf("topic: %w; it is a filter of MQTT, so write orders/# for the routing keys orders.#", err)
 	}
 	if s.PayloadBytes < 0 || s.PayloadBytes > object.MaxTracedPayload {
 		return fmt.Errorf("payloadBytes must be from 0 to %d", object.MaxTracedPayload)
