@@ -17,7 +17,7 @@ func (m *monitor) byRule() metrics.Group {
 			{Name: "turnstone_rule_failed_total", Help: "Messages for which the statement or an action of a rule has failed.", Counts: true},
 			{Name: "turnstone_rule_unhandled_total", Help: "Failed messages of a rule that no error action has taken.", Counts: true},
 			{Name: "turnstone_rule_looped_total", Help: "Messages that a rule has left out because they had passed maxHops rules and links.", Counts: true},
-			{Name: "turnstone_rule_dropped_total", Help: "Messages that have left the queue of a rule unseen, because it was full or they expired.", Counts: true},
+			{Name: "turnstone_rule_dropped_total", Help: "Messages that the queue of a rule has lost because it was full.", Counts: true},
 		},
 		Read: func(emit metrics.Emit) {
 			for _, r := range m.server.links.Rules() {

@@ -16,6 +16,7 @@ func (q *Queue) Answer(c *shardrpc.Call, r *shardrpc.Result) {
 	switch c.Operation {
 	case shardrpc.Count:
 		r.Ready, r.Unacked, r.Consumers, r.Before = items.Ready(), items.Unacked(), items.Consumers.Active(), items.NextID()
+		r.Removed = int(items.Effects.DroppedCount())
 	case shardrpc.Purge: // it is repeated with the Before of the last result, so that messages that come meanwhile stay
 		if r.Before = c.Before; r.Before == 0 {
 			r.Before, r.Unreadable = items.NextID(), q.forgetUnreadable()

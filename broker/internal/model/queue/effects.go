@@ -9,7 +9,8 @@ type Effects struct {
 	taken    loan[Item]   // gone, from Take until Release
 	rare     *rareEffects // nil while there are none
 	freed    int64        // see TakeFreedBytes
-	lost     int64        // see TakeDroppedCount
+	lost     uint32       // see DroppedCount
+	reported uint32       // lost at the last TakeDroppedCount
 	accepted uint32       // see TakeAcceptedCount
 	more     bool         // a touched consumer got as much as Take passes on at a time
 }
@@ -130,7 +131,14 @@ func (e *Effects) takeFreed(l *level) { e.freed, l.freed = e.freed+l.freed, 0 }
 func (e *Effects) TakeFreedBytes() int64 { return reset(&e.freed) }
 
 // TakeDroppedCount returns how many items were dropped since the last call because there was no room.
-func (e *Effects) TakeDroppedCount() int64 { return reset(&e.lost) }
+func (e *Effects) TakeDroppedCount() int64 {
+	n := e.lost - e.reported
+	e.reported = e.lost
+	return int64(n)
+}
+
+// DroppedCount returns how many items were dropped so far because there was no room. It wraps around.
+func (e *Effects) DroppedCount() uint32 { return e.lost }
 
 // addReturn has the log record an item's count, and its annotations unless they are nil.
 func (e *Effects) addReturn(it *Item, annotations []byte) {

@@ -59,6 +59,9 @@ func (c *Client) Stream(name string, o StreamOptions) (*Stream, error) {
 // Resume begins the deliveries, and continues them after a pause. Any goroutine may call it.
 func (s *Stream) Resume() { s.consumer.Resume() }
 
+// SetLimit changes StreamOptions.Limit.
+func (s *Stream) SetLimit(n int) { s.consumer.SetLimit(n) }
+
 // Settle settles the deliveries with some tags, which rise. It does not wait for the log.
 func (s *Stream) Settle(o queue.Outcome, tags []uint64) {
 	s.ranges = s.ranges[:0]

@@ -44,6 +44,12 @@ func (q *Queue) Count() tally.QueueStats {
 	return q.Stats()
 }
 
+// Overflowed returns how many messages the queue has lost for lack of room. The count is the leader's, and begins again with another.
+func (q *Queue) Overflowed() (int, error) {
+	r, err := q.call(shardrpc.Call{Operation: shardrpc.Count})
+	return r.Removed, err
+}
+
 // NextID returns the ID that the queue gives to its next item, after everything that this node has sent to it. A cluster needs
 // feature.Claims for that.
 func (q *Queue) NextID() (uint64, error) {

@@ -68,7 +68,7 @@ type Result struct {
 	OK   bool // Get has a delivery; Lock has locked; the queue stays after DiscardWhenEmpty
 
 	Ready, Unacked, Consumers int    // Count; Get and Lock have Ready
-	Removed, Unreadable       int    // Purge
+	Removed, Unreadable       int    // Purge; for Count, Removed is how many messages have overflowed
 	Before                    uint64 // Purge and Count: the items so far have lower IDs
 	Order                     uint64 // Join
 	Delivery                  queue.Delivery

@@ -30,9 +30,11 @@ type Options struct {
 	Buffer string
 	// SendsRetained means that a source of topics begins with their retained messages.
 	SendsRetained bool
+	// StartsSlowly means that a source takes only as many messages as are settled soon; see prefetch.
+	StartsSlowly bool
 	// IsCurrent reports whether the end belongs to the newest spec. It is nil unless that spec's end may declare the buffer meanwhile.
 	IsCurrent func() bool
-	// Dropped counts the messages that have left the buffer without a delivery, when the next one is delivered; nil for no count.
+	// Dropped gets from Count how many messages the buffer has lost for lack of room; nil for no count.
 	Dropped *atomic.Uint64
 }
 
@@ -158,6 +160,11 @@ func (e *End) Count(context.Context) (end.Counts, error) {
 	q, err := v.Queues.Find(e.Access, e.queue(), 0)
 	if err != nil {
 		return end.Counts{}, err
+	}
+	if e.Dropped != nil {
+		if n, err := q.Overflowed(); err == nil {
+			e.Dropped.Store(uint64(n))
+		}
 	}
 	counts := q.Count()
 	_, err = q.Exists() // without a leader, the counts are those of a replica that may be behind

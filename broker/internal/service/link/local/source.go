@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -18,15 +19,15 @@ const retainedTag = 0
 
 // A source consumes the end's queue.
 type source struct {
-	end    *End
-	inbox  *end.Inbox
-	stream *inproc.Stream
-	paused atomic.Bool // the inbox had no room
+	end      *End
+	inbox    *end.Inbox
+	stream   *inproc.Stream
+	paused   atomic.Bool // the inbox had no room
+	prefetch *prefetch   // nil for the inbox's limit; it belongs to the caller of Settle
 
 	// These belong to the owner of the queue.
 	keeper  message.Keeper
 	scratch []end.Delivery
-	lastID  uint64 // the highest of the deliveries
 
 	// The goroutine that delivers the retained messages, and then starts the stream.
 	feeding     sync.WaitGroup
@@ -42,6 +43,10 @@ func (e *End) OpenSource(ctx context.Context, inbox *end.Inbox) (end.Source, err
 	}
 	s := &source{end: e, inbox: inbox}
 	o := inproc.StreamOptions{Tag: e.Name(), Limit: inbox.Limit(), Account: inbox.Account(), OnDeliver: s.deliver, OnEnd: inbox.Fail, Logger: e.Logger}
+	if e.StartsSlowly {
+		s.prefetch = newPrefetch(inbox.Limit())
+		o.Limit = s.prefetch.limit
+	}
 	if e.Buffer == "" {
 		o.Selector = e.Spec.Selector
 	}
@@ -107,10 +112,6 @@ func (s *source) deliver(ds []queue.Delivery) (hasRoom bool) {
 	for i := range ds {
 		m := s.keeper.Clone(ds[i].Message, len(ds)-i) // with its own expiry, and not that of the queue
 		s.scratch = append(s.scratch, end.Delivery{Message: m, Tag: ds[i].Tag, Redelivered: ds[i].Returned})
-		if id := ds[i].ID; id > s.lastID+1 && s.lastID > 0 && s.end.Dropped != nil {
-			s.end.Dropped.Add(id - s.lastID - 1)
-		}
-		s.lastID = max(s.lastID, ds[i].ID)
 	}
 	s.keeper.Done()
 	s.paused.Store(true) // before the engine can settle these deliveries
@@ -134,6 +135,9 @@ func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) er
 	outcome := queue.Accept
 	if how == end.Reject {
 		outcome = queue.Reject
+	}
+	if s.prefetch != nil && s.prefetch.settled(len(tags), time.Now()) {
+		s.stream.SetLimit(s.prefetch.limit)
 	}
 	if first < len(tags) {
 		s.stream.Settle(outcome, tags[first:])
