@@ -35,7 +35,7 @@ func formats(s *site) {
 		python.publish("~/"+c.topic, c.payload)
 		python.expect("~/feeds/temp=" + c.value)
 		circuitPython.expect("~/f/temp=" + c.value)
-		arduino.expect("~/f/temp/csv=" + c.csv)
+		arduino.expect("~/f/Temp/csv=" + c.csv)
 		inJSON.expect(fmt.Sprintf(`~/feeds/temp/json={"id":"…","value":%q,"feed_id":…,"feed_key":"temp","created_at":…}`, c.value))
 		s.ask("GET feeds/temp/data/last", "").ok(fmt.Sprintf(`{"value": %q}`, c.value))
 	}
@@ -70,16 +70,16 @@ func lastValues(s *site) {
 	bystander.publish("~/feeds/lamp/get", "") // there is no value yet
 	bystander.wait(bystander.client.Publish(s.own("~/feeds/lamp"), 1, true, "ON"))
 	bystander.expect("~/feeds/lamp=ON")
-	python, arduino, deaf := s.connect("~/feeds/lamp"), s.connect("~/f/lamp/csv"), s.connect("~/feeds/other")
+	python, arduino, deaf := s.connect("~/feeds/lamp"), s.connect("~/f/lamp/csv"), s.connect("~/feeds/Other_Feed")
 	python.publish("~/feeds/lamp/get", "")
 	arduino.publish("~/f/lamp/csv/get", "\x00")
 	deaf.publish("~/feeds/lamp/get", "")
-	deaf.publish("~/feeds/other", "1")
+	deaf.publish("~/feeds/other-feed", "1")
 	deaf.publish("~/feeds/lamp", "OFF")
 	python.expect("~/feeds/lamp=ON", "~/feeds/lamp=OFF")
 	arduino.expect("~/f/lamp/csv=ON,,,", "~/f/lamp/csv=OFF,,,")
 	bystander.expect("~/feeds/lamp=OFF")
-	deaf.expect("~/feeds/other=1")
+	deaf.expect("~/feeds/Other_Feed=1")
 }
 
 func groupTopics(s *site) {

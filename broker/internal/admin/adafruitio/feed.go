@@ -44,9 +44,11 @@ func (a account) seriesOf(key string) string { return a.user + "/" + ofFeeds + "
 // defaultGroup is the group whose feeds have no group in their keys.
 const defaultGroup = "default"
 
-// keyOf returns the key for a name. It changes as little as it can, since subscribers get a topic with the key.
+var separators = strings.NewReplacer(" ", "-", "_", "-")
+
+// keyOf returns the key for a name.
 func keyOf(name string) string {
-	key := strings.ToLower(strings.ReplaceAll(name, " ", "-"))
+	key := strings.ToLower(separators.Replace(name))
 	for strings.HasPrefix(key, defaultGroup+".") {
 		key = key[len(defaultGroup+"."):]
 	}
@@ -54,13 +56,13 @@ func keyOf(name string) string {
 }
 
 var validKeys = map[string]*regexp.Regexp{
-	ofFeeds:  regexp.MustCompile(`^([a-z0-9_-]{1,128}\.)?[a-z0-9_-]{1,128}$`),
-	ofGroups: regexp.MustCompile(`^[a-z0-9_-]{1,128}$`),
+	ofFeeds:  regexp.MustCompile(`^([a-z0-9-]{1,128}\.)?[a-z0-9-]{1,128}$`),
+	ofGroups: regexp.MustCompile(`^[a-z0-9-]{1,128}$`),
 }
 
 func checkKey(kind, key string) error {
 	if !validKeys[kind].MatchString(key) {
-		return registry.Invalid("a key must have 1 to 128 letters, digits, dashes or underscores, and is %.100q; that of a feed may begin with GROUP and a dot", key)
+		return registry.Invalid("a key must have 1 to 128 letters, digits or dashes, and is %.100q; that of a feed may begin with GROUP and a dot", key)
 	}
 	return nil
 }

@@ -56,7 +56,8 @@ type Inbound struct {
 // and the other options of the latest.
 //
 // A message is sent once in each view of the subscriptions that it matches. The lowest view has the delivery's QoS, and further ones have
-// QoS 0. A message whose subscription has ended meanwhile is sent as it is.
+// QoS 0. A message whose subscription has ended meanwhile is sent as it is. A filter without wildcards gets its view under the topic that the
+// client wrote, for as long as the connection lasts.
 type Subscribing interface {
 	// Subscription is asked about each filter of SUBSCRIBE and UNSUBSCRIBE as the client wrote it, before topic policies and permissions. The
 	// filter may be invalid. An error refuses it. Filter and views must depend only on the filter, the user and the client id.

@@ -51,6 +51,14 @@ func (c *Conn) traceRefusal(err error) {
 	}
 }
 
+// TraceRefusedFilter records a refused subscription in the traces of topics. AuditRefusal does that for the others.
+func (c *Conn) TraceRefusedFilter(filter string, err error) {
+	if c.IsTraced() {
+		by := c.asSender()
+		c.Host.Traces.Select(filter, by).WithTopic().Add(object.TraceRefused, by, filter, nil, auth.Reason(err))
+	}
+}
+
 // traceRefusedLogin records in the virtual host that the peer has named. One of AMQP names none before its login.
 func (c *Conn) traceRefusedLogin(sent auth.Credentials, err error) {
 	if v, _ := c.endpoint.Hub.VirtualHost(cmp.Or(sent.VirtualHost, object.DefaultVirtualHost)); v != nil && v.Traces.On() {

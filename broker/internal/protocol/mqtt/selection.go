@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -19,6 +20,7 @@ type selection struct {
 	dialect       dialect.Subscribing       // nil unless a subscription has had a view
 	subscriptions []selective               // in the order of their filters as they are written
 	known         map[selectionKey]selected // nil before the first delivery
+	spellings     map[viewed]string         // see spellingOf
 }
 
 // selective is a subscription with options that mark its deliveries.
@@ -83,6 +85,7 @@ func (o *outgoing) unfollow(filter string) {
 		return
 	}
 	clear(s.known)
+	maps.DeleteFunc(s.spellings, func(v viewed, _ string) bool { return v.topic == filter })
 	if s.subscriptions = slices.Delete(s.subscriptions, at, at+1); len(s.subscriptions) == 0 {
 		o.selection = nil
 	}

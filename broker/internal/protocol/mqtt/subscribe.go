@@ -65,6 +65,7 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 		}
 		if refused != nil {
 			sub.conn.AuditRefusal(refused)
+			sub.conn.TraceRefusedFilter(s.Filter, refused)
 			ack.Reasons[i], ack.Properties = sub.subackReason(refused), sub.conn.fitting(sub.conn.reasonText(refused, false), len(ack.Reasons))
 			if len(granted) == i { // only the first refusal: a packet may have thousands of filters
 				sub.conn.reportRefusal(dialect.Refusal{Subscribe: true, Topic: s.Filter, Err: refused})
@@ -113,12 +114,13 @@ func (sub subscriber) admit(s packet.Subscription, id uint32) (w grantedSubscrip
 	if meant.Filter != s.Filter && router.IsShared(meant.Filter) && !router.IsShared(s.Filter) {
 		s.NoLocal = false // the client could not know that it must not ask for it
 	}
+	written := s.Filter
 	s.Filter = meant.Filter
 	if refused, err = sub.allowed(s); refused != nil || err != nil {
 		return w, refused, err
 	}
 	w = sub.grant(s, id)
-	w.Views = viewsFor(meant).stored()
+	w.Views, w.spelling = viewsFor(meant).stored(), sub.spellingOf(written, meant)
 	if meant.Prepare != nil && sub.conn.Host.MaySubscribe(sub.conn.Access.WithQoS(w.QoS), s.Filter) == nil { // allowed passes suspended ones
 		if refused = meant.Prepare(context.Background()); refused != nil {
 			sub.abandon([]grantedSubscription{w})
@@ -146,7 +148,7 @@ func (sub subscriber) grant(s packet.Subscription, id uint32) grantedSubscriptio
 	o := router.Options{
 		QoS: qos, NoLocal: s.NoLocal || sub.conn.bridge && kind != topic.Shared, RetainAsPublished: s.RetainAsPublished || sub.conn.bridge, SubscriptionID: id,
 	}
-	return grantedSubscription{hub.Subscription{Filter: s.Filter, Options: o}, s.RetainHandling}
+	return grantedSubscription{Subscription: hub.Subscription{Filter: s.Filter, Options: o}, retainHandling: s.RetainHandling}
 }
 
 // renamed returns a filter as topic policies rename it; its prefix, such as $share/GROUP/, stays. An error means that the
@@ -184,6 +186,7 @@ func (sub subscriber) unsubscribed(filter string) dialect.Subscription {
 type grantedSubscription struct {
 	hub.Subscription
 	retainHandling uint8
+	spelling       spelling
 }
 
 // subackReason is reasonOf for SUBACK, which knows fewer codes, and one alone before version 5. [MQTT-3.9.3-2]
@@ -207,7 +210,8 @@ func (sub subscriber) subscribe(granted []grantedSubscription) (replayed []hub.S
 		subs[i] = w.Subscription
 	}
 	sub.joinViews(subs)
-	sub.conn.follow(subs)                                                  // messages come before Subscribe returns [MQTT5-3.3.4-3]
+	sub.conn.follow(subs) // messages come before Subscribe returns [MQTT5-3.3.4-3]
+	sub.conn.outgoing.spell(granted)
 	existed, err := sub.conn.session.Subscribe(context.Background(), subs) // [MQTT-3.8.4-3], [MQTT5-3.8.4-4]
 	if err != nil {
 		defer sub.conn.runLoad.addSince(time.Now())

@@ -1,9 +1,11 @@
 package mqtt
 
 import (
+	"cmp"
 	"context"
 	"math/bits"
 	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
@@ -52,6 +54,51 @@ func (sub subscriber) translated(filter string) (dialect.Subscription, error) {
 		return d.Subscription(sub.conn.Access, filter)
 	}
 	return dialect.Subscription{Filter: filter}, nil
+}
+
+// A client compares the topic of a message with its filter. So a filter without wildcards gets its view under the very text that the client
+// wrote, also if the dialect renders another. Only the connection knows that text.
+
+// maxSpellings bounds such texts of a connection, and maxSpellingBytes each of them. Further ones are rendered as usual.
+const maxSpellings, maxSpellingBytes = 128, 256
+
+// viewed is a canonical topic in one view.
+type viewed struct {
+	topic string
+	view  dialect.View
+}
+
+// A spelling is a client's text for a view. The text is empty if it is the dialect's.
+type spelling struct {
+	view dialect.View
+	text string
+}
+
+func (sub subscriber) spellingOf(written string, meant dialect.Subscription) spelling {
+	s := spelling{view: meant.View}
+	d, ok := sub.conn.Host.Dialect().(dialect.Subscribing)
+	if ok && s.view != dialect.Plain && len(written) <= maxSpellingBytes && !strings.ContainsAny(written, "+#$") {
+		if rendered, _ := d.Render(s.view, meant.Filter, nil); rendered != written {
+			s.text = written
+		}
+	}
+	return s
+}
+
+// spell keeps the spellings of subscriptions that the selection follows.
+func (o *outgoing) spell(granted []grantedSubscription) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s := o.selection
+	for i := 0; s != nil && i < len(granted); i++ {
+		key, text := viewed{granted[i].Filter, granted[i].spelling.view}, granted[i].spelling.text
+		if delete(s.spellings, key); text != "" && len(s.spellings) < maxSpellings {
+			if s.spellings == nil {
+				s.spellings = make(map[viewed]string)
+			}
+			s.spellings[key] = text
+		}
+	}
 }
 
 // joinViews gives new subscriptions the views that their filters have already, in the session or earlier in the list.
@@ -118,6 +165,7 @@ func (o *outgoing) appendViews(dst []byte, f packet.PublishFlags, id uint16, m *
 			if topic, payload = o.selection.dialect.Render(v, topic, payload); topic == "" {
 				continue
 			}
+			topic = cmp.Or(o.selection.spellings[viewed{key.topic, v}], topic)
 		}
 		at := len(dst)
 		if dst = o.appendHead(dst, f, id, m, shared, topic, len(payload)); len(dst) > at {
