@@ -92,6 +92,11 @@ func (d *Dialect) Resolve(topic string) (dialect.Service, error) {
 	}, nil
 }
 
+// Discloses implements dialect.Disclosing. Rules take the requests about shadows and jobs, and not those for provisioning, which have secrets.
+func (*Dialect) Discloses(topic string) bool {
+	return strings.HasPrefix(topic, reservedPrefix+"things/")
+}
+
 // The kinds of resources in ARNs.
 const (
 	kindThing       = "thing"

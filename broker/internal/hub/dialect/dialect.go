@@ -18,6 +18,12 @@ type Dialect interface {
 	Resolve(topic string) (Service, error)
 }
 
+// A Disclosing dialect lets rules take the requests that MQTT clients send to some of its services. No other subscriber gets them.
+type Disclosing interface {
+	// Discloses reports whether that holds for the topic of a service.
+	Discloses(topic string) bool
+}
+
 // A Presence is a Dialect that publishes the events of clients in a form of its own.
 type Presence interface {
 	// Event returns the message for an event. The topic is empty if there is none.

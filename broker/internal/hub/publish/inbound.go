@@ -2,6 +2,7 @@ package publish
 
 import (
 	"context"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -56,5 +57,16 @@ func (r *Route) Prepare(ctx context.Context) error {
 func (r *Route) Observe(payload []byte) {
 	if r.inbound != nil && r.inbound.Observe != nil {
 		r.inbound.Observe(payload)
+	}
+}
+
+// disclose gives the route of a service the queues of rules as its destinations, if the dialect wants that.
+func (p *Publisher) disclose(r *Route) {
+	d, ok := r.source.dialect.(dialect.Disclosing)
+	if !ok || !r.IsService(r.err) || r.source.perMessage || !d.Discloses(r.Key) {
+		return
+	}
+	if _, err := p.find(r, nil, nil); err == nil {
+		r.to = slices.DeleteFunc(r.to, func(to destination) bool { return !goesToRule(to) })
 	}
 }

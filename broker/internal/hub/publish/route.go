@@ -153,6 +153,7 @@ func (p *Publisher) resolve(r *Route, now version) {
 		return
 	}
 	if r.err = p.allowed(r); r.err != nil {
+		p.disclose(r)
 		return
 	}
 	if r.perMessage = r.source.perMessage; !r.perMessage {

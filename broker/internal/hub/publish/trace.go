@@ -129,7 +129,7 @@ func (p *Publisher) describeDestination(d destination, m *message.Message) strin
 	case s.IsConnected() || q.IsProxy():
 		return fmt.Sprintf("client %q", s.ClientID())
 	case min(m.QoS, d.options.QoS) == 0:
-		return fmt.Sprintf("client %q (away, and QoS 0)", s.ClientID())
+		return fmt.Sprintf("client %q (away, so it misses this message with QoS 0)", s.ClientID())
 	default:
 		return fmt.Sprintf("client %q (away, %d waiting)", s.ClientID(), stats.Ready)
 	}

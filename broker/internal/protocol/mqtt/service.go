@@ -21,11 +21,11 @@ func (in *incoming) request(route *hub.Route, p *packet.Publish, m *message.Mess
 	}
 	c := in.conn
 	in.submitEarlier(p, m)
-	m.Key, m.Retain = route.Key, false
+	m.Exchange, m.Key, m.Retain = route.Exchange, route.Key, false
 	if err := in.publisher.Permit(route, p.QoS, m.Retain); err != nil {
 		return 0, err
 	}
-	if _, err := in.publisher.Publish(route, m, nil, 0); err != nil { // it has no destinations, and its limits and rates apply
+	if _, err := in.publisher.Publish(route, m, nil, 0); err != nil { // it goes at most to rules, and its limits and rates apply
 		return 0, err
 	}
 	in.routed = endpoint.MaxRouted // the acknowledgement does not wait for the next request

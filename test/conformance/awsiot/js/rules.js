@@ -90,6 +90,16 @@ scenario("rules: a request is tried three times, and then the error action runs"
   });
 });
 
+scenario("rules: a device's request about its shadow is a message for rules", async (t) => {
+  const thing = await newDevice([allow("Connect", "client/*"), allow("Publish", "topic/$aws/things/*")]);
+  const [request, topic] = [`$aws/things/${thing.thingName}/shadow/update`, unique("topic")];
+  await newRule({ sql: `SELECT state.reported.level AS level, clientid() AS by FROM '${request}'`, actions: [republish(topic)] });
+  const watcher = await watch(t, topic);
+  await (await connect(t, thing)).publish(request, '{"state": {"reported": {"level": 7}}}');
+  has(await watcher.json(topic), { level: 7, by: thing.thingName });
+  await eventually(async () => has(await getShadow(thing.thingName), { state: { reported: { level: 7 } } }));
+});
+
 scenario("rules: a loop through a shadow ends after 16 hops", async () => {
   const { thingName } = await newDevice();
   await newRule({
