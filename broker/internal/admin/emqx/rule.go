@@ -98,6 +98,11 @@ type ruleSettings struct {
 	Name, SQL, Description *string
 	Actions                []json.RawMessage
 	Enable                 *bool
+
+	// A client sends these back with a rule that it has read. They are no settings.
+	From, Metadata json.RawMessage
+	Created        json.RawMessage `json:"created_at"`
+	Modified       json.RawMessage `json:"last_modified_at"`
 }
 
 // store changes a rule, and returns it as it is shown. Whoever writes its statement or its actions becomes its user.

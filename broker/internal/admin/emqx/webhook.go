@@ -127,6 +127,9 @@ func headersOf(w *object.RuleWebhook) map[string]string {
 	return headers
 }
 
+// retries is the only max_retries of an action. It is EMQX's default.
+const retries = object.DefaultRuleAttempts - 1
+
 // partSettings are the fields of both parts.
 type partSettings struct {
 	Type        string `json:"type"`
@@ -157,6 +160,7 @@ type actionSettings struct {
 		Path    string            `json:"path"`
 		Headers map[string]string `json:"headers"`
 		Body    string            `json:"body"`
+		Retries int               `json:"max_retries"`
 	} `json:"parameters"`
 }
 
@@ -166,7 +170,7 @@ func (p part) show(e rule) any {
 	if p == actions {
 		out := actionSettings{partSettings: common, Connector: e.spec.Annotations[connectorNote]}
 		with := &out.Parameters
-		with.Method, with.Headers, with.Body = strings.ToLower(cmp.Or(w.Method, "post")), headersOf(w), w.Body
+		with.Method, with.Headers, with.Body, with.Retries = strings.ToLower(cmp.Or(w.Method, "post")), headersOf(w), w.Body, retries
 		if path := strings.TrimPrefix(w.URL, anyConnector); path != "" {
 			with.Path = "/" + path
 		}
@@ -187,8 +191,11 @@ func (p part) parse(body []byte, before map[string]string) (s object.RuleSpec, e
 	s = object.RuleSpec{SQL: "SELECT *", Queue: "(none)", Disabled: true, Actions: []object.RuleAction{{Webhook: w}}} // so it gets no queue of its own
 	if p == actions {
 		var in actionSettings
-		err = decode("body", body, &in)
 		with := &in.Parameters
+		with.Retries = retries
+		if err = decode("body", body, &in); err == nil && with.Retries != retries {
+			err = invalid("max_retries must be %d", retries)
+		}
 		w.URL, w.Method, w.Body = anyConnector+strings.TrimPrefix(with.Path, "/"), strings.ToUpper(with.Method), with.Body
 		s.Annotations = map[string]string{connectorNote: in.Connector}
 		return s, cmp.Or(err, setHeaders(w, with.Headers, before))
