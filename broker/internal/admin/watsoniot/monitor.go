@@ -57,7 +57,8 @@ func (d *Dialect) Report(e *events.Event) []dialect.Message {
 		m.Topic, s.User = monitorTopic(c.deviceID), tokenUser
 	}
 	m.Payload = deviceapi.Marshal(s)
-	if e.Kind == object.EventConnected || c.isRegistered() && (e.Reason != events.Revoked || d.has(c.deviceID)) {
+	// A device that is being deleted loses its token first. A retained report of that could follow the removal of its state.
+	if e.Kind == object.EventConnected || c.isRegistered() && e.Reason != events.Revoked && d.has(c.deviceID) {
 		return []dialect.Message{m}
 	}
 	return []dialect.Message{{Topic: m.Topic, Payload: m.Payload}, {Topic: m.Topic, Retain: true}}
