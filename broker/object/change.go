@@ -103,6 +103,8 @@ type Result struct {
 	Owner    string  `json:"owner,omitempty"` // the present owner, on a conflict
 	Ref      string  `json:"ref,omitempty"`   // and the resource for which it stands there
 	Revision uint64  `json:"revision,omitempty"`
+	// Warning says why an object that was stored may not do what is expected of it.
+	Warning string `json:"warning,omitempty"`
 	// Adopted means that the object had another owner before, or none.
 	Adopted bool `json:"adopted,omitempty"`
 	// Differences are the fields that change, in a dry run and with the reason Differs.

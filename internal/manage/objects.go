@@ -173,6 +173,9 @@ func (e *edit) apply(ctx context.Context, c *call, changes ...object.Change) err
 			return missing(r.Key)
 		}
 		failures = append(failures, e.report(c, r, changes[0].Delete != ""))
+		if r.Warning != "" {
+			c.remark("%s", r.Warning)
+		}
 	}
 	return errors.Join(failures...)
 }

@@ -40,13 +40,21 @@ func sqlRules() verb {
 		deleteObject(ofKind(object.KindRule), "RULE", "Delete a rule, and the messages that wait for it", "rm"))
 }
 
-func findRule(ctx context.Context, c *call, name string) (client.Rule, error) {
+func lookUpRule(ctx context.Context, c *call, name string) (_ client.Rule, found bool, err error) {
 	all, err := c.Client.Rules(ctx, client.Query{VirtualHost: c.vhost(), Name: "^" + regexp.QuoteMeta(name) + "$", Regex: true})
 	n := slices.IndexFunc(all, func(r client.Rule) bool { return r.Name == name })
 	if err != nil || n < 0 {
-		return client.Rule{}, cmp.Or(err, missing(c.key(object.KindRule, name)))
+		return client.Rule{}, false, err
 	}
-	return all[n], nil
+	return all[n], true, nil
+}
+
+func findRule(ctx context.Context, c *call, name string) (client.Rule, error) {
+	r, found, err := lookUpRule(ctx, c, name)
+	if !found {
+		err = cmp.Or(err, missing(c.key(object.KindRule, name)))
+	}
+	return r, err
 }
 
 func showRule() verb {
@@ -118,6 +126,15 @@ func (f *ruleFlags) change(s *object.RuleSpec) error {
 	return nil
 }
 
+// base returns what stays of a stored rule when only the flags change it; the zero spec if there is no such rule.
+func (f *ruleFlags) base(ctx context.Context, c *call, name string) (object.RuleSpec, error) {
+	r, _, err := lookUpRule(ctx, c, name)
+	if len(f.topics)+len(f.queues)+len(f.urls) > 0 {
+		r.Spec.Actions = nil
+	}
+	return r.Spec, err
+}
+
 func putRule() verb {
 	var e edit
 	var f ruleFlags
@@ -125,8 +142,9 @@ func putRule() verb {
 	return verb{
 		use: "put RULE [SPEC]", short: "Create or replace a rule", aliases: []string{"set", "declare", "add"},
 		long: "SPEC is an object in JSON or YAML, as in the admin API. The flags change it, and are enough for a simple rule.\n" +
+			"Without SPEC and --file, they change the rule that exists; the --to flags then replace all its actions.\n" +
 			"\"rules show\" has the rule's state and its last error.",
-		example: "  turnstone rules put hot --sql 'SELECT payload.temp AS t FROM \"sensors/#\" WHERE t > 30' --to-topic 'alerts/${clientid}'\n" +
+		example: "  turnstone rules put hot --sql 'SELECT payload.temp AS t, clientid FROM \"sensors/#\" WHERE t > 30' --to-topic 'alerts/${clientid}'\n" +
 			"  turnstone rules put hook --file hook.yaml",
 		flags: func(set *pflag.FlagSet) {
 			f.add(set)
@@ -135,6 +153,11 @@ func putRule() verb {
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			spec, err := readSpec[object.RuleSpec](c, object.KindRule, f.file, args[1:])
+			if err == nil && f.file == "" && len(args) == 1 {
+				if spec, err = f.base(ctx, c, args[0]); err != nil {
+					return err
+				}
+			}
 			if err = cmp.Or(err, f.change(&spec)); err != nil {
 				return Usage(err)
 			}
@@ -198,6 +221,9 @@ func testRule() verb {
 }
 
 func (c *call) printOutcome(out client.RuleOutcome) error {
+	if out.Warning != "" {
+		c.remark("%s", out.Warning)
+	}
 	result := field{"Result", out.Result}
 	switch {
 	case !out.Matched:

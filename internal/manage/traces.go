@@ -69,13 +69,16 @@ func showTrace() verb {
 		run: func(ctx context.Context, c *call, args []string) error {
 			ctx, stop := untilInterrupted(ctx)
 			defer stop()
-			for after := ""; ; {
+			for after, isEmpty := "", true; ; {
 				page, err := c.Client.Trace(ctx, c.vhost(), args[0], after)
 				if after = page.Next; page.Lost > 0 {
 					c.remark("newer records have overwritten %s", count(int(page.Lost), "record"))
 				}
 				for _, r := range page.Records {
 					err = cmp.Or(err, c.report(r, "%s", console.Visible(describeRecord(r))))
+				}
+				if isEmpty = isEmpty && len(page.Records) == 0; isEmpty && err == nil && !follows {
+					c.remark("the trace has no records; with a dialect, it needs the broker's form of client ids and topics")
 				}
 				switch {
 				case follows && ctx.Err() != nil:

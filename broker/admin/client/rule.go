@@ -55,7 +55,7 @@ type RuleCounts struct {
 	Unhandled uint64 `json:"unhandled"`
 	// Looped counts the messages over maxHops.
 	Looped uint64 `json:"looped"`
-	// Dropped counts the messages that have left the rule's own queue unseen, because it was full or they expired.
+	// Dropped counts the messages that the rule's own queue has lost because it was full. It begins again with another leader of that queue.
 	Dropped uint64 `json:"dropped"`
 	// Actions are in the order of the spec, and the error action is last.
 	Actions []RuleActionCounts `json:"actions"`
@@ -104,6 +104,8 @@ type RuleOutcome struct {
 	Result   string `json:"result,omitempty"`
 	// Error is why the statement has failed.
 	Error string `json:"error,omitempty"`
+	// Warning names a likely mistake in the statement.
+	Warning string `json:"warning,omitempty"`
 	// Effects are the actions that would run, and the error action after a failure.
 	Effects []RuleEffect `json:"effects"`
 }
@@ -111,7 +113,7 @@ type RuleOutcome struct {
 // A RuleEffect is what one action would do.
 type RuleEffect struct {
 	Name string `json:"name"`
-	// Kind is republish, queue, document or webhook.
+	// Kind is republish, queue, document, history or webhook.
 	Kind string `json:"kind"`
 	// Target is the topic, the queue, the device with the document's name behind a slash, or the URL.
 	Target  string `json:"target,omitempty"`

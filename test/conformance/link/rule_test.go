@@ -54,6 +54,7 @@ func TestRules(t *testing.T) {
 		"select and republish": ruleRepublishes, "errors": ruleReportsErrors, "webhook": ruleCallsWebhook, "queues": ruleJoinsQueues,
 		"events": ruleReadsEvents, "hops": ruleCountsHops, "disable": ruleIsDisabled, "overflow": ruleDropsOldest, "rights": ruleKeepsToItsRights,
 		"document": ruleWritesDocument, "history": ruleKeepsHistory, "refusals": rulesAreRefused, "sample": ruleIsTried, "forged topic": ruleTakesOnlyTopics,
+		"delay": ruleDelays, "made again": ruleIsMadeAgain, "stall": ruleStallsWithFewMessages,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -210,6 +211,7 @@ func ruleDropsOldest(b *broker) {
 	b.awaitRule("slow", "runs", func(r client.Rule) bool { return r.State == client.RuleRunning })
 	const sent = 5000
 	b.publish("amq.topic", "slow", 0, sent) // all are confirmed, though the rule stands still
+	b.awaitRule("slow", "shows its losses", func(r client.Rule) bool { return r.Dropped > sent/2 })
 	b.put(object.KindQueue, "late", durable)
 	b.awaitRule("slow", "has counted all", func(r client.Rule) bool { return r.Dropped > 0 && r.Dropped+r.Actions[0].Succeeded == sent })
 }
@@ -244,6 +246,39 @@ func ruleTakesOnlyTopics(b *broker) {
 	}
 	b.publish("amq.topic", "door.front", 0, 1)
 	seen("opened=0")
+}
+
+func ruleIsMadeAgain(b *broker) {
+	const times = 40
+	b.put(object.KindQueue, "again", durable)
+	for n := range times {
+		b.rule("again", `SELECT qos FROM "again"`, `"actions": [{"queue": {"name": "again"}}]`)
+		b.publish("amq.topic", "again", 0, 5)
+		b.awaitQueue("again", 5*(n+1))
+		b.delete(object.KindRule, "again")
+		if _, err := b.admin.Queue(b.Context(), "/", "rule:again"); err == nil {
+			b.Fatal("the queue has outlasted its rule")
+		}
+	}
+}
+
+// Many rules with a web service that is down would otherwise fill the memory, and stop all others.
+func ruleStallsWithFewMessages(b *broker) {
+	b.rule("stalled", `SELECT qos FROM "stalled"`, `"actions": [{"queue": {"name": "never"}}]`)
+	b.awaitRule("stalled", "runs", func(r client.Rule) bool { return r.State == client.RuleRunning })
+	b.publish("amq.topic", "stalled", 0, 1000)
+	b.awaitRule("stalled", "is retrying", func(r client.Rule) bool { return r.State == client.RuleRetrying })
+	if q := process.Must(b.admin.Queue(b.Context(), "/", "rule:stalled")).Queue; q.Unacked > 2 {
+		b.Errorf("the rule holds %d messages", q.Unacked)
+	}
+}
+
+func ruleDelays(b *broker) {
+	seen := b.device().subscribe("late/+")
+	b.rule("late", `SELECT qos FROM "early"`, `"actions": [%s, %s]`, republish("$delayed/1/late/second"), republish("late/first"))
+	process.Must(b.admin.Publish(b.Context(), client.PublishRequest{Topic: "$delayed/1/early", QoS: 1}))
+	seen(`late/first={"qos":1}`)
+	seen(`late/second={"qos":1}`)
 }
 
 func ruleWritesDocument(b *broker) {

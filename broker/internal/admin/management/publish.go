@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -86,8 +85,12 @@ func outgoingAMQP(c *config.Config, r *client.PublishRequest, payload []byte, us
 
 func outgoingMQTT(c *config.Config, r *client.PublishRequest, payload []byte) (*inproc.Outgoing, error) {
 	p := cmp.Or(r.MQTT, new(client.MQTTProperties))
+	wait, name, err := topic.CutDelay(r.Topic)
+	if err != nil {
+		return nil, errcode.Errorf(errcode.BadTopic, "%v", err)
+	}
 	encoded, err := encodeMQTT(p)
-	switch err = cmp.Or(err, checkTopic(&c.Limits, r.Topic)); {
+	switch err = cmp.Or(err, checkTopic(&c.Limits, name)); {
 	case err != nil:
 		return nil, err
 	case r.QoS > 2:
@@ -96,11 +99,9 @@ func outgoingMQTT(c *config.Config, r *client.PublishRequest, payload []byte) (*
 		return nil, errcode.Errorf(errcode.Invalid, "utf8 is set, but the payload is not UTF-8")
 	case len(encoded)+len(payload) > c.Limits.PacketBytes:
 		return nil, errcode.Errorf(errcode.Invalid, "message is larger than limits.packetBytes, which is %d", c.Limits.PacketBytes)
-	case strings.HasPrefix(r.Topic, "$delayed/"):
-		return nil, errcode.Errorf(errcode.BadTopic, "topics below $delayed/ need an MQTT connection")
 	}
-	out := &inproc.Outgoing{Attributes: &mapping.AttributesMQTT{Properties: encoded}, Message: message.Message{
-		Exchange: c.MQTT.Exchange, Key: r.Topic, Encoding: message.MQTT, QoS: r.QoS, Durable: r.QoS > 0, Retain: r.Retain,
+	out := &inproc.Outgoing{Delay: wait, Attributes: &mapping.AttributesMQTT{Properties: encoded}, Message: message.Message{
+		Exchange: c.MQTT.Exchange, Key: name, Encoding: message.MQTT, QoS: r.QoS, Durable: r.QoS > 0, Retain: r.Retain,
 		Properties: encoded, Payload: payload,
 	}}
 	if p.ExpirySeconds > 0 {

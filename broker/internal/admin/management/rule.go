@@ -3,6 +3,7 @@ package management
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -78,12 +79,16 @@ func (cl *Cluster) runningRules() map[object.Key]client.Rule {
 // maxPrepared is how many rules of one request get their queues before the answer. Further ones get them when they start.
 const maxPrepared = 16
 
-// prepareRules lets a client publish for a rule as soon as it has stored it.
+// prepareRules lets a client publish for a rule as soon as it has stored it, and adds warnings to the results.
 func prepareRules(ctx context.Context, h *hub.Hub, results []object.Result) {
 	prepared := 0
-	for _, r := range results {
+	for i, r := range results {
 		if r.Kind == object.KindRule && (r.Outcome == object.Created || r.Outcome == object.Updated) && prepared < maxPrepared {
-			link.PrepareRule(ctx, h, r.Key) //nolint:errcheck // the rule tries again, and its status has the error
+			if plan, err := link.PrepareRule(ctx, h, r.Key); err != nil {
+				results[i].Warning = fmt.Sprintf("the rule cannot start yet, and may miss messages until it does: %v", err)
+			} else {
+				results[i].Warning = plan.Statement.Warning()
+			}
 			prepared++
 		}
 	}
@@ -127,7 +132,7 @@ func (s *Service) TestRule(ctx context.Context, c *Caller, t client.RuleTest) (o
 	if err != nil {
 		return out, errcode.Errorf(errcode.Invalid, "sample: %v", err)
 	}
-	in.Node, out.Topic, out.Effects = s.options.Name, in.Topic, []client.RuleEffect{}
+	in.Node, out.Topic, out.Warning, out.Effects = s.options.Name, in.Topic, plan.Statement.Warning(), []client.RuleEffect{}
 	intake, seen := plan.Intake(in.Topic)
 	if out.Matched = intake != ruleplan.Ignored; out.Matched {
 		if in.Topic = seen; intake != ruleplan.AsEvent {

@@ -62,7 +62,9 @@ func (p *parser) call() *node {
 		return p.cast()
 	}
 	f, known := functions[p.grammar][name]
-	if !known {
+	if _, inOther := functions[Message+Payload-p.grammar][name]; !known && inOther {
+		p.fail(t.at, "the function %.64s is not supported in this grammar, only in the other", t.text)
+	} else if !known {
 		p.fail(t.at, "the function %.64s is not supported", t.text)
 	}
 	arguments := p.list(")")

@@ -18,6 +18,8 @@ type parser struct {
 	// aliases are the first names of the aliases so far, in the Message grammar; true if an alias has no other name.
 	aliases   map[string]bool
 	readAlias bool
+	// unknownName is the first name that is neither a field nor an alias, in the Message grammar.
+	unknownName string
 }
 
 // start makes the parser read a text.
@@ -32,10 +34,13 @@ func (p *parser) start(source string) {
 	p.next()
 }
 
+// byteOrderMark begins the files of some editors.
+const byteOrderMark = "\uFEFF"
+
 // Parse parses a statement. Its error is an *Error.
 func Parse(text string, g Grammar) (*Statement, error) {
 	p, s := &parser{lexer: lexer{grammar: g}, aliases: map[string]bool{}}, &Statement{grammar: g}
-	if p.start(text); p.sees("FOREACH") {
+	if p.start(strings.TrimPrefix(text, byteOrderMark)); p.sees("FOREACH") {
 		p.fail(p.token.at, "FOREACH is not supported: a rule has one result for a message")
 	}
 	s.query = p.selection()
@@ -51,7 +56,7 @@ func Parse(text string, g Grammar) (*Statement, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	s.patternWork = p.patternWork
+	s.patternWork, s.unknownName = p.patternWork, p.unknownName
 	return s, nil
 }
 

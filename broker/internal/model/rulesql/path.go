@@ -46,6 +46,8 @@ func (p *parser) path() *node {
 			}
 			return unaliased(e) // an alias with dots hides only its own path
 		}
+	} else if p.grammar == Message && p.unknownName == "" && fieldNamed(name) == nil {
+		p.unknownName = name
 	}
 	if len(names) == len(steps) {
 		n.path = append([][]byte{first}, names...)

@@ -76,7 +76,16 @@ type Statement struct {
 	topics  []string
 	events  []object.EventKind
 
-	patternWork int // what compiling its regular expressions has cost
+	patternWork int    // what compiling its regular expressions has cost
+	unknownName string // see parser
+}
+
+// Warning names a likely mistake in the statement, which its grammar allows; empty for none.
+func (s *Statement) Warning() string {
+	if s.unknownName == "" {
+		return ""
+	}
+	return fmt.Sprintf("%.64[1]s is no field of a message, and never has a value: write payload.%.64[1]s, or choose the grammar payload", s.unknownName)
 }
 
 // Topics returns the MQTT filters of FROM. The caller must not change them.

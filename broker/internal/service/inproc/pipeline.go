@@ -2,6 +2,7 @@ package inproc
 
 import (
 	"context"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -63,6 +64,15 @@ func (p *Pipeline) Add(r *hub.Route, m *message.Message, a router.Attributes) (q
 		r.Observe(m.Payload)
 	}
 	return queues, err
+}
+
+// AddDelayed is Add for a message that is routed after a time.
+func (p *Pipeline) AddDelayed(r *hub.Route, m *message.Message, wait time.Duration) (err error) {
+	p.publisher.Delay(wait)
+	if _, err = p.publisher.Publish(r, m, nil, p.added+1); err == nil {
+		p.added++
+	}
+	return err
 }
 
 // Refuse makes an error the outcome of the next message.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -16,6 +17,7 @@ type Outgoing struct {
 	Message    message.Message
 	ExtraKeys  []string          // as in the headers CC and BCC
 	Attributes router.Attributes // may be nil
+	Delay      time.Duration     // before it is routed
 }
 
 // Publish publishes one message, and returns to how many queues it went when they have confirmed it.
@@ -85,8 +87,10 @@ func (b *Batch) Add(o *Outgoing) (queues int, err error) {
 			return 0, err
 		}
 	}
-	m.Key = route.Key
-	if queues, err = b.add(route, m, o.Attributes); err == nil {
+	if m.Key = route.Key; o.Delay > 0 {
+		b.publisher.Delay(o.Delay)
+	}
+	if queues, err = b.add(route, m, o.Attributes); err == nil && o.Delay == 0 {
 		route.Observe(m.Payload)
 	}
 	return queues, err

@@ -334,6 +334,7 @@ func (p *pump) send(ctx context.Context) {
 	p.outcomes.Expect(len(p.batch))
 	p.report() // Send may take long
 	if err := p.target.Send(ctx, p.batch); err != nil {
+		p.failing = true // the next report comes before the failure is taken
 		p.outcomes.Fail(err)
 	}
 	clear(p.batch)

@@ -85,7 +85,7 @@ func (r *run) ruleSource() (*ruleplan.Plan, *local.End, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	o := local.Options{Hub: r.Hub, Access: r.access, IsCurrent: r.isCurrent, Buffer: bufferOf(r.object.Key, &r.spec, object.LinkForward).Name}
+	o := local.Options{Hub: r.Hub, Access: r.access, IsCurrent: r.isCurrent, StartsSlowly: true, Buffer: bufferOf(r.object.Key, &r.spec, object.LinkForward).Name}
 	if o.Options, err = r.endOptions(&r.spec.Source, object.LinkForward); o.Buffer != "" && !r.rule.Disabled {
 		o.Dropped = &r.counts.Dropped
 		for _, filter := range plan.Filters() {
@@ -96,22 +96,22 @@ func (r *run) ruleSource() (*ruleplan.Plan, *local.End, error) {
 }
 
 // PrepareRule makes the queue and the bindings of a rule, whichever node is to run it. The rule has all messages that come afterwards.
-func PrepareRule(ctx context.Context, h *hub.Hub, key object.Key) error {
+func PrepareRule(ctx context.Context, h *hub.Hub, key object.Key) (*ruleplan.Plan, error) {
 	o, exists := h.Catalog().Get(key)
 	if !exists {
-		return fmt.Errorf("no %s", key)
+		return nil, fmt.Errorf("no %s", key)
 	}
 	r := newRun(Options{Hub: h, Logger: slog.New(slog.DiscardHandler)}, &o)
 	access, err := r.login()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r.access = access
-	_, source, err := r.ruleSource()
+	plan, source, err := r.ruleSource()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return source.Declare(ctx)
+	return plan, source.Declare(ctx)
 }
 
 var ruleStates = map[client.LinkState]client.RuleState{

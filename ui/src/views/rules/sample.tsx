@@ -31,7 +31,11 @@ export async function trySample(name: string, spec: Schema["RuleSpec"], values: 
   return <Outcome of={await api.post("/v1/rule/test", { name, spec, sample })} />;
 }
 
-function Outcome({ of: { topic, matched, selected, result = "", error, effects } }: { of: Schema["RuleOutcome"] }) {
+function Outcome({
+  of: { topic, matched, selected, result = "", error, warning, effects },
+}: {
+  of: Schema["RuleOutcome"];
+}) {
   const fails = error !== undefined || effects.some((effect) => effect.error);
   return (
     <Notice tone={fails ? "bad" : selected ? "good" : "warn"}>
@@ -50,6 +54,11 @@ function Outcome({ of: { topic, matched, selected, result = "", error, effects }
           "The sample does not pass WHERE."
         )}
       </p>
+      {warning && (
+        <p>
+          <Text value={`Warning: ${warning}`} />
+        </p>
+      )}
       {effects.length > 0 && (
         <ul>
           {effects.map((effect) => (

@@ -117,8 +117,8 @@ func (p *publisher) takeRefusals() (refused []hub.Refusal, isDone bool) {
 
 // publish adds the message of a task to the batch and to the round's awaited tasks, or makes a call of the task.
 func (p *publisher) publish(r *round, k *task) error {
-	route, err := p.route(k)
-	if route != nil && route.IsService(err) {
+	route, wait, err := p.route(k)
+	if route != nil && route.IsService(err) && wait == 0 {
 		k.state, k.service = toCall, route.Service
 		return nil
 	} else if err != nil {
@@ -126,7 +126,12 @@ func (p *publisher) publish(r *round, k *task) error {
 	}
 	m := p.compose(r, k, route)
 	p.attributes = mapping.AttributesMQTT{Properties: m.Properties}
-	queues, err := p.pipeline.Add(route, m, &p.attributes)
+	var queues int
+	if wait > 0 {
+		err = p.pipeline.AddDelayed(route, m, wait)
+	} else {
+		queues, err = p.pipeline.Add(route, m, &p.attributes)
+	}
 	if err != nil {
 		return err
 	}
@@ -138,21 +143,28 @@ func (p *publisher) publish(r *round, k *task) error {
 	return nil
 }
 
-func (p *publisher) route(k *task) (*hub.Route, error) {
+// route returns the route of a task's message, and the delay that its topic asks for.
+func (p *publisher) route(k *task) (route *hub.Route, wait time.Duration, err error) {
 	c := p.Hub.Configuration()
 	if size := int64(len(k.Payload)); size > c.Limits.MessageBytes {
-		return nil, errcode.Errorf(errcode.Invalid, "a message of %d bytes is larger than limits.messageBytes", size)
+		return nil, 0, errcode.Errorf(errcode.Invalid, "a message of %d bytes is larger than limits.messageBytes", size)
 	}
 	if k.action.Queue != nil {
-		return p.pipeline.Route("", k.Target, nil)
+		route, err = p.pipeline.Route("", k.Target, nil)
+		return route, 0, err
 	}
-	if k.Target != p.validTopic || k.Target == "" {
-		if err := topic.CheckName(k.Target, c.Limits.TopicLevels); err != nil {
-			return nil, errcode.Errorf(errcode.BadTopic, "topic '%.200s' %v", k.Target, err)
+	wait, name, err := topic.CutDelay(k.Target)
+	if err != nil {
+		return nil, 0, errcode.Errorf(errcode.BadTopic, "%v", err)
+	}
+	if name != p.validTopic || name == "" {
+		if err := topic.CheckName(name, c.Limits.TopicLevels); err != nil {
+			return nil, 0, errcode.Errorf(errcode.BadTopic, "topic '%.200s' %v", name, err)
 		}
-		p.validTopic = k.Target
+		p.validTopic = name
 	}
-	return p.pipeline.Route(c.MQTT.Exchange, k.Target, nil)
+	route, err = p.pipeline.Route(c.MQTT.Exchange, name, nil)
+	return route, wait, err
 }
 
 // compose returns the message of a task. A message for a queue keeps the topic of the original.

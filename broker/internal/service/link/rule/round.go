@@ -47,13 +47,14 @@ type target struct {
 // A task is one action for one message.
 type task struct {
 	ruleplan.Output
-	action   *ruleplan.Action // nil for the failure of the statement
-	message  *message.Message
-	index    int             // of the message in its round
-	service  dialect.Service // takes the messages to the topic; nil for none
-	state    taskState
-	attempts int
-	err      error // of a task that has ended
+	action     *ruleplan.Action // nil for the failure of the statement
+	message    *message.Message
+	index      int             // of the message in its round
+	service    dialect.Service // takes the messages to the topic; nil for none
+	state      taskState
+	attempts   int
+	isRepeated bool  // also after the broker's own trouble, which is no attempt
+	err        error // of a task that has ended
 }
 
 type taskState uint8
@@ -306,7 +307,10 @@ func (t *target) tryAgain(k *task, err error) bool {
 			return false
 		}
 	}
-	t.Counts.actions[k.action.Index].retried.Add(1)
+	if t.Counts.actions[k.action.Index].retried.Add(1); !k.isRepeated && t.Host.Traces.On() {
+		t.Trace(k.message, k.outcome()+"; it is tried again, and later messages wait")
+	}
+	k.isRepeated = true
 	return true
 }
 

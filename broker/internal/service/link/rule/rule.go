@@ -156,7 +156,9 @@ func NewCounts(s *object.RuleSpec) *Counts {
 	all := s.AllActions()
 	c := &Counts{actions: make([]actionCounts, len(all))}
 	for i, a := range all {
-		c.actions[i].name = a.Label()
+		if c.actions[i].name = a.Label(); a == s.ErrorAction {
+			c.actions[i].name = cmp.Or(a.Name, "errorAction")
+		}
 	}
 	return c
 }
