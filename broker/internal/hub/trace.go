@@ -25,7 +25,7 @@ func (v *VirtualHost) traceEvent(e *events.Event) {
 	by, filter, detail := message.Sender{ClientID: e.ClientID, User: e.User, Address: e.Address}, "", string(e.Kind)
 	switch {
 	case e.Subscribed != nil:
-		if filter = e.Filter; e.QoS != nil {
+		if filter = e.Filter; e.Kind == object.EventSubscribed && e.QoS != nil {
 			detail += fmt.Sprint(" with QoS ", *e.QoS)
 		}
 	case e.Connected != nil:

@@ -133,6 +133,9 @@ func (s *Service) TestRule(ctx context.Context, c *Caller, t client.RuleTest) (o
 		return out, errcode.Errorf(errcode.Invalid, "sample: %v", err)
 	}
 	in.Node, out.Topic, out.Warning, out.Effects = s.options.Name, in.Topic, plan.Statement.Warning(), []client.RuleEffect{}
+	for _, f := range s.hub.Configuration().AllFleets() { // a test has no virtual host, so it gets the first account
+		in.Account = cmp.Or(in.Account, f.Account)
+	}
 	intake, seen := plan.Intake(in.Topic)
 	if out.Matched = intake != ruleplan.Ignored; out.Matched {
 		if in.Topic = seen; intake != ruleplan.AsEvent {
@@ -236,10 +239,8 @@ func eventOf(s *client.RuleSample, now time.Time) *events.Event {
 		e.Connected = &events.Connected{CleanStart: true, KeepAliveSeconds: 60}
 	case object.EventDisconnected:
 		e.Disconnected = &events.Disconnected{Reason: events.ByClient}
-	case object.EventSubscribed:
-		e.Subscribed = &events.Subscribed{Filter: s.Topic, QoS: &s.QoS}
 	default:
-		e.Subscribed = &events.Subscribed{Filter: s.Topic}
+		e.Subscribed = &events.Subscribed{Filter: s.Topic, QoS: &s.QoS}
 	}
 	return e
 }

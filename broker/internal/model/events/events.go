@@ -76,7 +76,7 @@ const (
 	Failed         Reason = "error"           // anything else
 )
 
-// Subscribed is a subscription that began or ended; QoS is nil for one that ended.
+// Subscribed is a subscription that began or ended. QoS is nil if an older version has reported its end.
 type Subscribed struct {
 	Filter string `json:"filter"`
 	QoS    *uint8 `json:"qos,omitempty"`

@@ -55,12 +55,9 @@ func (c *connection) emitSubscriptions(kind object.EventKind, subs []hub.Subscri
 	}
 	for i, s := range subs {
 		c.emit(kind, func(e *events.Event) {
-			e.Subscribed = &events.Subscribed{Filter: s.Filter}
+			e.Subscribed = &events.Subscribed{Filter: s.Filter, QoS: new(s.QoS)}
 			if i == 0 {
 				e.Together = filtersOf(subs)
-			}
-			if kind == object.EventSubscribed {
-				e.QoS = new(s.QoS)
 			}
 		})
 	}

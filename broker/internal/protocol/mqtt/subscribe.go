@@ -297,6 +297,10 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 			reasons[i] = packet.NoSubscriptionExisted
 		}
 	}
+	before := make([]hub.Subscription, len(p.Filters))
+	for i, f := range p.Filters {
+		before[i], _ = sub.conn.session.Subscription(f)
+	}
 	existed, err := sub.conn.session.Unsubscribe(context.Background(), p.Filters) // [MQTT-3.10.4-1], [MQTT-3.10.4-2]
 	if err != nil {
 		return fmt.Errorf("unsubscribe: %w", err)
@@ -306,7 +310,7 @@ func (sub subscriber) handleUnsubscribe(frame []byte) error {
 	for i, f := range p.Filters {
 		sub.conn.queues.leave(f, queue.Release)
 		if existed[i] {
-			ended = append(ended, hub.Subscription{Filter: f})
+			ended = append(ended, before[i])
 		} else {
 			reasons[places[i]] = packet.NoSubscriptionExisted // [MQTT5-3.11.3-2]
 		}
