@@ -29,7 +29,7 @@ type Series struct {
 	Last   *Point    `json:"last,omitempty"`
 }
 
-// Retention says which points a series keeps. The oldest points go first.
+// Retention limits the points of a series. The oldest points are removed first.
 type Retention struct {
 	// MaxAgeSeconds is zero for 30 days.
 	MaxAgeSeconds int64 `json:"maxAgeSeconds,omitempty"`

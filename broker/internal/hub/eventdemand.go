@@ -10,7 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// eventDemand has the kinds of events that a virtual host publishes: those of its spec, and those that its rules read.
+// eventDemand has the kinds of events that a virtual host publishes: the kinds in its spec, and the kinds that its rules read.
 type eventDemand struct {
 	enabled atomic.Uint32         // see events.Mask
 	of      map[object.Key]uint32 // belongs to the goroutine that installs changes

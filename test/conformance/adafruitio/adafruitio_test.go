@@ -150,6 +150,7 @@ func (s *site) apply(changes ...object.Change) {
 	}
 }
 
+// await polls for a state that the broker does not announce, such as a rule's counts or a new leader.
 func (s *site) await(what string, holds func() bool) {
 	s.Helper()
 	for deadline := time.Now().Add(process.WaitTimeout); !holds(); time.Sleep(20 * time.Millisecond) {

@@ -1,7 +1,7 @@
 // Package adafruitio is the dialect of Adafruit IO. It only translates. An account is a user, and its key is that user's password. A feed is
 // the series USER/feeds/KEY of service/fleet/history, and each of its values is published once, in JSON, on the topic with that name.
 //
-//	adafruitio.go   logins, who may use which topics, refusals and the time
+//	adafruitio.go   logins, access to topics, refusals and the time
 //	topic.go        the names and formats of topics, and the requests over MQTT
 //	format.go       values in JSON and CSV
 //	api.go          HTTP: routes, bodies and errors
@@ -81,7 +81,7 @@ func (*Dialect) Refused(r *dialect.Refusal) dialect.Notice {
 	return dialect.Notice{Topic: r.Access.User() + "/" + kind, Payload: []byte(text), KeepsConnection: true}
 }
 
-// throttled returns the text for a user who is over a rate. It names the time in which the lowest rate allows one more value.
+// throttled returns the text for a user that has exceeded a rate. It has the seconds until the lowest rate allows one more value.
 func throttled(a *auth.Access) string {
 	seconds, rates := 1.0, a.Rates()
 	for _, perSecond := range [...]float64{rates.User.MessagesPerSecond, rates.Client.MessagesPerSecond} {

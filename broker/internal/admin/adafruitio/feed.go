@@ -123,7 +123,7 @@ type feed struct {
 	groups []string
 }
 
-// visibility is that of all feeds.
+// visibility is the same for all feeds.
 const visibility = "private"
 
 func (a account) feedOf(s history.Series) feed {

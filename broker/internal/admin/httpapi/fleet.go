@@ -19,7 +19,7 @@ type (
 // fleetBody has room for the largest document, also with white space and escapes.
 var fleetBody = BodyLimit{512 << 10, "send a smaller document, or fewer names"}
 
-// fleetRoutes are the routes of devices, documents, history and jobs. Package management decides who may call them.
+// fleetRoutes are the routes of devices, documents, history and jobs. Package management authorizes their callers.
 func (s *Server) fleetRoutes() []route {
 	const get, put, post, del = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
 	const merge, replace = false, true

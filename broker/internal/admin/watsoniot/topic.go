@@ -55,7 +55,7 @@ func (p place) String() string { return p.root + "/type/" + p.Type + "/id/" + p.
 
 func (p place) isShort() bool { return p.root != "" && p.deviceID == deviceID{} }
 
-// message returns the parts of the rest KIND/NAME/fmt/FORMAT. The kind is empty unless it is that of an event or a command.
+// message returns the parts of the rest KIND/NAME/fmt/FORMAT. The kind is empty unless the topic is an event or a command.
 func (p place) message() (kind, name, format string) {
 	l := strings.Split(p.rest, "/")
 	if p.root != messaging || len(l) != 4 || l[0] != ofEvents && l[0] != ofCommands || l[1] == "" || l[2] != "fmt" || l[3] == "" {

@@ -132,7 +132,7 @@ func (d *Dialect) clientID(k class, of deviceID) string {
 // tokenUser is the user name of all devices and gateways.
 const tokenUser = "use-token-auth"
 
-// Login implements dialect.Logins. A client id of another form is that of an ordinary client.
+// Login implements dialect.Logins. A client whose id has another form logs in as an ordinary client.
 func (d *Dialect) Login(sent auth.Credentials) (dialect.Login, error) {
 	l, c := dialect.Login{User: sent.User, ClientID: sent.ClientID}, parseClient(sent.ClientID)
 	switch {

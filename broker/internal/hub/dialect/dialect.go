@@ -1,7 +1,7 @@
 // Package dialect has the hooks by which a virtual host speaks another system's conventions. Publishers ask a Dialect when they make a
 // route, and keep the answer with it, so a message to an ordinary topic costs nothing more.
 //
-// The other interfaces are optional. Like those of Dialect, their methods are safe for concurrent use and do not wait.
+// The other interfaces are optional. Their methods are also safe for concurrent use, and do not wait.
 package dialect
 
 import (

@@ -29,7 +29,7 @@ func (p *Publisher) translate(r *Route) (string, error) {
 	return in.Topic, nil
 }
 
-// limitAsDialect adds the dialect's limits to those of topic policies.
+// limitAsDialect adds the dialect's limits to the topic policies' limits.
 func (r *Route) limitAsDialect() {
 	if r.inbound == nil {
 		return

@@ -143,7 +143,7 @@ type awaited struct {
 	topic  string
 }
 
-// awaitedMessages are those of one publisher, in the order of their tokens. They are safe for concurrent use.
+// awaitedMessages are the awaited messages of one publisher, in the order of their tokens. They are safe for concurrent use.
 type awaitedMessages struct {
 	mu   sync.Mutex
 	list []awaited

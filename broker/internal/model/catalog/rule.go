@@ -53,7 +53,7 @@ func (d *Draft) removeQueueOf(rule object.Key) {
 	}
 }
 
-// isQueueOfRule reports whether a key is that of an existing rule's own queue.
+// isQueueOfRule reports whether a key names an existing rule's own queue.
 func (d *Draft) isQueueOfRule(k object.Key) bool {
 	name, ok := strings.CutPrefix(k.Name, object.RuleQueuePrefix)
 	if !ok || k.Kind != object.KindQueue {

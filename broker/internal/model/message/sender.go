@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A Sender is who has published a message, and when. Most messages have only the client id. Those for a rule or a trace have a stamp as
-// their Publisher, which is the client id and then the other fields, each behind a zero byte. No client id has that byte.
+// A Sender describes a message's publisher and its time. Most messages have only the client id. Messages for a rule or a trace have a stamp
+// as their Publisher, which is the client id and then the other fields, each behind a zero byte. No client id has that byte.
 type Sender struct {
 	ClientID   string
 	Address    string // host:port

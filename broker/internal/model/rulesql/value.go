@@ -58,7 +58,7 @@ type tag struct {
 }
 
 // bytes returns the bytes of a string, which need not be UTF-8; the compact JSON of an array or an object; the digits of a large integer;
-// and the text of a number that was read from JSON, which therefore passes through unchanged. Nobody may change them.
+// and the text of a number that was read from JSON, which therefore passes through unchanged. The caller must not change the bytes.
 func (v value) bytes() []byte { return unsafe.Slice(v.data, v.size) }
 
 func (v value) withBytes(b []byte) value {

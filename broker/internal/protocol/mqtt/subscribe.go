@@ -105,7 +105,7 @@ func (sub subscriber) handleSubscribe(frame []byte) error {
 	return nil
 }
 
-// admit returns the subscription that a client gets for one that it asks for. The errors are those of allowed.
+// admit returns the granted form of a requested subscription. Its two errors mean the same as in allowed.
 func (sub subscriber) admit(s packet.Subscription, id uint32) (w grantedSubscription, refused, err error) {
 	meant, refused := sub.canonical(s.Filter)
 	if refused != nil {

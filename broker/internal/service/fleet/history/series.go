@@ -18,7 +18,7 @@ type Settings struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// Retention says which points a series keeps. The oldest points go first.
+// Retention limits the points of a series. The oldest points are removed first.
 type Retention struct {
 	MaxAgeSeconds int64 `json:"maxAgeSeconds,omitempty"` // zero is DefaultMaxAge
 	MaxPoints     int64 `json:"maxPoints,omitempty"`     // zero is no limit
