@@ -238,6 +238,9 @@ var _ = Describe("The operator", func() {
 		l := &v1alpha1.Link{}
 		l.Namespace, l.Name = n, "retry"
 		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"), "the state of a link follows its Ready")
+		r := &v1alpha1.Rule{}
+		r.Namespace, r.Name = n, "hot"
+		Eventually(func() string { return reread(ctx, r).Status.State }).Should(Equal("disabled"), "the state of a rule follows its Ready")
 
 		o.stop()
 		again := startOperator(n, running, time.Minute)
