@@ -33,6 +33,8 @@ type Config struct {
 	// admin API and metrics, metrics for metrics and health checks alone, without a login, and tcp, tls and unix:///PATH, which
 	// serve MQTT and AMQP by a client's first bytes. sb adds the HTTP of Service Bus to that, with and without TLS, and sbs only with TLS.
 	// iot and iots serve the devices of fleets, with MQTT, WebSocket and HTTP on one port.
+	// stomp and stomps serve STOMP, stompws and stompwss serve it over WebSocket, and openwire and openwires serve OpenWire. With one of
+	// its own listeners or the dialect activemq, each of the two protocols is also served at tcp, tls and unix, and STOMP at ws and wss.
 	// peer is for the other members of a cluster. Port 0 picks a free one.
 	Listeners []string `json:"listeners,omitempty"`
 	// Dialect is the broker that this one stands in for: servicebus, for the emulator of Azure Service Bus. It turns the amqp listeners
@@ -41,6 +43,7 @@ type Config struct {
 	// watson-iot, for the Watson IoT Platform, does the same with port 8883 and an API key. adafruit-io, for Adafruit IO, does
 	// the same with a user and its key, and also has an iot listener on port 1883.
 	// emqx serves the API of EMQX 5 at the admin listeners, adds port 18083, and on a single node creates an API key and an MQTT user.
+	// activemq adds listeners for OpenWire on port 61616 and for STOMP on ports 61613 and 15674, and gives "/" ActiveMQ's destinations.
 	Dialect string `json:"dialect,omitempty" hash:"set"`
 	TLS     TLS    `json:"tls,omitzero"`
 	// ProxyProtocol names the load balancers that are trusted to report the addresses of their clients.
@@ -52,6 +55,7 @@ type Config struct {
 	MQTT          MQTT          `json:"mqtt,omitzero"`
 	AMQP          AMQP          `json:"amqp,omitzero"`
 	ServiceBus    ServiceBus    `json:"serviceBus,omitzero"`
+	ActiveMQ      ActiveMQ      `json:"activemq,omitzero"`
 	// Fleets are the virtual hosts of the iot and iots listeners: a list of virtualHost, dialect, hostNames, endpoint, region, account
 	// and organization. Without any, those listeners serve "/".
 	Fleets  []Fleet `json:"fleets,omitempty" hash:"set"`
@@ -66,7 +70,7 @@ type Config struct {
 	DrainSeconds int `json:"drainSeconds,omitempty" live:"true"`
 }
 
-// TLS names the files that serve every mqtts, wss, amqps, https, sb, sbs, iot and iots listener. They are read again when they change.
+// TLS names the files that serve every listener with TLS. They are read again when they change.
 type TLS struct {
 	// CertFile is the certificate of the broker, in PEM form, with its intermediate authorities.
 	CertFile string `json:"certFile,omitempty"`

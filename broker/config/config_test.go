@@ -45,7 +45,7 @@ func TestLoadExplainsErrors(t *testing.T) {
 		"tab":               {"log:\n\tlevel: debug", "such as a tab: indent with spaces"},
 		"unit":              {"storage: {segmentBytes: 64MB}", "storage.segmentBytes: want a whole number, not string"},
 		"no listener":       {"listeners: []", "listeners: at least one is needed"},
-		"scheme":            {`listeners: ["stomp://127.0.0.1:1"]`, "scheme must be one of [mqtt mqtts"},
+		"scheme":            {`listeners: ["nats://127.0.0.1:1"]`, "scheme must be one of [mqtt mqtts"},
 		"port":              {`listeners: ["mqtt://127.0.0.1:99999"]`, `port "99999" is not a number from 0 to 65535`},
 		"no port":           {`listeners: ["mqtt://127.0.0.1"]`, "want SCHEME://HOST:PORT"},
 		"tls without files": {`listeners: ["amqps://127.0.0.1:5671"]`, "needs tls.certFile and tls.keyFile"},

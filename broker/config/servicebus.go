@@ -65,7 +65,11 @@ func IsServiceBus(listener string) bool {
 // WithDialect returns the configuration with the listeners of its dialect. For servicebus, unless there is an sb or sbs listener, the
 // amqp listeners become sb listeners, and those on port 5672 get a second one on port 5300. For a dialect of fleets, unless there is an
 // iot or iots listener, it adds such listeners on the dialect's ports. For emqx, the http listeners on port 15672 get a second one on port 18083.
+// For activemq, unless there is a listener for OpenWire or STOMP, it adds listeners for both.
 func (c Config) WithDialect() Config {
+	if c.Dialect == DialectActiveMQ {
+		return c.withActiveMQListeners()
+	}
 	if c.Dialect == DialectEMQX {
 		return c.withEMQXListeners()
 	}

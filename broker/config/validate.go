@@ -20,13 +20,16 @@ import (
 // Schemes are the listeners that exist.
 var Schemes = []string{
 	"mqtt", "mqtts", "ws", "wss", "amqp", "amqps", "http", "https", "metrics", "tcp", "tls", "unix", ServiceBusScheme, SecureServiceBusScheme,
-	FleetScheme, SecureFleetScheme, PeerScheme,
+	FleetScheme, SecureFleetScheme, STOMPScheme, SecureSTOMPScheme, STOMPWebSocketScheme, SecureSTOMPWebSocketScheme, OpenWireScheme,
+	SecureOpenWireScheme, PeerScheme,
+}
+
+var secureSchemes = []string{
+	"mqtts", "wss", "amqps", "https", "tls", SecureServiceBusScheme, SecureFleetScheme, SecureSTOMPScheme, SecureSTOMPWebSocketScheme, SecureOpenWireScheme,
 }
 
 // Secure reports whether a scheme needs the TLS files.
-func Secure(scheme string) bool {
-	return scheme == "mqtts" || scheme == "wss" || scheme == "amqps" || scheme == "https" || scheme == "tls" || scheme == SecureServiceBusScheme || scheme == SecureFleetScheme
-}
+func Secure(scheme string) bool { return slices.Contains(secureSchemes, scheme) }
 
 // MayBeSecure reports whether the clients of a scheme's listeners choose whether to use TLS.
 func MayBeSecure(scheme string) bool { return scheme == ServiceBusScheme || scheme == FleetScheme }
@@ -79,10 +82,11 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.Dialect != "" {
-		oneOf("dialect", c.Dialect, append([]string{DialectServiceBus}, fleetDialects()...)...)
+		oneOf("dialect", c.Dialect, append([]string{DialectActiveMQ, DialectServiceBus}, fleetDialects()...)...)
 	}
 	oneOf("serviceBus.emulatorKey", c.EmulatorKey(), EmulatorKeyNever, EmulatorKeyLoopback, EmulatorKeyAlways)
 	c.ServiceBus.validate(&errs)
+	c.ActiveMQ.validate(&errs)
 	c.validateFleets(&errs)
 	oneOf("tls.minVersion", c.TLS.MinVersion, "1.2", "1.3")
 	oneOf("log.format", c.Log.Format, "text", "json")
