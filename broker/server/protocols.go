@@ -16,6 +16,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/openwire"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/stomp"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/ban"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -25,6 +27,8 @@ var protocols = []endpoint.Protocol{
 	mqtt.Protocol,
 	amqp10.Protocol,
 	amqp091.Protocol,
+	stomp.Protocol,
+	openwire.Protocol,
 }
 
 // frontEnds has a route for each of protocols.

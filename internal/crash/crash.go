@@ -96,7 +96,7 @@ var (
 		layers + "engine/shard.", layers + "engine/shard/client.", layers + "engine/shard/service.", layers + "engine/shard/state.",
 	}
 	// callback has the prefixes of the functions that the shared state calls.
-	callback = []string{layers + "protocol/", layers + "service/", layers + "admin/management", broker + "mqtt/", broker + "amqp091/", broker + "amqp10/", broker + "server"}
+	callback = []string{layers + "protocol/", layers + "service/", layers + "admin/management", broker + "mqtt/", broker + "amqp091/", broker + "amqp10/", broker + "stomp/", broker + "openwire/", broker + "server"}
 )
 
 // inSharedState reports whether a function of the shared state is on the stack of the panic, above any function whose name

@@ -46,7 +46,7 @@ func ours(folders ...string) []string {
 	return paths
 }
 
-var codecs = []string{"broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame"}
+var codecs = []string{"broker/mqtt/packet", "broker/amqp091/frame", "broker/amqp10/frame", "broker/stomp/frame", "broker/openwire/command"}
 
 // rule forbids imports. A package is ruled when it is one of in or lies below one of them; every import that starts with
 // one of not is a violation, unless it starts with one of but.

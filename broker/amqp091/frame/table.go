@@ -246,6 +246,16 @@ func (t Table) With(name string, value any) Table {
 	return Table(appendValue(appendShort([]byte(t), name), value))
 }
 
+// WithText is With for a string, without an allocation.
+func (t Table) WithText(name, value []byte) Table {
+	return Table(appendLong(append(appendShort([]byte(t), name), byte(LongString)), value))
+}
+
+// WithInt is With for a number of 64 bits, without an allocation.
+func (t Table) WithInt(name string, value int64) Table {
+	return Table(binary.BigEndian.AppendUint64(append(appendShort([]byte(t), name), byte(Int64)), uint64(value)))
+}
+
 // Without returns the table without a name.
 func (t Table) Without(name string) (kept Table) {
 	for n, v := range t.All() {

@@ -17,6 +17,8 @@ type Binding struct {
 	Key         string
 	Arguments   object.Arguments
 	Origin      uint64
+	// ImplicitDestination and ImplicitSource mean that the front end has chosen that end, so that the client needs no permission on it.
+	ImplicitDestination, ImplicitSource bool
 }
 
 // DestinationResource returns the kind of the binding's destination.
@@ -202,10 +204,13 @@ func (xs *Exchanges) ends(ctx context.Context, access *auth.Access, b Binding) (
 	if b.Source == "" || b.ToExchange && b.Destination == "" {
 		return nil, false, errcode.Errorf(errcode.Refused, "operation not permitted on the default exchange")
 	}
-	if err := access.Write(b.DestinationResource(), b.Destination); err != nil {
-		return nil, false, err
+	if !b.ImplicitDestination {
+		err = access.Write(b.DestinationResource(), b.Destination)
 	}
-	if err := access.Read(auth.OnExchange, b.Source); err != nil {
+	if err == nil && !b.ImplicitSource {
+		err = access.Read(auth.OnExchange, b.Source)
+	}
+	if err != nil {
 		return nil, false, err
 	}
 	source, err := xs.existing(ctx, b.Source)
@@ -232,6 +237,9 @@ func (xs *Exchanges) ends(ctx context.Context, access *auth.Access, b Binding) (
 
 // MayRead returns why a client may not have the messages of a binding; nil when it may.
 func (xs *Exchanges) MayRead(access *auth.Access, b Binding) error {
+	if b.ImplicitSource {
+		return nil
+	}
 	if err := access.Read(auth.OnExchange, b.Source); err != nil {
 		return err
 	}

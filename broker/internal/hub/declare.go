@@ -19,8 +19,11 @@ type QueueDeclaration struct {
 	Spec      object.QueueSpec
 	Exclusive bool
 	Passive   bool
-	Origin    uint64 // the declaring connection
-	Gone      func() // for a new transient queue: called after its removal. It must not call the hub
+	// Implicit means that the front end has chosen the name, for a subscription or a temporary destination of the client. The client then
+	// needs no permission on that name.
+	Implicit bool
+	Origin   uint64 // the declaring connection
+	Gone     func() // for a new transient queue: called after its removal. It must not call the hub
 }
 
 // declareAttempts is how often a declaration makes a queue that other clients delete at once, before it fails.
@@ -35,8 +38,10 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 		d.Name = "amq.gen-" + randomName()
 	}
 	if !d.Passive {
-		if err := access.Configure(auth.OnQueue, d.Name); err != nil {
-			return nil, err
+		if !d.Implicit {
+			if err := access.Configure(auth.OnQueue, d.Name); err != nil {
+				return nil, err
+			}
 		}
 		qs.hub.Stats().Churn.QueuesDeclared.Add(1)
 	}

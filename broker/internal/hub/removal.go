@@ -15,6 +15,11 @@ func (qs *Queues) Delete(ctx context.Context, access *auth.Access, name string, 
 	if err := access.Configure(auth.OnQueue, name); err != nil {
 		return 0, err
 	}
+	return qs.DeleteImplicit(ctx, access, name, origin, ifUnused, ifEmpty)
+}
+
+// DeleteImplicit is Delete for a queue of QueueDeclaration.Implicit. It checks no permission.
+func (qs *Queues) DeleteImplicit(ctx context.Context, access *auth.Access, name string, origin uint64, ifUnused, ifEmpty bool) (messages int, err error) {
 	q, err := qs.find(ctx, name, origin)
 	if errcode.CodeOf(err) == errcode.NotFound {
 		return 0, nil

@@ -47,7 +47,7 @@ func (qs *Queues) PoliciesOf(q *Queue) policy.Applied {
 	if q.IsSubQueue() {
 		return policy.Applied{}
 	}
-	defaults := qs.hub.authority.QueueArguments(qs.host.Name(), q.Name())
+	defaults := qs.withHostDefaults(q, qs.hub.authority.QueueArguments(qs.host.Name(), q.Name()))
 	return qs.host.policies.Queue(q.Name(), q.Spec().Arguments, defaults)
 }
 

@@ -166,7 +166,7 @@ func (c *Caller) permitted(v *hub.VirtualHost, q *hub.Queue) (actions []string) 
 	for _, a := range []struct {
 		name    string
 		refusal error
-	}{{"read", access.Read(auth.OnQueue, q.Name())}, {"publish", access.Write(auth.OnExchange, "")}, {"bind", access.Write(auth.OnQueue, q.Name())}, {"delete", access.Configure(auth.OnQueue, q.Name())}} {
+	}{{"read", access.Read(auth.OnQueue, q.Name())}, {"publish", v.Queues.MaySendTo(access, q.Name())}, {"bind", access.Write(auth.OnQueue, q.Name())}, {"delete", access.Configure(auth.OnQueue, q.Name())}} {
 		if a.refusal == nil && (a.name == "read" || !q.IsSubQueue()) {
 			actions = append(actions, a.name)
 		}

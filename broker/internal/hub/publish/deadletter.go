@@ -78,6 +78,9 @@ func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.
 	if s.Work != nil && s.Work.Forwards {
 		forward = targetOf(a, object.ForwardExchange, object.ForwardRoutingKey)
 	}
+	if dead == nil && h.ActiveMQ && !s.Buries && q.Spec().Durable && !q.Exclusive() && !q.IsSession() && q.Name() != DeadLetterQueue {
+		dead, s.NoDeadLetter = defaultTarget, false
+	}
 	if dead == nil && forward == nil {
 		return nil
 	}
@@ -91,6 +94,9 @@ func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.
 func (d *deadLetter) targetFor(why queue.DeathReason) *target {
 	if why == queue.Forwarded {
 		return d.forward
+	}
+	if d.dead == defaultTarget && !takesByDefault(why) {
+		return nil
 	}
 	return d.dead
 }
@@ -188,7 +194,11 @@ func (h *Host) awaitTurn(bytes int64) (done func()) {
 // send publishes a batch, waits until it is in its queues, and reports the outcome. It does not wait for room in memory or on the disk:
 // consumers of the queue, which free space, may be waiting for expired messages to leave its head.
 func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) {
-	if err := d.host.AwaitLease(nil); err != nil {
+	err := d.host.AwaitLease(nil)
+	if err == nil && d.dead == defaultTarget && slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return l.Durable }) {
+		err = d.host.CreateDeadLetterQueue()
+	}
+	if err != nil {
 		postpone(letters, err)
 		d.report(letters)
 		return
@@ -197,7 +207,7 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	dead, memoryFull := make([]Dead, len(letters)), d.host.State.Memory().Full()
 	for i, m := range d.queue.Unwrap().DeadLetters().Load(letters) {
 		switch {
-		case m == nil:
+		case m == nil, d.dropsByDefault(&letters[i], m):
 		case !d.Takes(letters[i].Reason): // it was pending when the settings changed
 			if d.fallsBack(&letters[i]) {
 				letters[i].Err, letters[i].Final = errNoQueue, true

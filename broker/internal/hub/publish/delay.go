@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -23,18 +24,18 @@ func (p *Publisher) Delay(wait time.Duration) {
 	p.delayUntil = p.host.Node.Now() + wait.Milliseconds()
 }
 
-// delayAsHeader delays the next message as its header says; a time that is not in the future is ignored.
-func (p *Publisher) delayAsHeader(a router.Attributes) {
-	if a == nil {
-		return
+// delayAsHeaders delays the next message as its headers say; a time that is not in the future is ignored.
+func (p *Publisher) delayAsHeaders(r *Route, m *message.Message, a router.Attributes) error {
+	if r.Delays && !p.byClient { // a due message is published by client, and not delayed again
+		v, _ := a.Header(object.DelayHeader)
+		if ms := milliseconds(v); ms > 0 {
+			p.Delay(time.Duration(min(ms, object.MaxMillis)) * time.Millisecond)
+		}
 	}
-	v, ok := a.Header(object.DelayHeader)
-	if !ok {
-		return
+	if p.host.ActiveMQ && p.delayUntil == 0 && p.access != internal && ignored.MayBeInProperties(m.Properties) {
+		return p.schedule(m, a)
 	}
-	if ms := milliseconds(v); ms > 0 {
-		p.Delay(time.Duration(min(ms, object.MaxMillis)) * time.Millisecond)
-	}
+	return nil
 }
 
 // milliseconds returns a number of any type that a header can have, or its text; zero for none.

@@ -36,6 +36,9 @@ type Host struct {
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
 	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable.
 	AwaitLease func(ended <-chan struct{}) error
+	// ActiveMQ turns on the defaults in activemq.go, which need CreateDeadLetterQueue.
+	ActiveMQ              bool
+	CreateDeadLetterQueue func() error
 
 	keepsDots atomic.Bool
 

@@ -6,8 +6,11 @@ import (
 )
 
 // noteIgnored tells the queues of a message about its headers that have no effect. Only the first queue logs them: there may be thousands.
-func noteIgnored(r *Route, a router.Attributes) {
+func (p *Publisher) noteIgnored(r *Route, a router.Attributes) {
 	names := ignored.InHeaders(a.Header)
+	if p.host.ActiveMQ {
+		names &^= ignored.Schedules
+	}
 	if names == 0 || len(r.to) == 0 {
 		return
 	}

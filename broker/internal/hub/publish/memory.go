@@ -50,3 +50,6 @@ func (p *Publisher) Load() int { return p.batch.Load() }
 func (p *Publisher) MustWait() bool {
 	return p.batch.MustWait() || p.batch.HasStaged() && p.access.IsDelegated()
 }
+
+// AwaitRoom blocks while memory or disk is short. It is for a publisher with Options.Drains, whose caller decides when to wait.
+func (p *Publisher) AwaitRoom() { p.batch.AwaitRoom() }

@@ -142,8 +142,10 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 			return 0, p.refused(r, err)
 		}
 	}
-	if r.Delays && p.delayUntil == 0 && !p.byClient { // a due message is published by client, and not delayed again
-		p.delayAsHeader(a)
+	if (r.Delays || p.host.ActiveMQ) && p.delayUntil == 0 && a != nil {
+		if err := p.delayAsHeaders(r, m, a); err != nil {
+			return 0, p.refused(r, err)
+		}
 	}
 	if p.delayUntil != 0 {
 		return p.publishDelayed(r, m, token)
@@ -172,7 +174,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 		routed += p.add(i, &r.to[k], token)
 	}
 	if a != nil && ignored.MayBeInProperties(m.Properties) {
-		noteIgnored(r, a)
+		p.noteIgnored(r, a)
 	}
 	if m.Retain && m.Encoding == message.MQTT {
 		p.counts.add(max(routed, 1)) // it waits for subscribers

@@ -220,8 +220,13 @@ func (p *Publisher) allowed(r *Route) error {
 		r.Limits.MaxPayloadBytes = bridgeStateBytes
 		return nil
 	}
-	if r.source.err != nil {
-		return r.source.err
+	if err := r.source.err; err != nil {
+		if p.host.ActiveMQ && r.Exchange == "" && p.encoding != message.MQTT { // it always exists, so the error is a refusal
+			err = p.host.MaySendTo(p.access, r.Key)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	r.Delays, r.Limits, r.meter = r.source.delays, auth.PublishLimits{}, nil
 	if p.access == internal || r.source.unrestricted && !mayBeReserved(r.Key) && r.source.dialect == nil {

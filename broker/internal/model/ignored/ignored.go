@@ -18,7 +18,7 @@ const (
 )
 
 const (
-	useDelay     = "messages are delivered at once. Use the annotation x-opt-delivery-delay, or an exchange of type x-delayed-message"
+	useDelay     = "messages are delivered at once. Add the virtual host to activemq.virtualHosts, or use the annotation x-opt-delivery-delay"
 	noRepetition = "each message is delivered once, without a schedule"
 	noDetection  = "duplicates are delivered"
 	useLastValue = "use the argument x-last-value-key"
@@ -26,16 +26,22 @@ const (
 	noSelection  = "the consumer gets all messages. Selectors need AMQP 1.0"
 )
 
-// The headers that a queue heeds if it has the setting for them.
+// The headers of ActiveMQ and Artemis that have an effect in some queues or virtual hosts.
 const (
-	scheduledDelivery = "_AMQ_SCHED_DELIVERY"
+	ScheduledDelay    = "AMQ_SCHEDULED_DELAY"
+	ScheduledRepeat   = "AMQ_SCHEDULED_REPEAT"
+	ScheduledCron     = "AMQ_SCHEDULED_CRON"
+	ScheduledDelivery = "_AMQ_SCHED_DELIVERY"
 	duplicateID       = "_AMQ_DUPL_ID"
 )
+
+// Schedules are the headers that a virtual host with ActiveMQ's defaults heeds or refuses.
+var Schedules = InHeaders(func(name string) (any, bool) { return nil, strings.Contains(name, "AMQ_SCHED") })
 
 // Heeded returns the known headers that have their effect in a queue.
 func Heeded(schedules, detectsDuplicates bool) Set {
 	return InHeaders(func(name string) (any, bool) {
-		return nil, schedules && name == scheduledDelivery || detectsDuplicates && name == duplicateID
+		return nil, schedules && name == ScheduledDelivery || detectsDuplicates && name == duplicateID
 	})
 }
 
@@ -44,11 +50,11 @@ var known = [...]struct {
 	place
 	name, consequence string
 }{
-	{header, "AMQ_SCHEDULED_DELAY", useDelay}, // ActiveMQ Classic
+	{header, ScheduledDelay, useDelay}, // ActiveMQ Classic
 	{header, "AMQ_SCHEDULED_PERIOD", noRepetition},
-	{header, "AMQ_SCHEDULED_REPEAT", noRepetition},
-	{header, "AMQ_SCHEDULED_CRON", noRepetition},
-	{header, scheduledDelivery, "messages are delivered at once. Give the queue the argument x-scheduling"}, // Artemis
+	{header, ScheduledRepeat, noRepetition},
+	{header, ScheduledCron, noRepetition},
+	{header, ScheduledDelivery, "messages are delivered at once. Give the queue the argument x-scheduling"}, // Artemis
 	{header, duplicateID, noDetection + ". Give the queue the argument x-duplicate-window"},
 	{header, "x-deduplication-header", noDetection}, // a plug-in of RabbitMQ
 

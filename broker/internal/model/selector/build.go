@@ -5,14 +5,15 @@ import "slices"
 // builder turns a tree into conditions and operands: it checks types, computes constants, and moves each NOT to the
 // comparisons, which have opposites in three-valued logic too. It visits each part of the tree once.
 type builder struct {
-	text  string
-	names map[Name]*identifier
-	sql   bool
-	err   *Error
+	text     string
+	names    map[Name]*identifier
+	sql      bool
+	converts bool
+	err      *Error
 }
 
 func newBuilder(p *parser) *builder {
-	return &builder{text: p.text, names: make(map[Name]*identifier), sql: p.sql}
+	return &builder{text: p.text, names: make(map[Name]*identifier), sql: p.sql, converts: p.converts}
 }
 
 func (b *builder) refuse(t *tree, format string, args ...any) {
@@ -57,7 +58,7 @@ func (b *builder) anyCondition(t *tree, negated, exact bool) condition {
 	if is == numberType || is == textType {
 		b.refuse(t, "expected a condition, found %s", is)
 	}
-	return newComparison(opEqual, x, literal(Bool(!negated)))
+	return newComparison(opEqual, b.converted(x, booleanType), literal(Bool(!negated)))
 }
 
 // junction joins the conditions of an AND or OR and of those that it is made of.
@@ -122,9 +123,11 @@ func (b *builder) comparison(t *tree, negated bool) condition {
 	case ordering:
 		b.number(t.kids[0], a, "is compared by = and <> only")
 		b.number(t.kids[1], z, "is compared by = and <> only")
+		a, z = numberType, numberType
 	case a != z && a != anyType && z != anyType && a != nullType && z != nullType:
 		b.refuse(t, "%s is never equal to %s", a, z)
 	}
+	left, right = b.converted(left, z), b.converted(right, a)
 	op := t.op
 	if negated {
 		op = opposite[op]
@@ -148,6 +151,7 @@ func (b *builder) between(t *tree, negated bool) condition {
 		var is staticType
 		*x, is = b.operand(t.kids[i])
 		b.number(t.kids[i], is, "is in no range: BETWEEN is for numbers")
+		*x = b.converted(*x, numberType)
 	}
 	if isLiteral(c.x) && isLiteral(c.low) && isLiteral(c.high) {
 		return c.truth(nil)
@@ -158,6 +162,7 @@ func (b *builder) between(t *tree, negated bool) condition {
 func (b *builder) in(t *tree, negated bool) condition {
 	x, is := b.operand(t.kids[0])
 	elements := slices.Clone(t.values)
+	x = b.converted(x, typeOf(elements[0]))
 	c := &membership{x: x, negated: negated}
 	if elements[0].isNumber() {
 		c.numbers = sorted(elements, orderOfNumbers)
@@ -284,6 +289,7 @@ func (b *builder) arithmetic(t *tree) (operand, staticType) {
 		var is staticType
 		*x, is = b.operand(t.kids[i])
 		b.number(t.kids[i], is, "has no arithmetic")
+		*x = b.converted(*x, numberType)
 	}
 	return folded(a, a.left, a.right)
 }
@@ -291,6 +297,7 @@ func (b *builder) arithmetic(t *tree) (operand, staticType) {
 func (b *builder) sign(t *tree) (operand, staticType) {
 	x, is := b.operand(t.kids[0])
 	b.number(t.kids[0], is, "has no sign")
+	x = b.converted(x, numberType)
 	return folded(&sign{x, t.op == opMinus}, x)
 }
 

@@ -82,6 +82,7 @@ type parser struct {
 	nodes  int
 	err    *Error
 
+	converts   bool // the text had ConvertPrefix
 	parameters map[string]Value
 	inserted   int // bytes of the texts of parameters, for each use
 	listed     int // elements of all INs

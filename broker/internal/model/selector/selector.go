@@ -9,6 +9,7 @@ package selector
 
 import (
 	"fmt"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -33,7 +34,11 @@ var DefaultLimits = Limits{Bytes: 64 << 10, Depth: 64, Nodes: 4096, Elements: 40
 
 // Compile compiles a selector. An empty text selects every message (JMS 2.0 §3.8.1.1). An error is an *Error.
 func Compile(text string, limits Limits) (*Selector, error) {
-	return compile(&parser{lexer: lexer{text: text}, limits: limits})
+	p := &parser{lexer: lexer{text: text}, limits: limits, converts: strings.HasPrefix(text, ConvertPrefix)}
+	if p.converts {
+		p.text = text[len(ConvertPrefix):]
+	}
+	return compile(p)
 }
 
 func compile(p *parser) (*Selector, error) {

@@ -2,7 +2,7 @@
 // keeps the connections of one protocol: it admits them, checks them every second, lists them and ends them. A Conn is the life of one
 // connection: it reads, parks, expects and sends heartbeats, stops and tears down, and it leaves the frames to a Handler.
 //
-// Packages mqtt, amqp091 and amqp10 are the front ends. docs/development/add-protocol.md describes how to add another.
+// Packages mqtt, amqp091, amqp10, stomp and openwire are the front ends. docs/development/add-protocol.md describes how to add another.
 package endpoint
 
 import (

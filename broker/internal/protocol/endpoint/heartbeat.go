@@ -36,6 +36,10 @@ func (p *heartbeat) due(written uint64, after int32) bool {
 	return true
 }
 
+// EverySecond is the interval for Conn.Open with which a peer gets a heartbeat each second, whatever else it gets. With other intervals
+// the longest silence is a second more than the interval.
+const EverySecond = -1
+
 // Heard records that the peer is alive. Protocols differ in whether a part of a frame proves that, so the handler calls it.
 func (c *Conn) Heard() { c.heard.Store(true) }
 
@@ -82,7 +86,7 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	switch {
 	case c.silenceTimeout > 0 && (heard || listened) && c.traffic.silence(heard) >= c.silenceTimeout:
 		c.Stop(c.endpoint.wire.ErrSilent)
-	case c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
+	case c.beatInterval == EverySecond, c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
 		c.Out.Write(c.endpoint.wire.Heartbeat)
 	}
 	c.Access.Tick(now)

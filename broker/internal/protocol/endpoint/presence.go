@@ -5,13 +5,14 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// Presence publishes the client events of a connection of either AMQP. Such a connection is a client of its own, which
-// events call amqp- and its address. The reader owns it.
+// Presence publishes the client events of a connection without a session of MQTT. Such a connection is a client of its own, which
+// events call by its protocol and its address, as in amqp-10.0.0.1:50000. The reader owns it.
 type Presence struct {
 	// Closed is why and how either end closed the connection; it has no reason before that.
 	Closed events.Disconnected
@@ -41,7 +42,7 @@ func (c *Conn) emit(kind object.EventKind, d *events.Disconnected) {
 	}
 	s := c.State()
 	c.Host.PublishEvent(events.Event{
-		Kind: kind, ClientID: "amqp-" + s.Peer, User: s.User, Protocol: s.Protocol, Address: s.Peer, Connection: s.ID, Disconnected: d,
+		Kind: kind, ClientID: strings.TrimRight(c.endpoint.wire.Name, "0123456789") + "-" + s.Peer, User: s.User, Protocol: s.Protocol, Address: s.Peer, Connection: s.ID, Disconnected: d,
 	})
 }
 

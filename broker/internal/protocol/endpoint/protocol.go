@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 )
@@ -23,10 +24,22 @@ type Protocol struct {
 	ALPN []string
 	// Subprotocols has the names by which clients ask for the protocol over WebSocket.
 	Subprotocols []string
+	// WebSocketSchemes are the URL schemes of the protocol's own listeners for WebSocket, where clients need not name a subprotocol.
+	WebSocketSchemes []string
+	// TextFrameSize is for a protocol whose frames are text messages of WebSocket, one each. It returns the size of the first of some whole
+	// frames. Nil is for a protocol that is a stream of bytes in binary messages.
+	TextFrameSize func(frames []byte) int
+	// Optional means that listeners for several protocols serve this one only if the configuration asks for it; see IsEnabled.
+	Optional bool
 	// Detect judges the first bytes of a connection, of which there is one at least. It must decide with DetectBytes of them.
 	Detect func(first []byte) Match
 	// New starts the front end.
 	New func(Options) FrontEnd
+}
+
+// IsEnabled reports whether listeners may serve the protocol.
+func (p *Protocol) IsEnabled(c *config.Config) bool {
+	return !p.Optional || c.Dialect == config.DialectActiveMQ || c.HasListener(p.Schemes...) || c.HasListener(p.WebSocketSchemes...)
 }
 
 // DetectBytes is the most that Protocol.Detect gets.

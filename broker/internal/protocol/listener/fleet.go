@@ -54,13 +54,7 @@ func withAnyCertificate(c *tls.Config) *tls.Config {
 }
 
 func (p *port) fleetRequests(listener string, api FleetAPI) http.Handler {
-	byName := make(map[string]endpoint.FrontEnd)
-	for _, r := range p.served() {
-		for _, name := range r.Subprotocols {
-			byName[name] = r.FrontEnd
-		}
-	}
-	upgrade := p.upgrader(listener, byName, "subprotocol must be mqtt")
+	upgrade := p.upgrader(listener, p.served(), "subprotocol must be mqtt")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		const relayed = false // no peer has rights by its address here
 		from := credentialsOf(r, p.Config.WebSocket.Origins, relayed)

@@ -29,7 +29,9 @@ type countedListener struct {
 }
 
 // isPaced reports whether handshakes take turns. Probes and administrators do not wait for a crowd of clients.
-func (l *countedListener) isPaced() bool { return l.scheme == "wss" }
+func (l *countedListener) isPaced() bool {
+	return l.scheme == "wss" || l.scheme == config.SecureSTOMPWebSocketScheme
+}
 
 func (l *countedListener) Accept() (net.Conn, error) {
 	for {

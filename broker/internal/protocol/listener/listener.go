@@ -86,7 +86,7 @@ func New(o Options) *Set {
 
 // Attach gives the set the broker that its clients reach. Routes that share a listener are tried in their order.
 func (s *Set) Attach(h *hub.Hub, routes []Route) {
-	s.hub, s.routes = h, routes
+	s.hub, s.routes = h, slices.DeleteFunc(slices.Clone(routes), func(r Route) bool { return !r.IsEnabled(&s.Config) })
 	s.budget.Store(h.Budget())
 }
 
@@ -121,6 +121,9 @@ func (s *Set) ServeClients(ctx context.Context, name string, l net.Listener) (st
 	l = pausingListener{l, s.AcceptPause, crowd.NewLine()}
 	if scheme == "ws" || scheme == "wss" {
 		return s.ServeRequests(scheme, l, s.webSocket(name), "http/1.1")
+	}
+	if i := slices.IndexFunc(s.routes, func(r Route) bool { return slices.Contains(r.WebSocketSchemes, scheme) }); i >= 0 {
+		return s.ServeRequests(scheme, l, s.ownWebSocket(name, s.routes[i]), "http/1.1")
 	}
 	p := s.newPort(scheme)
 	p.name = name

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // A connection string of Service Bus has one port for AMQP and HTTP, and the clients differ in which of the two they encrypt. So an sb
@@ -54,14 +53,15 @@ func Credentials(r *http.Request) auth.Credentials {
 
 // serviceBusRequests returns the handler of an sb listener.
 func (s *Set) serviceBusRequests(listener string, o ServiceBus) http.Handler {
-	byName := make(map[string]endpoint.FrontEnd)
+	var routes []Route
 	for _, r := range s.routes {
 		if slices.Contains(r.Subprotocols, "amqp") {
-			byName["amqp"], byName["AMQPWSB10"] = r.FrontEnd, r.FrontEnd
+			r.Subprotocols = []string{"AMQPWSB10", "amqp"}
+			routes = append(routes, r)
 		}
 	}
 	machine, _ := os.Hostname() // empty if it is unknown
-	upgrade := s.upgrader(listener, byName, "subprotocol must be AMQPWSB10 or amqp")
+	upgrade := s.upgrader(listener, routes, "subprotocol must be AMQPWSB10 or amqp")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.TrimSuffix(r.URL.Path, "/") == serviceBusWebSocketPath:

@@ -3,7 +3,6 @@ package listener
 import (
 	"bufio"
 	"crypto/tls"
-	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -18,15 +17,11 @@ import (
 // webSocket upgrades requests and serves the subprotocol that they name.
 func (s *Set) webSocket(listener string) http.Handler {
 	var names []string
-	byName := make(map[string]endpoint.FrontEnd)
 	for _, r := range s.routes {
-		for _, name := range r.Subprotocols {
-			names, byName[name] = append(names, name), r.FrontEnd
-		}
+		names = append(names, r.Subprotocols...)
 	}
 	last := len(names) - 1
-	refusal := "subprotocol must be " + strings.Join(names[:last], ", ") + " or " + names[last]
-	upgrade := s.upgrader(listener, byName, refusal)
+	upgrade := s.upgrader(listener, s.routes, "subprotocol must be "+strings.Join(names[:last], ", ")+" or "+names[last])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if path := s.Config.WebSocket.Path; path != "" && r.URL.Path != path {
 			http.NotFound(w, r)
@@ -36,12 +31,28 @@ func (s *Set) webSocket(listener string) http.Handler {
 	})
 }
 
+// ownWebSocket serves one protocol at any path, whatever subprotocol a request names.
+func (s *Set) ownWebSocket(listener string, to Route) http.Handler {
+	to.Subprotocols = append(slices.Clone(to.Subprotocols), noSubprotocol)
+	upgrade := s.upgrader(listener, []Route{to}, "")
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { upgrade(w, r, func(*webSocketConn) {}) })
+}
+
+// noSubprotocol is the subprotocol of a WebSocket whose client has offered none that is known.
+const noSubprotocol = ""
+
 // An upgrader handles the handshake of a WebSocket. It calls complete before a front end gets the connection.
 type upgrader func(w http.ResponseWriter, r *http.Request, complete func(*webSocketConn))
 
 // upgrader passes WebSockets to the front ends of their subprotocols, and closes others with a refusal.
-func (s *Set) upgrader(listener string, byName map[string]endpoint.FrontEnd, refusal string) upgrader {
-	settings, names := s.Config.WebSocket, slices.Sorted(maps.Keys(byName))
+func (s *Set) upgrader(listener string, routes []Route, refusal string) upgrader {
+	var names []string // the preferred ones first
+	settings, byName := s.Config.WebSocket, make(map[string]Route)
+	for _, r := range routes {
+		for _, name := range r.Subprotocols {
+			names, byName[name] = append(names, name), r
+		}
+	}
 	return func(w http.ResponseWriter, r *http.Request, complete func(*webSocketConn)) {
 		upgrade := &hijacker{ResponseWriter: w}
 		ws, err := websocket.Accept(upgrade, r, &websocket.AcceptOptions{
@@ -55,14 +66,15 @@ func (s *Set) upgrader(listener string, byName map[string]endpoint.FrontEnd, ref
 			s.Logger.Debug("WebSocket handshake failed", "listener", listener, "peer", r.RemoteAddr, "error", err)
 			return // Accept has answered
 		}
-		conn := newWebSocketStream(ws, upgrade.socket)
+		to, known := byName[ws.Subprotocol()]
+		conn := newWebSocketStream(ws, upgrade.socket, to.TextFrameSize != nil)
 		defer conn.Close() //nolint:errcheck // it is closed already, unless the front end panicked
-		to := byName[ws.Subprotocol()]
-		if to == nil { // [MQTT-6.0.0-3]
+		if !known {        // [MQTT-6.0.0-3]
 			conn.closeWith(websocket.StatusPolicyViolation, refusal) //nolint:errcheck // refused
 			return
 		}
 		client := newWebSocketConn(conn, r, settings.Origins)
+		client.frameSize = to.TextFrameSize
 		complete(client)
 		to.Serve(client, listener, func() {}) // which cannot be parked: it returns with the end
 	}
@@ -86,6 +98,8 @@ type webSocketConn struct {
 	peer   net.Addr
 	// foreign is set for a page from elsewhere in a browser: a loopback address gives it no rights.
 	foreign bool
+	// frameSize is endpoint.Protocol.TextFrameSize.
+	frameSize func([]byte) int
 
 	// At an iot listener; see Handshake.
 	hostName string
@@ -110,6 +124,14 @@ func newWebSocketConn(conn net.Conn, r *http.Request, origins []string) *webSock
 
 // Handshake is for endpoint.Conn.Authenticate.
 func (c *webSocketConn) Handshake() (hostName string, _ endpoint.LogIn) { return c.hostName, c.logIn }
+
+// FrameSize implements outbox.Framed.
+func (c *webSocketConn) FrameSize(frames []byte) int {
+	if c.frameSize == nil {
+		return 0
+	}
+	return c.frameSize(frames)
+}
 
 // Foreign is for endpoint.Peer.
 func (c *webSocketConn) Foreign() bool { return c.foreign }

@@ -35,6 +35,9 @@ func deadLetterAMQP091(m *message.Message, d hub.Death) hub.Dead {
 		deaths[0].fields = deathFields(&deaths[0], b.Expiration)
 	}
 	b.Headers = withDeaths(b.Headers, deaths, d, first)
+	if cause, ok := failureCause(d.Annotations); ok {
+		b.Headers = b.Headers.Without(annotationFailureCause).WithText([]byte(annotationFailureCause), cause)
+	}
 	if d.Rekeyed {
 		also, b.Headers = nil, b.Headers.Without(headerCC)
 	}

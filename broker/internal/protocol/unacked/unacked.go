@@ -51,6 +51,9 @@ func (s *Set[C]) Skip() uint64 {
 	return s.next - 1
 }
 
+// SkipTo makes an id the next one, for a caller that numbers the deliveries of several sets together. It must not be below Next.
+func (s *Set[C]) SkipTo(id uint64) { s.next = id }
+
 // Add gives the next id to a delivery in the second now.
 func (s *Set[C]) Add(c *C, hubTag uint64, now uint32) uint64 {
 	id := s.next

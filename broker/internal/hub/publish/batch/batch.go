@@ -435,11 +435,8 @@ func (b *Batch) Wait() bool {
 	if !b.hadMessages {
 		return false
 	}
-	store := b.host.Store()
-	if disk := &store.Pressure().Disk; b.hadDurable && disk.Blocked() {
-		b.Blockage.Set(counters.DiskLimit)
-		disk.Wait(store.Done(), b.Ended)
-		b.Blockage.Set(counters.NoLimit)
+	if b.hadDurable && b.host.Store().Pressure().Disk.Blocked() {
+		b.awaitDisk()
 	}
 	if b.host.Memory().Full() && !b.Drains {
 		b.awaitMemory()

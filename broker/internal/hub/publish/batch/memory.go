@@ -130,3 +130,16 @@ func (b *Batch) Forget() {
 	b.homes, b.remote = nil, nil
 	b.locals, b.local, b.shard, b.messages, b.clones, b.room = nil, nil, nil, nil, nil, 0
 }
+
+// AwaitRoom blocks while the disk is full, or the messages of the virtual host fill their share of memory.
+func (b *Batch) AwaitRoom() {
+	b.awaitDisk()
+	b.awaitMemory()
+}
+
+func (b *Batch) awaitDisk() {
+	store := b.host.Store()
+	b.Blockage.Set(counters.DiskLimit)
+	store.Pressure().Disk.Wait(store.Done(), b.Ended)
+	b.Blockage.Set(counters.NoLimit)
+}

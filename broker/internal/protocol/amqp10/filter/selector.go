@@ -24,6 +24,21 @@ func OfSelector(text string) (*Set, error) {
 	return &Set{selector: s}, nil
 }
 
+// New returns the set with a message selector, for a front end without filters of its own. Unless the origin is zero, the messages of that
+// connection do not match.
+func New(text string, withoutOrigin uint64) (*Set, error) {
+	fs := new(Set)
+	if text != "" {
+		var err error
+		if fs, err = OfSelector(text); err != nil {
+			return nil, err
+		}
+		fs.encoded = string(frame.AppendString(frame.AppendDescriptor(frame.AppendSymbol(nil, "selector"), selectorCode), text))
+	}
+	fs.noLocal, fs.origin = withoutOrigin != 0, withoutOrigin
+	return fs, nil
+}
+
 // addSelector adds a message selector. 3 §3.5.8/selector
 func (fs *Set) addSelector(v frame.Value) error {
 	text, isText := v.Bytes()

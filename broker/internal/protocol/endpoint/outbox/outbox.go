@@ -8,6 +8,7 @@
 package outbox
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"math"
@@ -318,12 +319,23 @@ func (b *Outbox) writeLoop() {
 // maxChunk is the size of one write, so that OnWritable comes while a big box empties.
 const maxChunk = 256 << 10
 
+// A Framed connection may need one frame in each write.
+type Framed interface {
+	// FrameSize returns the size of the first of some whole frames; zero if a write may have any bytes.
+	FrameSize(frames []byte) int
+}
+
 func (b *Outbox) flush(out []byte, bodies *bodies) error {
 	if bodies != nil {
 		return b.flushParts(bodies.around(out))
 	}
+	framed, isFramed := b.conn.(Framed)
 	for len(out) > 0 {
-		n, err := b.put(out[:min(len(out), maxChunk)])
+		size := min(len(out), maxChunk)
+		if isFramed {
+			size = cmp.Or(framed.FrameSize(out), size)
+		}
+		n, err := b.put(out[:size])
 		if b.flushed(n); err != nil {
 			return err
 		}

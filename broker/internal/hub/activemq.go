@@ -1,0 +1,43 @@
+package hub
+
+import (
+	"context"
+	"maps"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// A virtual host in config.ActiveMQ.VirtualHosts has ActiveMQ's defaults for the clients of all protocols. This file gives them to its
+// queues, and publish/activemq.go to its publishers. Package destination has ActiveMQ's names.
+
+// IsActiveMQ reports whether the virtual host has the destinations and defaults of ActiveMQ. That changes only with a restart.
+func (v *VirtualHost) IsActiveMQ() bool { return v.publishers.ActiveMQ }
+
+// groupDefaults keep the messages of a group with its first consumer.
+var groupDefaults = object.Arguments{"x-group-buckets": int64(1024), "x-group-rebalance": false}
+
+// withHostDefaults adds the defaults of the virtual host to the defaults that topic policies give a queue.
+func (qs *Queues) withHostDefaults(q *Queue, defaults object.Arguments) object.Arguments {
+	if !qs.host.IsActiveMQ() || q.Exclusive() || q.IsSession() {
+		return defaults
+	}
+	all := maps.Clone(groupDefaults)
+	maps.Copy(all, defaults)
+	return all
+}
+
+// createDeadLetterQueue creates publish.DeadLetterQueue unless it exists.
+func (qs *Queues) createDeadLetterQueue() error {
+	if qs.Lookup(publish.DeadLetterQueue) != nil {
+		return nil
+	}
+	_, err := qs.make(context.Background(), nil, QueueDeclaration{Name: publish.DeadLetterQueue, Spec: object.QueueSpec{Durable: true}})
+	return err
+}
+
+// MaySendTo returns why a client may not send messages to a queue by its name; nil when it may.
+func (qs *Queues) MaySendTo(access *auth.Access, name string) error {
+	return qs.host.publishers.MaySendTo(access, name)
+}

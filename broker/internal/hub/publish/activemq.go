@@ -1,0 +1,57 @@
+package publish
+
+import (
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// What differs for publishers where Host.ActiveMQ is set.
+
+// DeadLetterQueue gets the dead letters of the durable queues that name no other place for them.
+const DeadLetterQueue = "ActiveMQ.DLQ"
+
+var defaultTarget = &target{key: DeadLetterQueue, hasKey: true}
+
+// takesByDefault reports whether DeadLetterQueue takes messages that have died for a reason. It would defeat a limit of the length.
+func takesByDefault(why queue.DeathReason) bool { return why != queue.MaxLen }
+
+// dropsByDefault reports whether a dead letter is dropped because it is transient, and only DeadLetterQueue would get it.
+func (d *deadLetter) dropsByDefault(l *deadletter.Letter, m *message.Message) bool {
+	return !m.Durable && d.targetFor(l.Reason) == defaultTarget
+}
+
+// MaySendTo returns why a client may not send to a queue through the default exchange. ActiveMQ grants that for each queue, so there
+// the write permission on the queue's name is enough.
+func (h *Host) MaySendTo(access *auth.Access, name string) error {
+	err := access.Write(auth.OnExchange, "")
+	if h.ActiveMQ && errcode.CodeOf(err) == errcode.Refused {
+		return access.Write(auth.OnQueue, name)
+	}
+	return err
+}
+
+// schedule delays the next message as the headers of ActiveMQ and Artemis say. The message's time to live begins when it is due.
+func (p *Publisher) schedule(m *message.Message, a router.Attributes) error {
+	header := func(name string) int64 {
+		v, _ := a.Header(name)
+		return milliseconds(v)
+	}
+	if cron, _ := a.Header(ignored.ScheduledCron); cron != nil && cron != "" || header(ignored.ScheduledRepeat) != 0 {
+		return errcode.Errorf(errcode.Invalid, "a message cannot be repeated: remove %s and %s, and use %s for one delivery",
+			ignored.ScheduledCron, ignored.ScheduledRepeat, ignored.ScheduledDelay)
+	}
+	if ms := min(max(header(ignored.ScheduledDelay), max(header(ignored.ScheduledDelivery), 0)-p.host.Node.Now()), object.MaxMillis); ms > 0 {
+		if p.Delay(time.Duration(ms) * time.Millisecond); m.Expiry != 0 {
+			m.Expiry += ms
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package destination
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+)
+
+// The names of ActiveMQ. In other virtual hosts a comma, a * in the name of a queue, and a > are ordinary characters.
+
+// MaxParts is how many destinations a composite destination may have.
+const MaxParts = 64
+
+// maxName is the length of the longest name of a queue, and of the longest key.
+const maxName = 255
+
+// Split returns the destinations that a name stands for, each once: the parts of a composite destination, or else one. Parse reads a
+// part. It gets the usual kind, which is Topic behind a first part that is a topic.
+func (s Space) Split(name string, usual Kind, parse func(part string, usual Kind) (Destination, error)) (all []Destination, err error) {
+	parts := []string{name}
+	if s.Host.IsActiveMQ() && strings.Contains(name, ",") {
+		if parts = strings.SplitN(name, ",", MaxParts+1); len(parts) > MaxParts {
+			return nil, errcode.Errorf(errcode.TooMany, "a composite destination may have %d parts", MaxParts)
+		}
+		for i := range parts {
+			parts[i] = strings.TrimSpace(parts[i])
+		}
+	}
+	for _, part := range parts {
+		d, err := parse(part, usual)
+		switch _, key := s.Route(d); {
+		case err != nil:
+			return nil, err
+		case d.Name == "" && d.Kind != Exchange:
+			return nil, errcode.Errorf(errcode.Invalid, "destination %.300q lacks a name", name)
+		case len(key) > maxName:
+			return nil, errcode.Errorf(errcode.Invalid, "destination %.40q… has more than %d bytes", key, maxName)
+		case !slices.Contains(all, d):
+			all = append(all, d)
+		}
+		if all[0].Kind == Topic {
+			usual = all[0].Kind
+		}
+	}
+	return all, nil
+}
+
+// SplitQualified is Split for parts that Qualified reads.
+func (s Space) SplitQualified(name string, usual Kind) ([]Destination, error) {
+	return s.Split(name, usual, func(part string, _ Kind) (Destination, error) { return Qualified(part, usual), nil })
+}
+
+// BindingKey returns the key by which a topic is subscribed. The word > matches any further words, or none.
+func (s Space) BindingKey(topic string) string {
+	if !s.Host.IsActiveMQ() || !strings.Contains(topic, ">") {
+		return topic
+	}
+	words := strings.Split(topic, ".")
+	if i := slices.Index(words, ">"); i >= 0 {
+		words = append(words[:i], "#")
+	}
+	return strings.Join(words, ".")
+}
+
+// IsPattern reports whether a destination stands for all queues whose names match it.
+func (s Space) IsPattern(d Destination) bool {
+	return d.Kind == Queue && !d.MustExist && s.Host.IsActiveMQ() && hasWildcard(d.Name) && s.virtualTopicOf(d.Name) == ""
+}
+
+func hasWildcard(name string) bool {
+	for word := range strings.SplitSeq(name, ".") {
+		if word == "*" || word == ">" {
+			return true
+		}
+	}
+	return false
+}
+
+// Matches reports whether a name matches a pattern with the wildcards * and >.
+func Matches(pattern, name string) bool {
+	more := true // the name has a word left
+	for wanted := range strings.SplitSeq(pattern, ".") {
+		if wanted == ">" {
+			return true
+		}
+		if !more {
+			return false
+		}
+		var word string
+		if word, name, more = strings.Cut(name, "."); wanted != "*" && wanted != word {
+			return false
+		}
+	}
+	return !more
+}
+
+// virtualTopicOf returns the topic whose messages a queue gets by its name, which may have wildcards; empty for none.
+func (s Space) virtualTopicOf(queue string) string {
+	if !s.Host.IsActiveMQ() {
+		return ""
+	}
+	for _, v := range s.Config.ActiveMQ.AllVirtualTopics() {
+		words := strings.Count(v.Prefix, ".")
+		parts := strings.SplitN(queue, ".", words+1)
+		if len(parts) <= words {
+			continue
+		}
+		topic := parts[words]
+		if prefix := strings.TrimSuffix(queue, topic); Matches(v.Prefix, prefix) && !hasWildcard(prefix) && Matches(v.Name, topic) {
+			return topic
+		}
+	}
+	return ""
+}

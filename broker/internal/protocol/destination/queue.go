@@ -1,0 +1,96 @@
+package destination
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// EnsureQueue creates a durable queue unless there is a queue of that name, and binds it if it belongs to a virtual topic. The arguments
+// count only for a new queue.
+func (s Space) EnsureQueue(name string, arguments object.Arguments) error {
+	return s.Ensure(name, object.QueueSpec{Durable: true, Arguments: arguments})
+}
+
+// Ensure is EnsureQueue with a whole spec.
+func (s Space) Ensure(name string, spec object.QueueSpec) error {
+	_, err := s.Host.Queues.Get(name, s.Origin)
+	missing := errcode.CodeOf(err) == errcode.NotFound
+	if err != nil && !missing {
+		return err
+	}
+	topic := s.virtualTopicOf(name)
+	b := s.binding(name, Destination{Kind: Topic, Name: topic})
+	binds := topic != "" && !slices.ContainsFunc(s.Host.Exchanges.BindingsOf(name), func(has hub.Binding) bool { return has.Source == b.Source && has.Key == b.Key })
+	if binds {
+		err = s.Host.Exchanges.MayRead(s.Access, b)
+		if binds = err == nil; !binds && (missing || errcode.CodeOf(err) != errcode.Refused) { // an existing queue can be used without its topic
+			return err
+		}
+	}
+	if missing {
+		if OfQueue(name).IsTemporary() || isSubscription(name) {
+			return errcode.Errorf(errcode.NotFound, "there is no queue %q, and only the broker creates queues with such names", name)
+		}
+		if _, err := s.Host.Queues.Declare(context.Background(), s.Access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin}); err != nil {
+			return err
+		}
+	}
+	if binds {
+		return s.Host.Exchanges.Bind(context.Background(), s.Access, b)
+	}
+	return nil
+}
+
+// AppendShared appends the queues that patterns may match: those that belong to no connection, subscription or service of the broker.
+func (s Space) AppendShared(dst []*hub.Queue) []*hub.Queue {
+	return slices.DeleteFunc(s.Host.Queues.Append(dst), func(q *hub.Queue) bool {
+		return q.Exclusive() || isSubscription(q.Name()) || strings.HasPrefix(q.Name(), "amq.") || strings.HasPrefix(q.Name(), object.RuleQueuePrefix)
+	})
+}
+
+// CreateTemporary creates a temporary destination of the connection, unless it has that already. It needs no permission.
+func (s Space) CreateTemporary(d Destination) error {
+	q := hub.QueueDeclaration{Name: d.Queue(), Exclusive: true, Implicit: true, Origin: s.Origin}
+	if d.Kind == TemporaryTopic {
+		q.Spec.Arguments = object.Arguments{"x-max-length": int64(0)}
+	}
+	_, err := s.Host.Queues.Declare(context.Background(), s.Access, q)
+	return err
+}
+
+// OwnTemporary returns the queue of a temporary destination, which must belong to the connection.
+func (s Space) OwnTemporary(d Destination) (*hub.Queue, error) {
+	switch q, err := s.Host.Queues.Get(d.Queue(), s.Origin); {
+	case errcode.CodeOf(err) == errcode.Locked, err == nil && !q.Exclusive():
+		return nil, errcode.Errorf(errcode.Invalid, "%v belongs to another connection", d)
+	case errcode.CodeOf(err) == errcode.NotFound:
+		return nil, errcode.Errorf(errcode.NotFound, "%v does not exist any more", d)
+	default:
+		return q, err
+	}
+}
+
+// Exists reports whether a temporary destination of any connection exists.
+func (s Space) Exists(d Destination) bool { return s.Host.Queues.Lookup(d.Queue()) != nil }
+
+// Delete deletes a queue without consumers, or a temporary destination of the connection. It is no error if there is none. A topic is
+// only a name, so nothing happens to it.
+func (s Space) Delete(d Destination) (err error) {
+	const ifUnused, ifEmpty = true, false
+	switch {
+	case d.IsTemporary():
+		if _, err = s.OwnTemporary(d); errcode.CodeOf(err) == errcode.NotFound {
+			return nil
+		} else if err == nil {
+			_, err = s.Host.Queues.DeleteImplicit(context.Background(), s.Access, d.Queue(), s.Origin, ifUnused, ifEmpty)
+		}
+	case d.Kind == Queue:
+		_, err = s.Host.Queues.Delete(context.Background(), s.Access, d.Name, s.Origin, ifUnused, ifEmpty)
+	}
+	return err
+}
