@@ -24,7 +24,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   beside topology operator-replicas manifests lint-new api web-page docs
   run unit layers injected-bugs race
   await
-  beside cluster-clients health kills awsiot dialects   # these and the clients mostly wait, and need about one core each
+  beside cluster-clients health kills awsiot dialects activemq   # these and the clients mostly wait, and need about one core each
   run clients
   await
   run soak cluster
@@ -39,7 +39,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects image kills-long soak-long exhaustion cluster-long cluster-random; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects activemq-long image kills-long soak-long exhaustion cluster-long cluster-random; }
 tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -92,6 +92,13 @@ aws_clients() {
   node_modules test/conformance/awsiot/js --ignore-scripts
 }
 dialect_clients() { node_modules test/conformance/watsoniot/js --ignore-scripts; }
+# libactivemq-java has the client, the broker's classes and Spring. The package activemq, which starts a server, is not needed.
+activemq_clients() {
+  local python=/usr/lib/python3/dist-packages
+  packages javac=default-jdk-headless /usr/share/java/activemq-client.jar=libactivemq-java \
+    $python/stomp=python3-stomp $python/pika=python3-pika chromium=chromium
+  node_modules test/conformance/stomp/browser
+}
 
 # Steps that prepare
 
@@ -104,6 +111,7 @@ step_downloads() { ## Go modules, client libraries, Helm, the linter and the pac
   client_libraries
   aws_clients
   dialect_clients
+  activemq_clients
   hack/localcluster/localcluster packages
   for name in $(hack/localcluster/programs --list); do [ -z "$(hack/prebuilt "$name")" ] || hack/localcluster/programs "$name"; done
   hack/tool -path helm
@@ -203,7 +211,9 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server
   hack/rabbitmq
   hack/tool -path versitygw
-  in_test -skip '^Test(Go|JavaScript)SDK' ./conformance/...   # those are the steps servicebus, awsiot and dialects
+  local suites
+  mapfile -t suites < <(go list -C test ./conformance/... | grep -vE '/(openwire|stomp)$')   # those are the step activemq-long
+  in_test -skip '^Test(Go|JavaScript)SDK' "${suites[@]}"   # those are the steps servicebus, awsiot and dialects
 }
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
@@ -226,6 +236,17 @@ step_awsiot() { ## the SDKs of AWS IoT Core on one node and on three, and the AW
 step_dialects() { ## the clients of the other dialects for devices, on one node and on three
   dialect_clients
   in_test -p 2 ./conformance/{watsoniot,adafruitio,emqx}
+}
+step_activemq() { ## the clients of OpenWire and STOMP on one node, without kills and heart-beats
+  activemq_clients
+  in_test -short -p 2 -parallel 3 ./conformance/{openwire,stomp}
+}
+step_activemq-long() { ## all their scenarios, on one node, on three, and on ActiveMQ and RabbitMQ
+  activemq_clients
+  hack/rabbitmq
+  in_test -p 1 ./conformance/{openwire,stomp}
+  in_test -p 1 ./conformance/{openwire,stomp} -args -conformance.cluster
+  in_test -p 1 ./conformance/{openwire,stomp} -args -conformance.peer
 }
 step_health() { ## endless loops fail the health checks; a hung disk and a stopped process do not
   in_test ./health

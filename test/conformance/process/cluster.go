@@ -23,6 +23,9 @@ var (
 	nodeSeed  = flag.Uint64("conformance.seed", seed.First(), "seed of the choice of nodes")
 )
 
+// Clustered reports whether tests get a Cluster.
+func Clustered() bool { return *clustered }
+
 // clusterSize is the number of nodes of a Cluster.
 const clusterSize = 3
 
