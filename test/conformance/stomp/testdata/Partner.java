@@ -35,6 +35,10 @@ public class Partner {
     }
 
     public static void main(String[] args) throws Exception {
+        Thread.currentThread().setUncaughtExceptionHandler((thread, e) -> { // or the client's threads would keep the JVM alive
+            e.printStackTrace();
+            System.exit(1);
+        });
         var connection = new ActiveMQConnectionFactory("guest", "guest", "tcp://" + System.getenv("OPENWIRE")).createConnection();
         var session = connection.createSession(false, Session.AUTO_ACKNOWLEDGE);
         session.createConsumer(session.createQueue(args[0])).setMessageListener(m -> {

@@ -107,6 +107,10 @@ class Workload {
     }
 
     public static void main(String[] args) throws Exception {
+        Thread.currentThread().setUncaughtExceptionHandler((thread, e) -> { // or the client's threads would keep the JVM alive
+            e.printStackTrace();
+            System.exit(1);
+        });
         System.out.println("listener durable transacted request");
         var s = session("dead-letters");
         report(s.createConsumer(s.createQueue("ActiveMQ.DLQ")), "dead");
