@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -51,7 +52,7 @@ func (i *importer) access() error {
 }
 
 func (i *importer) readFile(d directive, read func([]line) error) error {
-	path, err := locate(i.path, d.value)
+	path, err := foreign.Locate(i.path, d.value)
 	if err != nil {
 		return fmt.Errorf("%s: %w", d, err)
 	}

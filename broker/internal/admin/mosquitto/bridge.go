@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -240,7 +241,7 @@ func (i *importer) bridgeTLS(b *bridge, d directive) (err error) {
 
 // readPEM returns the text of a file, or of the certificates in a directory.
 func (i *importer) readPEM(named string) (text string, err error) {
-	path, err := locate(i.path, named)
+	path, err := foreign.Locate(i.path, named)
 	if err != nil {
 		return "", err
 	}

@@ -1,13 +1,12 @@
 package mosquitto
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
@@ -94,7 +93,7 @@ func directives(path string) ([]directive, error) {
 
 // includeDirectory reads the files *.conf of a directory by name.
 func includeDirectory(path string, d directive) (out []directive, err error) {
-	dir, err := locate(path, d.value)
+	dir, err := foreign.Locate(path, d.value)
 	if err != nil {
 		return nil, err
 	}
@@ -113,18 +112,4 @@ func includeDirectory(path string, d directive) (out []directive, err error) {
 		out = append(out, more...)
 	}
 	return out, nil
-}
-
-// locate returns where a file is that a configuration names. A configuration that was copied from another machine, or out of a container, names
-// files that lie beside it here.
-func locate(path, named string) (string, error) {
-	beside := filepath.Join(filepath.Dir(path), filepath.Base(strings.ReplaceAll(named, `\`, "/"))) // also of a path of Windows
-	for _, candidate := range []string{named, filepath.Join(filepath.Dir(path), named), beside} {
-		if _, err := os.Stat(candidate); err == nil {
-			return candidate, nil
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return "", err
-		}
-	}
-	return "", fmt.Errorf("there is no %s: copy it to %s", named, beside)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 )
 
 // dynamicSecurity imports the plug-in for dynamic security, if it alone decides about access.
@@ -21,7 +22,7 @@ func (i *importer) dynamicSecurity() error {
 		return nil
 	}
 	d := i.securityFiles[0]
-	path, err := locate(i.path, d.value)
+	path, err := foreign.Locate(i.path, d.value)
 	if err == nil {
 		path, err = filepath.Abs(path)
 	}

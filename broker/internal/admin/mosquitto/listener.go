@@ -8,13 +8,11 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 )
 
 // defaultPort is that of the default listener.
 const defaultPort = 1883
-
-// admin is the listener of the admin API, which Mosquitto does not have.
-const admin = "http://127.0.0.1:15672"
 
 // listener is one with its options.
 type listener struct {
@@ -155,7 +153,7 @@ func (i *importer) listen() {
 	for _, l := range i.listeners {
 		switch at := cmp.Or(l.at, i.name()); {
 		case l.httpAPI:
-			i.skip(at, "there is no HTTP API of Mosquitto: the listener is left out; the admin API is at %s", admin)
+			i.skip(at, "there is no HTTP API of Mosquitto: the listener is left out; the admin API is at %s", foreign.AdminListener)
 		case l.preSharedKeys && l.certificate == "":
 			i.skip(at, "there is no TLS with pre-shared keys: the listener is left out; give it a certificate, and its CA to the clients")
 		default:
@@ -168,7 +166,7 @@ func (i *importer) listen() {
 	if c.TLS.RequireClientCert && slices.ContainsFunc(i.listeners, func(l *listener) bool { return l.certificate != "" && !l.needsClient }) {
 		i.skip("require_certificate", "it is the same for all listeners with TLS: clients of each need a certificate")
 	}
-	c.Listeners = append(c.Listeners, admin)
+	c.Listeners = append(c.Listeners, foreign.AdminListener)
 }
 
 // identifyByCertificate lets a certificate replace the password only if every listener that requires one does so.

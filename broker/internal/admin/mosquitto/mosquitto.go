@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -52,7 +53,7 @@ func Import(path string) (*Imported, error) {
 	}
 	i.links()
 	i.out.Unapplied = i.unapplied()
-	return &i.out, i.check()
+	return &i.out, foreign.Check(path, i.out.Config)
 }
 
 // importer makes objects and a configuration of directives.
@@ -90,18 +91,6 @@ func (i *importer) skip(at, format string, args ...any) {
 
 func (i *importer) translate(at, format string, args ...any) {
 	i.out.Translated = append(i.out.Translated, client.Skipped{What: at, Why: fmt.Sprintf(format, args...)})
-}
-
-// check reports a configuration that the broker would refuse.
-func (i *importer) check() error {
-	text, err := i.out.Config.Render()
-	if err == nil {
-		_, err = config.Parse(text)
-	}
-	if err != nil {
-		return fmt.Errorf("%s makes a configuration that is refused: %w", i.path, err)
-	}
-	return nil
 }
 
 // unapplied returns the options that restrict access in Mosquitto and have no counterpart, each with a remedy.

@@ -1,0 +1,42 @@
+// Package foreign has what the imports of other brokers' configurations share. The packages mosquitto and activemq call it.
+package foreign
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+)
+
+// AdminListener is the listener of the admin API, which an import adds to those of the other broker.
+const AdminListener = "http://127.0.0.1:15672"
+
+// Locate returns where a file is that a configuration names. A configuration that was copied from another machine, or out of a container, names
+// files that lie beside it here.
+func Locate(path, named string) (string, error) {
+	beside := filepath.Join(filepath.Dir(path), filepath.Base(strings.ReplaceAll(named, `\`, "/"))) // also of a path of Windows
+	for _, candidate := range []string{named, filepath.Join(filepath.Dir(path), named), beside} {
+		if _, err := os.Stat(candidate); err == nil {
+			return candidate, nil
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+	}
+	return "", fmt.Errorf("there is no %s: copy it to %s", named, beside)
+}
+
+// Check returns an error if the broker would refuse the configuration that was made of the file at path.
+func Check(path string, c config.Config) error {
+	text, err := c.Render()
+	if err == nil {
+		_, err = config.Parse(text)
+	}
+	if err != nil {
+		return fmt.Errorf("%s makes a configuration that is refused: %w", path, err)
+	}
+	return nil
+}
