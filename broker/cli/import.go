@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/activemq"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/mosquitto"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitmq"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -23,43 +24,72 @@ import (
 )
 
 func importCommand(b Build, stdout io.Writer) *cobra.Command {
-	return parent("import", "Import the files of another broker", "a broker: mosquitto or rabbitmq", importMosquitto(b, stdout), importRabbitMQ(stdout))
+	return parent("import", "Import the files of another broker", "a broker: activemq, mosquitto or rabbitmq",
+		importActiveMQ(b, stdout), importMosquitto(b, stdout), importRabbitMQ(stdout))
 }
 
-// The files that an import of Mosquitto writes.
+// The files that a conversion writes.
 const (
 	importedConfig      = "turnstone.yaml"
 	importedDefinitions = "definitions.json"
 )
 
-// mosquittoImport is one run of the command.
-type mosquittoImport struct {
+// A conversion is one run of a command that makes a configuration and definitions of the files of another broker.
+type conversion struct {
 	broker        running
 	folder        string
 	apply, dryRun bool
+	objects       string // what the definitions have, for the summary
 	version       string // of this program, for the definitions
 	stdout        io.Writer
 }
 
 func importMosquitto(b Build, stdout io.Writer) *cobra.Command {
-	m := mosquittoImport{version: b.Version, stdout: stdout}
+	m := conversion{objects: "users, roles, permissions and policies", version: b.Version, stdout: stdout}
 	cmd := &cobra.Command{
 		Use: "mosquitto FILE", Short: "Convert a mosquitto.conf to a configuration and users", Args: cobra.ExactArgs(1),
 		Long: "Convert a mosquitto.conf to a configuration and users, with the password and ACL files that it names; those may be next to it. Passwords stay\n" +
 			"valid. The configuration is written to " + importedConfig + " and the users to " + importedDefinitions + ", which the broker imports at every start,\n" +
 			"or with --apply to a running broker. Unsupported settings are listed.",
 		Example: "  turnstone import mosquitto /etc/mosquitto/mosquitto.conf --folder .\n  turnstone serve --config " + importedConfig,
-		RunE:    func(_ *cobra.Command, args []string) error { return m.run(args[0]) },
+		RunE:    func(_ *cobra.Command, args []string) error { return m.mosquitto(args[0]) },
 	}
-	m.broker.flags(cmd)
-	cmd.Flags().Lookup("vhost").Hidden = true // users are of no virtual host, and their permissions of the default one
-	cmd.Flags().StringVar(&m.folder, "folder", ".", "output `DIR`, created if missing; existing files are not overwritten")
-	cmd.Flags().BoolVar(&m.apply, "apply", false, "import the users into the broker at --url, and write only the configuration")
-	cmd.Flags().BoolVar(&m.dryRun, "dry-run", false, "print the result without writing anything")
+	m.flags(cmd, "users")
 	return cmd
 }
 
-func (m *mosquittoImport) run(path string) error {
+func importActiveMQ(b Build, stdout io.Writer) *cobra.Command {
+	m := conversion{objects: "users, permissions, roles, policies, queues, exchanges and bindings", version: b.Version, stdout: stdout}
+	cmd := &cobra.Command{
+		Use: "activemq FILE", Short: "Convert an activemq.xml or a broker.xml to a configuration, users and queues", Args: cobra.ExactArgs(1),
+		Long: "Convert the activemq.xml of ActiveMQ Classic or the broker.xml of Artemis, with the files of users beside it. The configuration is\n" +
+			"written to " + importedConfig + ". Users, rights, queues and policies are written to " + importedDefinitions + ", which the broker imports at every\n" +
+			"start, or with --apply to a running broker. Unsupported settings are listed, and an unsupported restriction grants nothing.",
+		Example: "  turnstone import activemq /opt/activemq/conf/activemq.xml --folder .\n  turnstone serve --config " + importedConfig,
+		RunE:    func(_ *cobra.Command, args []string) error { return m.activeMQ(args[0]) },
+	}
+	m.flags(cmd, "users and queues")
+	return cmd
+}
+
+// flags adds the flags of a conversion. Applied names the objects of --apply.
+func (m *conversion) flags(cmd *cobra.Command, applied string) {
+	m.broker.flags(cmd)
+	cmd.Flags().Lookup("vhost").Hidden = true // users are of no virtual host, and their permissions of the default one
+	cmd.Flags().StringVar(&m.folder, "folder", ".", "output `DIR`, created if missing; existing files are not overwritten")
+	cmd.Flags().BoolVar(&m.apply, "apply", false, "import the "+applied+" into the broker at --url, and write only the configuration")
+	cmd.Flags().BoolVar(&m.dryRun, "dry-run", false, "print the result without writing anything")
+}
+
+func (m *conversion) activeMQ(path string) error {
+	imported, err := activemq.Import(path, os.LookupEnv)
+	if err != nil {
+		return manage.Usage(err)
+	}
+	return m.deliver(imported.Config, imported.Objects, client.ImportReport{Skipped: imported.Skipped, Translated: imported.Translated}, len(imported.Objects))
+}
+
+func (m *conversion) mosquitto(path string) error {
 	imported, err := mosquitto.Import(path)
 	if err != nil {
 		return manage.Usage(err)
@@ -69,14 +99,19 @@ func (m *mosquittoImport) run(path string) error {
 			return err
 		}
 	}
-	users, err := definitions.Export(imported.Objects, "", m.version)
+	report := client.ImportReport{Skipped: imported.Skipped, Translated: imported.Translated}
+	return m.deliver(imported.Config, imported.Objects, report, len(imported.Objects)+len(imported.Dynamic))
+}
+
+// deliver writes or applies the result, and prints the report with a count of objects.
+func (m *conversion) deliver(conf config.Config, objects []object.Object, report client.ImportReport, count int) error {
+	file, err := definitions.Export(objects, "", m.version)
 	if err != nil {
 		return err
 	}
-	report := client.ImportReport{Skipped: imported.Skipped, Translated: imported.Translated}
 	if m.apply {
 		err := m.broker.call(func(ctx context.Context, c *client.Client) error {
-			applied, err := c.Import(ctx, users, "", m.dryRun)
+			applied, err := c.Import(ctx, file, "", m.dryRun)
 			report.Created, report.Updated, report.Unchanged = applied.Created, applied.Updated, applied.Unchanged
 			report.Skipped = append(report.Skipped, applied.Skipped...)
 			return err
@@ -85,11 +120,11 @@ func (m *mosquittoImport) run(path string) error {
 			return err
 		}
 	} else if !m.dryRun {
-		if imported.Config.Definitions, err = m.write(importedDefinitions, users); err != nil {
+		if conf.Definitions, err = m.write(importedDefinitions, file); err != nil {
 			return err
 		}
 	}
-	return errors.Join(m.configure(imported.Config), m.show(report, len(imported.Objects)+len(imported.Dynamic)))
+	return errors.Join(m.configure(conf), m.show(report, count))
 }
 
 // addDynamic adds the objects of dynamic security to the objects for a running broker. It spares the broker's users with tags: the file
@@ -119,7 +154,7 @@ func addDynamic(ctx context.Context, c *client.Client, imported *mosquitto.Impor
 }
 
 // configure writes the configuration, or shows it.
-func (m *mosquittoImport) configure(c config.Config) error {
+func (m *conversion) configure(c config.Config) error {
 	text, err := c.Render()
 	if err != nil {
 		return err
@@ -133,7 +168,7 @@ func (m *mosquittoImport) configure(c config.Config) error {
 }
 
 // write creates a file that only its owner can read, and returns its path.
-func (m *mosquittoImport) write(name string, content []byte) (string, error) {
+func (m *conversion) write(name string, content []byte) (string, error) {
 	path, err := filepath.Abs(filepath.Join(m.folder, name))
 	if err != nil {
 		return "", err
@@ -157,14 +192,14 @@ func (m *mosquittoImport) write(name string, content []byte) (string, error) {
 }
 
 // show prints the result of the import. Without a broker, the objects are in the definitions.
-func (m *mosquittoImport) show(report client.ImportReport, objects int) error {
+func (m *conversion) show(report client.ImportReport, objects int) error {
 	if m.apply {
 		return showReport(m.stdout, report, m.dryRun)
 	}
 	if err := showItems(m.stdout, report); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(m.stdout, "%d users, roles, permissions and policies, %d not imported\n", objects, len(report.Skipped))
+	_, err := fmt.Fprintf(m.stdout, "%d %s, %d not imported\n", objects, m.objects, len(report.Skipped))
 	return err
 }
 

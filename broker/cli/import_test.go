@@ -3,10 +3,13 @@ package cli
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
 // TestImportOfMosquitto serves the import of a mosquitto.conf: its users log in with their passwords, and have the permissions of its ACL file.
@@ -102,4 +105,61 @@ func TestImportIntoABroker(t *testing.T) {
 		}
 	}
 	p.stop()
+}
+
+// TestImportOfActiveMQ serves the import of both kinds of ActiveMQ, and asks the broker what the users may do.
+func TestImportOfActiveMQ(t *testing.T) {
+	for file, test := range map[string]struct{ allowed, refused []string }{
+		"classic/activemq.xml": {
+			allowed: []string{
+				"ann configure any.queue", "ann write amqp", "ann subscribe prices/#", "jörg read orders", "jörg write orders.new", "jörg configure orders.7.draft",
+				"jörg publish prices/tea", "jörg write temp-queue/1", "jörg write amq.direct", " subscribe prices/tea",
+			},
+			refused: []string{
+				"ann write amq.default", "ann write amq.direct", "ann write amq.topic", "ann read amq.direct", "ann publish prices/tea", "ann subscribe #",
+				"ann read jms-subscription/c/n", "ann read temp-queue/1", "ann write forward/topic/orders.large", "jörg read ordersx", "jörg configure orders.new",
+				"jörg publish news", "jörg read reports", " publish prices/tea", " read orders",
+			},
+		},
+		"artemis/broker.xml": {
+			allowed: []string{
+				"ann read orders.new", "ann read payments", "ann read dear", "ann publish news", "ann subscribe news/#", "ann write temp-queue/1",
+				"bob read payroll", "bob read board", "bob configure pay.new", "bob subscribe pay/#", "sue publish pay/x", "sue publish news", "sue read payroll",
+			},
+			refused: []string{
+				"ann read pay", "ann write pay.salaries", "ann read payroll", "ann read board", "ann publish pay/x", "ann subscribe #", "ann configure orders.new",
+				"ann write amq.default", "bob read orders.new", "bob publish news", "bob write temp-queue/1", " read orders.new",
+			},
+		},
+	} {
+		t.Run(filepath.Dir(file), func(t *testing.T) {
+			dir, file := t.TempDir(), filepath.Join("..", "internal", "admin", "activemq", "testdata", file)
+			if out, err := command("import", "activemq", file, "--folder", dir).CombinedOutput(); err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			p := start(t, "--config", filepath.Join(dir, importedConfig), "--data", filepath.Join(dir, "data"),
+				"--listen", "mqtt://127.0.0.1:0", "--listen", "stomp://127.0.0.1:0", "--listen", anyHTTP, "--user", "root:pw")
+			defer p.stop()
+			for n, question := range slices.Concat(test.allowed, test.refused) {
+				words := strings.Split(question, " ")
+				d, err := p.api("root", "pw").Authorize(t.Context(), client.Question{User: words[0], Action: words[1], Target: words[2]})
+				if err != nil || d.Allowed != (n < len(test.allowed)) {
+					t.Errorf("%s: %+v, %v", question, d, err)
+				}
+			}
+			for user, admitted := range map[string]bool{"ann": true, "eve": false} {
+				c := mqtt.NewClient(mqtt.NewClientOptions().AddBroker("tcp://" + p.address("mqtt")).SetUsername(user).SetPassword("secret"))
+				token := c.Connect()
+				if token.Wait(); (token.Error() == nil) != admitted {
+					t.Errorf("%s logs in: %v", user, token.Error())
+				}
+				c.Disconnect(0)
+			}
+			// The broker has taken every object at its start. The command fails, since some settings are not imported.
+			out, err := command("import", "activemq", file, "--apply", "--dry-run", "--url", "http://"+p.address("http"), "--user", "root:pw").CombinedOutput()
+			if !strings.Contains(string(out), "\n0 would be created") {
+				t.Errorf("%v: %s", err, out)
+			}
+		})
+	}
 }
