@@ -156,6 +156,20 @@ func TestUnknownRestrictions(t *testing.T) {
 	}
 }
 
+func TestGuests(t *testing.T) {
+	for modules, want := range map[string]string{
+		"PropertiesLoginModule sufficient; GuestLoginModule sufficient;":                           "anonymous: always\n  unknownUsers: anonymous\n",
+		"GuestLoginModule sufficient credentialsInvalidate=true; PropertiesLoginModule requisite;": "anonymous: always\ndialect",
+		"GuestLoginModule optional; PropertiesLoginModule required;":                               "anonymous: never\ndialect",
+		"PropertiesLoginModule required; GuestLoginModule sufficient;":                             "anonymous: never\ndialect",
+	} {
+		got := importOf(t, "<core/>", "login.config", "activemq {"+modules+"};", "users.properties", "a=")
+		if !strings.Contains(got, want) || !strings.Contains(got, `Permission "a"`) {
+			t.Errorf("%s\n%s", modules, got)
+		}
+	}
+}
+
 func TestMatchesWithoutCounterpart(t *testing.T) {
 	const all = `<security-setting match="#"><permission type="send" roles="a"/></security-setting>`
 	for match, want := range map[string]string{"pay.x*": `"pay/+"`, "pay.#.x": `"pay/#"`, "pay.${X}": `"pay/#"`, "pay.a+b": `"pay/+"`} {

@@ -35,10 +35,12 @@ func (i *importer) addUser(at any, name, password string, groups []string) {
 
 // A loginModule is an entry in a domain of JAAS.
 type loginModule struct {
-	class       string // without its package
-	isMandatory bool   // required or requisite
-	options     map[string]string
+	class   string // without its package
+	flag    string // required, requisite, sufficient or optional
+	options map[string]string
 }
+
+func (m loginModule) isMandatory() bool { return m.flag != "sufficient" && m.flag != "optional" }
 
 // option returns the option of Classic's or Artemis' module with that last word.
 func (m loginModule) option(words ...string) string {
@@ -71,8 +73,7 @@ func parseDomain(text, domain string) (modules []loginModule, err error) {
 		if tokens[0] == "}" {
 			break
 		}
-		flag := strings.ToLower(tokens[1])
-		m := loginModule{tokens[0][strings.LastIndex(tokens[0], ".")+1:], flag != "sufficient" && flag != "optional", make(map[string]string)}
+		m := loginModule{tokens[0][strings.LastIndex(tokens[0], ".")+1:], strings.ToLower(tokens[1]), make(map[string]string)}
 		for tokens = tokens[2:]; len(tokens) > 3 && tokens[1] == "="; tokens = tokens[3:] {
 			m.options[tokens[0]] = unquote(tokens[2])
 		}
@@ -107,14 +108,14 @@ func (i *importer) jaas(at any, domain string) error {
 	for n, m := range modules {
 		at := "login.config " + m.class
 		// A module admits clients by itself unless another one is mandatory. The success of a sufficient module skips the later ones.
-		isBarred := slices.ContainsFunc(modules[:n], func(o loginModule) bool { return o.isMandatory })
+		isBarred := slices.ContainsFunc(modules[:n], loginModule.isMandatory)
 		switch {
 		case m.class == "PropertiesLoginModule" && !hasUsers && !isBarred:
 			if err := i.propertyUsers(at, m); err != nil {
 				return err
 			}
 			hasUsers = true
-		case m.class == "GuestLoginModule" && !isBarred && !slices.ContainsFunc(modules[n+1:], func(o loginModule) bool { return o.isMandatory }):
+		case m.class == "GuestLoginModule" && !isBarred && (m.flag == "sufficient" || !slices.ContainsFunc(modules[n+1:], loginModule.isMandatory)):
 			i.guest = &user{at: at, groups: []string{cmp.Or(m.option("guest.group", "guest.role"), "guests")}}
 			i.anyName = !strings.EqualFold(m.options["credentialsInvalidate"], "true")
 			i.translate(at, "guests have the rights of the user %s; a user with a wrong password is refused", anonymous)
@@ -122,7 +123,7 @@ func (i *importer) jaas(at any, domain string) error {
 				i.skip(at, "it admits every client, so the later modules are left out: add their users with \"turnstone users add\"")
 				return nil
 			}
-		case m.isMandatory:
+		case m.isMandatory():
 			i.lock(at, "the module has no counterpart, but auth.sources has LDAP, tokens and certificates")
 		default:
 			i.skip(at, "the module is left out, so its users cannot log in: add them, or use auth.sources for LDAP, tokens and certificates")
