@@ -147,8 +147,13 @@ func TestUnknownRestrictions(t *testing.T) {
 		`<core>` + off + `<xi:include href="missing.xml"/></core>`,
 		`<core>` + off + `<xi:include href="https://files.invalid/b.xml"/></core>`,
 		`<core>` + off + `<broker-plugins><broker-plugin class-name="Filter"/></broker-plugins></core>`,
+		`<configuration><jms/><core><security-settings><security-setting match="jms.queue.pay"/></security-settings></core></configuration>`,
 		`<core><security-enabled>${SECURITY}</security-enabled></core>`,
 	} {
+		login := login
+		if strings.HasPrefix(xml, "<configuration>") {
+			login = "activemq { PropertiesLoginModule required; };"
+		}
 		got := importOf(t, xml, "login.config", login, "users.properties", "a=")
 		if !strings.Contains(got, "anonymous: never") || strings.Contains(got, "Permission") || !strings.Contains(got, "not imported") {
 			t.Errorf("%s:\n%s", xml, got)

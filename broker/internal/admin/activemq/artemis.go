@@ -13,6 +13,7 @@ type artemis struct {
 	*importer
 	core                 *element
 	one, rest, delimiter string // of patterns
+	isVersion1           bool   // it puts jms.queue. and jms.topic. before the names that clients use
 
 	anycast, multicast map[string]bool // the declared addresses
 	queues             []declaredQueue
@@ -27,6 +28,7 @@ func (i *importer) artemis(root, core *element) error {
 		importer: i, core: core, anycast: make(map[string]bool), multicast: make(map[string]bool),
 		one: cmp.Or(syntax.get("single-word"), "*"), rest: cmp.Or(syntax.get("any-words"), "#"), delimiter: cmp.Or(syntax.get("delimiter"), "."),
 	}
+	a.isVersion1 = slices.ContainsFunc(root.children, func(e *element) bool { return e.name == "jms" })
 	if a.delimiter != "." {
 		i.skip(syntax, "words are separated by dots, so of all matches only %s is imported: rename the addresses", a.rest)
 	}

@@ -96,6 +96,10 @@ func (a *artemis) securitySettings() (settings []securitySetting) {
 	}
 	for _, e := range a.core.all("security-settings", "security-setting") {
 		match, queue, _ := strings.Cut(e.get("match"), "::")
+		if a.isVersion1 && strings.HasPrefix(match, "jms.") {
+			a.lock(e, "names here lack the prefixes jms.queue. and jms.topic. of Artemis 1")
+			continue
+		}
 		p, isExact := a.pattern(match)
 		s := securitySetting{p, a.generality(match), queue, make(map[string][]string)}
 		if q, _ := parsePattern(queue, a.one, a.rest); queue != "" && (!q.isLiteral() || !p.isLiteral()) {
