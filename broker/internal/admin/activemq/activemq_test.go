@@ -69,7 +69,7 @@ func importOf(t *testing.T, xml string, files ...string) string {
 }
 
 func TestEncodings(t *testing.T) {
-	const xml = "<broker>\n<plugins><jaasAuthenticationPlugin/></plugins>\n<destinations><queue physicalName='Köln'/></destinations></broker>"
+	const xml = "<broker>\n<plugins><jaasAuthenticationPlugin/></plugins>\n<destinations><queue physicalName='Köln'/></destinations><services/></broker>"
 	const login = "activemq-domain {\n// one\nPropertiesLoginModule required;\n};"
 	convert := func(change func(string) string, declaration string) string {
 		return importOf(t, change(declaration+xml), "login.config", change(login), "users.properties", change("# one\njörg=\n"), "groups.properties", change("a=jörg\n"))
@@ -82,6 +82,7 @@ func TestEncodings(t *testing.T) {
 	for name, got := range map[string]string{
 		"byte-order mark": convert(func(s string) string { return "\ufeff" + s }, ""),
 		"CRLF":            convert(func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") }, ""),
+		"CR":              convert(func(s string) string { return strings.ReplaceAll(s, "\n", "\r") }, ""),
 		"Latin-1":         convert(latin1, `<?xml version="1.0" encoding="ISO-8859-1"?>`),
 		"UTF-16": convert(func(s string) string {
 			b, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+s)))

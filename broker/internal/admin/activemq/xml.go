@@ -175,7 +175,7 @@ func readXML(path string) (*element, error) {
 }
 
 func parseXML(path string, text []byte) (*element, error) {
-	d := xml.NewDecoder(bytes.NewReader(text))
+	d := xml.NewDecoder(strings.NewReader(lineEnds.Replace(string(text))))
 	d.CharsetReader = func(_ string, decoded io.Reader) (io.Reader, error) { return decoded, nil }
 	open := []*element{{}}
 	for {
