@@ -34,7 +34,7 @@ func (g *groups) of(key uint64) *ownership { return g.owned[g.bucket(key)] }
 
 // mayHave reports whether no other consumer has the group of an item.
 func (g *groups) mayHave(c *Consumer, it *Item) bool {
-	if g == nil || it.Key == 0 {
+	if g == nil || it.Key == 0 || c.priority >= SolePriority {
 		return true
 	}
 	o := g.of(it.Key)
@@ -55,7 +55,7 @@ func (o *ownership) pass(id uint64) {
 // join decides which consumer gets the group of an item if none has it: of those of the highest priority that take
 // messages, one with the fewest groups. It returns false if that is not c.
 func (g *groups) join(c *Consumer, it *Item) bool {
-	if g == nil || it.Key == 0 || g.of(it.Key) != nil {
+	if g == nil || it.Key == 0 || g.of(it.Key) != nil || c.priority >= SolePriority {
 		return true
 	}
 	q, best := c.queue, c

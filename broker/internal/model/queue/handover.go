@@ -52,7 +52,7 @@ func (c *Consumer) Adopt(runs []Run, next uint64) {
 		c.claim(r)
 	}
 	c.review()
-	if q.options.SingleActive && c.held.live > 0 && c.takesItems() && (q.Consumers.single == nil || q.Consumers.single.held.live == 0) {
+	if q.hasSingleActive() && c.held.live > 0 && c.takesItems() && (q.Consumers.single == nil || q.Consumers.single.held.live == 0) {
 		q.Consumers.single = c
 	}
 }

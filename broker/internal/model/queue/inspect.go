@@ -20,7 +20,7 @@ func (q *Queue) Inspect(fn func(*Consumer, ConsumerState)) {
 	for c := range q.Consumers.all() {
 		if c.Active() {
 			fn(c, ConsumerState{
-				NoAck: c.noAck, Standby: q.options.SingleActive && c.takesItems() && c != sole, Credited: c.credit.counted, Credit: c.credit.left,
+				NoAck: c.noAck, Standby: q.hasSingleActive() && c.takesItems() && c != sole, Credited: c.credit.counted, Credit: c.credit.left,
 				Limit: c.limit, Priority: c.priority, Unsettled: c.held.live,
 			})
 		}

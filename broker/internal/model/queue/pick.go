@@ -1,5 +1,7 @@
 package queue
 
+import "math"
+
 // Consumers are the consumers of a queue, and the choice among them.
 type Consumers struct {
 	consumerTree
@@ -94,6 +96,21 @@ func (cs *Consumers) askFrom(first, end *Consumer, it *Item) (*Consumer, verdict
 		}
 	}
 	return c, leave
+}
+
+// SolePriority is the lowest priority of a consumer that is exclusive in the sense of ActiveMQ: while it takes items, its queue has a
+// single active consumer, and groups have no effect. An older leader in a cluster only serves such a consumer first.
+const SolePriority = math.MaxInt - math.MaxUint8
+
+// hasSingleActive reports whether one consumer at a time gets items.
+func (q *Queue) hasSingleActive() bool {
+	first := q.Consumers.first
+	return q.options.SingleActive || first != nil && first.priority >= SolePriority && q.hasSoleTaker()
+}
+
+func (q *Queue) hasSoleTaker() bool {
+	first := q.Consumers.firstWith(taking)
+	return first != nil && first.priority >= SolePriority && !q.HasExclusiveGroups()
 }
 
 // sole returns the one consumer that gets items of a queue with a single active one; nil when none does now. A consumer of

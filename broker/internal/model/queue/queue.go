@@ -137,7 +137,7 @@ func (q *Queue) WouldKeep(size uint32, shared bool) bool {
 // It reports whether it took the item. The message is not kept, so it must stay valid only until Effects.Take.
 func (q *Queue) PassOn(it *Item) bool {
 	c := q.Consumers.only()
-	if c == nil || q.ready > 0 || q.OnHold || q.options.SingleActive || q.LastValues.newest != nil || !q.isPlain() {
+	if c == nil || q.ready > 0 || q.OnHold || q.hasSingleActive() || q.LastValues.newest != nil || !q.isPlain() {
 		return false
 	}
 	if !c.noAck && !c.forgets(it.Has(Shared)) || c.selects() || !c.wants() || !c.takeRoom(it.Size) {
@@ -154,7 +154,7 @@ func (q *Queue) PassOnStored(it *Item) bool {
 	if q.ready > 0 || q.OnHold || q.selection.cursors > 0 || q.LastValues.newest != nil || q.diverts(it) {
 		return false
 	}
-	c := q.Consumers.choose(nil, it.Size, q.options.SingleActive)
+	c := q.Consumers.choose(nil, it.Size, q.hasSingleActive())
 	if c == nil {
 		return false
 	}
@@ -171,7 +171,7 @@ func (q *Queue) PassOnStored(it *Item) bool {
 // not wait. Otherwise it returns nil.
 func (q *Queue) SoleTaker() *Consumer {
 	c, o := q.Consumers.only(), &q.options
-	if c == nil || q.OnHold || o.SingleActive || o.HasTTL || o.keyed() || q.Full(0, 0) || !q.isPlain() {
+	if c == nil || q.OnHold || q.hasSingleActive() || o.HasTTL || o.keyed() || q.Full(0, 0) || !q.isPlain() {
 		return nil
 	}
 	if !c.Active() || c.selects() || c.limit != 0 || c.credit.counted {
@@ -240,10 +240,10 @@ func (q *Queue) arrive(it *Item) {
 func (s *selection) taker(q *Queue, it *Item) *Consumer {
 	switch {
 	case s.cursors == 0:
-		return q.Consumers.choose(nil, it.Size, q.options.SingleActive)
+		return q.Consumers.choose(nil, it.Size, q.hasSingleActive())
 	case q.groups != nil:
 		q.groups.arriving = *it // filters get a pointer to it, for which every item would have to be allocated
-		c := q.Consumers.choose(&q.groups.arriving, it.Size, q.options.SingleActive)
+		c := q.Consumers.choose(&q.groups.arriving, it.Size, q.hasSingleActive())
 		q.groups.arriving = Item{}
 		return c
 	}
@@ -366,7 +366,7 @@ func (q *Queue) serve(now int64) {
 			q.die(q.take(d), Expired)
 			continue
 		}
-		c := q.Consumers.choose(d.front(), d.front().Size, q.options.SingleActive)
+		c := q.Consumers.choose(d.front(), d.front().Size, q.hasSingleActive())
 		if c == nil {
 			return
 		}

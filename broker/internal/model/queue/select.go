@@ -209,7 +209,7 @@ func (c *Consumer) isServed() bool {
 	if !c.wants() {
 		return false
 	}
-	return !c.queue.options.SingleActive || !c.takesItems() || c == c.queue.Consumers.sole()
+	return !c.queue.hasSingleActive() || !c.takesItems() || c == c.queue.Consumers.sole()
 }
 
 // lookFor continues with one consumer, and returns the rest of the budget: zero when there is more to examine.

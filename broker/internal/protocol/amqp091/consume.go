@@ -78,7 +78,7 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	s := &consumer{channel: ch, tag: m.ConsumerTag, noAck: m.NoAck}
 	maximum := ch.conn.Config.Limits.UnackedPerChannel
 	limit := min(cmp.Or(int(ch.view.prefetch.Load()), maximum), maximum)
-	o := hub.ConsumerOptions{Tag: s.tag, Sink: s, NoAck: m.NoAck, Exclusive: m.Exclusive, Limit: limit, Priority: int(priority), Flow: ch.shared, Origin: ch.conn.Origin}
+	o := hub.ConsumerOptions{Tag: s.tag, Sink: s, NoAck: m.NoAck, Exclusive: m.Exclusive, Limit: limit, Priority: int(min(priority, queue.SolePriority-1)), Flow: ch.shared, Origin: ch.conn.Origin}
 	if name == replyTo {
 		err = ch.consumeReplies(s, o)
 	} else {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -22,7 +21,7 @@ import (
 type incoming struct {
 	link
 	node        address.Node
-	to          destination
+	to          addressee
 	count       uint32
 	credit      uint32
 	crediting   bool   // in session.crediting
@@ -41,11 +40,12 @@ type incoming struct {
 // linkCredit is how many deliveries a peer may send ahead on one link.
 const linkCredit = 1000
 
-// destination is where the last message of a link went: the next one goes there too, mostly.
-type destination struct {
+// addressee is where the last message of a link went: the next one goes there too, mostly.
+type addressee struct {
 	to            string // of an anonymous link, or the subject where that is the key
 	known         bool
 	exchange, key string
+	also          [][2]string // the same for the further parts of a composite destination
 	route         *hub.Route
 }
 
@@ -147,11 +147,14 @@ func (l *incoming) resolve(t *frame.Target) (err error) {
 			return err
 		}
 	}
+	if err := c.nodes().PrepareTarget(l.node); err != nil {
+		return err
+	}
 	switch {
 	case l.node.Kind == address.Management:
 		return nil
 	case l.node.Kind == address.Queue:
-		if err := c.Access.Write(auth.OnExchange, ""); err != nil { // before the result reveals whether the queue exists
+		if err := c.Host.Queues.MaySendTo(c.Access, l.node.Queue); err != nil { // before the result reveals whether the queue exists
 			return err
 		}
 		if err := l.joinNode(l.node); err != nil {
@@ -477,6 +480,45 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 		m.QoS = 1
 	}
 	m.Expiry = section.Expiry(h, p)
+	if len(l.to.also) > 0 {
+		routed, err = l.publishToAll(with, token, r)
+	} else {
+		routed, err = l.publishTo(route, with, token, r)
+	}
+	if routed == 0 && s.conn.Host.IsActiveMQ() && l.to.exchange == s.conn.Config.MQTT.Exchange {
+		routed = 1 // a topic of JMS accepts a message that no subscription wants
+	}
+	return routed, err
+}
+
+// publishToAll publishes the message to each part of a composite destination, if it may go to all.
+func (l *incoming) publishToAll(with *hub.Publisher, token uint64, r *terminus.Delivery) (routed int, err error) {
+	c := l.session.conn
+	all := append([][2]string{{l.to.exchange, l.to.key}}, l.to.also...)
+	for _, to := range all {
+		if _, err := with.Route([]byte(to[0]), []byte(to[1])); err != nil {
+			return 0, err
+		}
+	}
+	expiry := c.message.Expiry
+	for _, to := range all {
+		route, err := with.Route([]byte(to[0]), []byte(to[1]))
+		if err != nil {
+			return routed, err
+		}
+		c.message.Exchange, c.message.Key, c.message.Expiry = route.Exchange, route.Key, expiry
+		n, err := l.publishTo(route, with, token, r)
+		if routed += n; err != nil {
+			return routed, err
+		}
+	}
+	return routed, nil
+}
+
+// publishTo publishes the connection's message on one route.
+func (l *incoming) publishTo(route *hub.Route, with *hub.Publisher, token uint64, r *terminus.Delivery) (routed int, err error) {
+	s := l.session
+	m := &s.conn.message
 	if wait := section.Delay(s.conn.scan.Sections.MessageAnnotations.Map()); wait > 0 && !l.waitsInQueue(route) {
 		with.Delay(wait)
 	}
@@ -535,6 +577,10 @@ func (l *incoming) updateDestination() error {
 	}
 	exchange, key := n.Route(string(p.Subject))
 	// The node of a plain address, and the key of one without a key, may be different next time.
-	*d = destination{to: string(by), known: l.node.Kind != address.Anonymous || !n.Ambiguous && (n.Kind == address.Queue || n.HasKey), exchange: exchange, key: key}
+	*d = addressee{to: string(by), known: l.node.Kind != address.Anonymous || !n.Ambiguous && (n.Kind == address.Queue || n.HasKey), exchange: exchange, key: key}
+	for _, part := range n.Also {
+		exchange, key := part.Route("")
+		d.also = append(d.also, [2]string{exchange, key})
+	}
 	return nil
 }

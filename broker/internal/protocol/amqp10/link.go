@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/address"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/destination"
 )
 
 // link has the fields that links of both directions share.
@@ -187,5 +188,5 @@ func (l *link) releaseNode() {
 
 // nodes returns the resolver of the connection's addresses.
 func (c *connection) nodes() address.Resolver {
-	return address.Resolver{Host: c.Host, Access: c.Access, Origin: c.Origin, TopicExchange: c.Config.MQTT.Exchange}
+	return address.Resolver{Space: destination.Space{Host: c.Host, Access: c.Access, Origin: c.Origin, Config: c.Config}}
 }

@@ -289,7 +289,7 @@ func (s *session) shrink() {
 		s.publisher.Close()
 		s.publisher = nil
 		for _, l := range s.incoming.All() {
-			l.to = destination{}
+			l.to = addressee{}
 		}
 	}
 	s.ledger.Shrink()

@@ -103,7 +103,7 @@ func (l *outgoing) resolve(a *frame.Attach) (*frame.Source, error) {
 		source.Address, source.Dynamic, source.DynamicNodeProperties = address.QueueAddress(name), true, properties
 		return source, l.consumeQueue(name, a, source)
 	}
-	n, err := c.nodes().Resolve(wanted.Address, wanted.Capabilities)
+	n, err := c.nodes().ResolveSource(wanted.Address, wanted.Capabilities)
 	if err != nil {
 		return nil, err
 	}

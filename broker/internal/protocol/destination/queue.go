@@ -33,9 +33,6 @@ func (s Space) Ensure(name string, spec object.QueueSpec) error {
 		}
 	}
 	if missing {
-		if OfQueue(name).IsTemporary() || isSubscription(name) {
-			return errcode.Errorf(errcode.NotFound, "there is no queue %q, and only the broker creates queues with such names", name)
-		}
 		if _, err := s.Host.Queues.Declare(context.Background(), s.Access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin}); err != nil {
 			return err
 		}

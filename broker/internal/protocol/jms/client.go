@@ -50,7 +50,6 @@ type Client struct {
 	id           atomic.Pointer[clientID]
 	tasks        endpoint.Tasks
 	backpressure endpoint.Backpressure
-	incomplete   atomic.Int32  // subscriptions that wait for an exclusive consumer to leave
 	reviewed     atomic.Uint64 // the generation at which patterns were last matched; zero without patterns
 	progress     atomic.Uint32 // the endpoint's second of the last acknowledgement
 
@@ -214,7 +213,7 @@ func (c *Client) later(task func()) {
 
 // Tick implements endpoint.Handler.
 func (c *Client) Tick(bool) {
-	if reviewed := c.reviewed.Load(); c.incomplete.Load() > 0 || reviewed != 0 && reviewed != c.generation() {
+	if reviewed := c.reviewed.Load(); reviewed != 0 && reviewed != c.generation() {
 		c.Notify()
 	}
 	if now := c.endpoint.Seconds(); now%unacked.CheckInterval == 0 {

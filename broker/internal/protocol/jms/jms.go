@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
@@ -20,6 +21,7 @@ import (
 type Endpoint struct {
 	*endpoint.Endpoint
 	name, title string
+	encoding    message.Encoding
 
 	opened, refused, errors, timedOut atomic.Uint64
 
@@ -27,10 +29,11 @@ type Endpoint struct {
 	holders map[clientKey]*Client // guarded by mu
 }
 
-// NewEndpoint starts an endpoint, which the caller must shut down. The title is the protocol's name in texts.
-func NewEndpoint(o endpoint.Options, w endpoint.Wire, title string) *Endpoint {
+// NewEndpoint starts an endpoint, which the caller must shut down. The title is the protocol's name in texts, and the encoding is the one in
+// which its messages are stored.
+func NewEndpoint(o endpoint.Options, w endpoint.Wire, title string, encoding message.Encoding) *Endpoint {
 	w.ErrSilent, w.AwaitsMemory = errSilent, true
-	e := &Endpoint{Endpoint: endpoint.New(o, w), name: w.Name, title: title, holders: make(map[clientKey]*Client)}
+	e := &Endpoint{Endpoint: endpoint.New(o, w), name: w.Name, title: title, encoding: encoding, holders: make(map[clientKey]*Client)}
 	e.Start()
 	return e
 }

@@ -14,7 +14,6 @@ import (
 
 // A sender is the side of a client that sends messages.
 type sender struct {
-	encoding  message.Encoding
 	publisher *hub.Publisher // for the messages outside transactions
 	spare     *hub.Publisher // of an ended transaction, with its routes
 	limiter   *hub.RateLimiter
@@ -32,19 +31,18 @@ var scratches = sync.Pool{New: func() any { return new([]byte) }}
 
 const keptScratch = 256 << 10
 
-// BeginSending prepares the client for messages in an encoding, unless it is prepared.
-func (c *Client) BeginSending(e message.Encoding) error {
+// beginSending makes the sender, unless there is one.
+func (c *Client) beginSending() error {
 	if c.sender != nil {
 		return nil
 	}
-	s := &sender{encoding: e}
+	s := new(sender)
 	s.limiter = c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, Blockage: &c.Blockage, MayDrop: func(*message.Message) bool { return s.droppable }})
 	publisher, err := s.newPublisher(c, c.confirm)
 	if err != nil {
 		return err
 	}
 	s.publisher, c.sender = publisher, s
-	c.Publishers.Store(1)
 	return nil
 }
 
@@ -53,7 +51,7 @@ func (s *sender) newPublisher(c *Client, confirmed func(hub.Confirmation)) (*hub
 		return nil, err
 	}
 	return c.Host.NewPublisher(hub.PublisherOptions{
-		Access: c.Access, Origin: c.Origin, Encoding: s.encoding, Peer: c, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: s.limiter,
+		Access: c.Access, Origin: c.Origin, Encoding: c.endpoint.encoding, Peer: c, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: s.limiter,
 		Blockage: &c.Blockage, Account: c.Account(), Drains: c.OwnFlowControl,
 	}), nil
 }
@@ -66,7 +64,8 @@ func (c *Client) closeSender() {
 	}
 }
 
-// Scratch returns a buffer to which the front end appends the parts of a message. They stay valid until the next Flush.
+// Scratch returns a buffer to which the front end appends the parts of a message. They stay valid until the next Flush. It follows
+// Prepare, like Reserve.
 func (c *Client) Scratch() *[]byte {
 	if c.sender.scratch == nil {
 		c.sender.scratch = scratches.Get().(*[]byte)
@@ -113,6 +112,9 @@ func (c *Client) NewTarget(all []destination.Destination) (*Target, error) {
 // Prepare checks that the client may send to all destinations of a target, and creates their queues. It precedes each message, before that
 // is encoded in Scratch: it may call Flush. Arguments, which may be nil, returns the arguments of a new queue.
 func (c *Client) Prepare(t *Target, arguments func() (object.Arguments, error)) error {
+	if err := c.beginSending(); err != nil {
+		return err
+	}
 	s := c.sender
 	if s.routed >= endpoint.MaxRouted || s.reserved > keptScratch || s.scratch != nil && len(*s.scratch) > keptScratch/2 {
 		c.Flush()
@@ -136,6 +138,7 @@ func (c *Client) Prepare(t *Target, arguments func() (object.Arguments, error)) 
 		}
 	}
 	t.prepared = generation
+	c.Publishers.Store(1)
 	return nil
 }
 
@@ -180,7 +183,7 @@ func (c *Client) Send(t *Target, m *message.Message, a router.Attributes, in *Tr
 		if r, err = publisher.Route(t.parts[i].exchange, t.parts[i].key); err != nil {
 			break
 		}
-		m.Exchange, m.Key, m.Encoding, m.Expiry = r.Exchange, r.Key, s.encoding, expiry
+		m.Exchange, m.Key, m.Encoding, m.Expiry = r.Exchange, r.Key, c.endpoint.encoding, expiry
 		var routed int
 		if routed, err = publisher.Publish(r, m, a, token); err == nil {
 			c.receipts.issued = max(c.receipts.issued, token)
@@ -233,8 +236,12 @@ func (s *sender) wait(c *Client) {
 // IsBlocked reports whether the publishers of the virtual host must wait for memory or disk. Any goroutine may call it.
 func (c *Client) IsBlocked() bool { return c.Host.Alarm() != "" }
 
-// AwaitRoom waits until the client may send again or must end. It follows BeginSending.
+// AwaitRoom waits until the client may send again or must end.
 func (c *Client) AwaitRoom() {
+	if err := c.beginSending(); err != nil {
+		c.Stop(err)
+		return
+	}
 	c.submit()
 	c.sender.publisher.AwaitRoom()
 }

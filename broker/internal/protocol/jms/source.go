@@ -2,6 +2,7 @@ package jms
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -85,6 +86,9 @@ func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	}
 	options := hub.ConsumerOptions{
 		Tag: s.Tag, Sink: k, NoAck: s.AutoAck, Exclusive: o.exclusive, Limit: s.limit(0), Priority: s.Priority, Credited: s.Credited, Browse: s.Browse, Origin: c.Origin,
+	}
+	if s.Exclusive && !s.Browse {
+		options.Priority = queue.SolePriority + min(max(s.Priority, 0), math.MaxInt8)
 	}
 	if err = k.selectBy(&options, text, origin); err == nil {
 		k.consumer, err = q.Join(options)

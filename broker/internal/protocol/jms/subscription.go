@@ -38,7 +38,7 @@ type Options struct {
 	Credited  bool
 	Browse    bool // it needs Credited
 	Exclusive bool // other consumers wait until this one leaves
-	Priority  int
+	Priority  int  // from 0 to 127, with Exclusive
 }
 
 // A Receiver is a front end's side of a subscription. Any goroutine may call its Append methods, with locks held.
@@ -56,12 +56,11 @@ type Subscription struct {
 	client *Client
 
 	// Owned by the reader.
-	sources  []*source    // written with client.mu held
-	standby  []*hub.Queue // that have another exclusive consumer, or consumers at all if this one is exclusive
-	seen     uint64       // the application has had the deliveries below this number
-	pins     int          // settlements in open transactions
-	timer    *time.Timer  // of a pull
-	counted  int64        // bytes in the account, without the sources
+	sources  []*source   // written with client.mu held
+	seen     uint64      // the application has had the deliveries below this number
+	pins     int         // settlements in open transactions
+	timer    *time.Timer // of a pull
+	counted  int64       // bytes in the account, without the sources
 	patterns bool
 	started  bool
 	state    state
@@ -169,31 +168,15 @@ func (s *Subscription) joinQueue(d destination.Destination) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.joinOrWait(q)
-}
-
-// joinOrWait joins a shared queue, or tries again each second while it is in exclusive use.
-func (s *Subscription) joinOrWait(q *hub.Queue) error {
-	err := s.join(q, sourceOptions{selector: s.Selector, exclusive: s.Exclusive})
-	if errcode.CodeOf(err) != errcode.Refused {
-		return err
-	}
-	if len(s.standby) == 0 {
-		s.client.incomplete.Add(1)
-	}
-	s.standby = append(s.standby, q)
-	return nil
+	return s.join(q, sourceOptions{selector: s.Selector})
 }
 
 // joinMatching joins the queues that the patterns match, as far as the client may read them and has not joined them.
 func (s *Subscription) joinMatching(all []*hub.Queue) error {
 	c := s.client
-	has := make(map[*hub.Queue]bool, len(s.sources)+len(s.standby))
+	has := make(map[*hub.Queue]bool, len(s.sources))
 	for _, k := range s.sources {
 		has[k.queue] = true
-	}
-	for _, q := range s.standby {
-		has[q] = true
 	}
 	patterns := slices.DeleteFunc(slices.Clone(s.Destinations), func(d destination.Destination) bool { return !c.Space().IsPattern(d) })
 	for _, q := range all {
@@ -201,8 +184,9 @@ func (s *Subscription) joinMatching(all []*hub.Queue) error {
 		if has[q] || !slices.ContainsFunc(patterns, matches) || c.Access.Read(auth.OnQueue, q.Name()) != nil {
 			continue
 		}
-		if err := s.joinOrWait(q); err != nil && errcode.CodeOf(err) != errcode.NotFound {
-			return err
+		err := s.join(q, sourceOptions{selector: s.Selector})
+		if code := errcode.CodeOf(err); err != nil && code != errcode.NotFound && code != errcode.Refused && code != errcode.Precondition {
+			return err // a queue that is gone, or that takes no such consumer, does not end the subscription
 		}
 	}
 	return nil
@@ -264,48 +248,26 @@ func (s *Subscription) Start() {
 	s.endIfEmpty()
 }
 
-// review joins the queues that have become free or have come to match.
+// review joins the queues that have come to match a pattern.
 func (c *Client) review() {
-	var all []*hub.Queue
-	generation := c.generation()
-	changed := c.patterns > 0 && c.reviewed.Swap(generation) != generation
-	if changed {
-		all = c.Space().AppendShared(nil)
-	} else if c.incomplete.Load() == 0 {
+	if c.patterns == 0 {
 		return
 	}
+	if generation := c.generation(); c.reviewed.Swap(generation) == generation {
+		return
+	}
+	all := c.Space().AppendShared(nil)
 	for s := range c.subscriptions {
-		if s.state != open || s.Browse {
+		if s.state != open || s.Browse || !s.patterns {
 			continue
 		}
-		err := s.retryStandby()
-		if err == nil && changed && s.patterns {
-			err = s.joinMatching(all)
-		}
-		switch {
+		switch err := s.joinMatching(all); {
 		case c.IsOutage(err):
 			c.Stop(err)
 		case err != nil:
 			s.fail(err)
 		}
 	}
-}
-
-func (s *Subscription) retryStandby() error {
-	waiting := s.endStandby()
-	for _, q := range waiting {
-		if err := s.joinOrWait(q); err != nil && !(s.patterns && errcode.CodeOf(err) == errcode.NotFound) {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *Subscription) endStandby() (waiting []*hub.Queue) {
-	if waiting, s.standby = s.standby, nil; len(waiting) > 0 {
-		s.client.incomplete.Add(-1)
-	}
-	return waiting
 }
 
 // fail ends a subscription that cannot go on.
@@ -323,7 +285,7 @@ func (s *Subscription) Leave() { s.stop(leaving) }
 
 func (s *Subscription) stop(next state) {
 	s.client.submitSettled()
-	if s.endStandby(); s.state == open {
+	if s.state == open && (next == draining || s.AutoAck || s.pins > 0) { // otherwise later messages would overtake those that return
 		for _, k := range s.sources {
 			k.consumer.Stop()
 		}
@@ -336,7 +298,10 @@ func (s *Subscription) closeIfDone() {
 	if s.state == open || s.pins > 0 || s.state == draining && s.holds() {
 		return
 	}
-	if s.seen > 0 {
+	s.client.mu.Lock()
+	s.closed = true
+	s.client.mu.Unlock()
+	if s.state = leaving; s.seen > 0 {
 		s.Settle(0, s.seen-1, queue.Fail)
 	}
 	s.close(queue.Release, nil)
@@ -361,7 +326,6 @@ func (s *Subscription) close(unsettled queue.Outcome, cause error) {
 	delete(c.subscriptions, s)
 	c.mu.Unlock()
 	c.submitSettled()
-	s.endStandby()
 	s.stopTimer()
 	for _, k := range s.sources {
 		k.close(unsettled)

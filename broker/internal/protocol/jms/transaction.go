@@ -51,10 +51,10 @@ func (t *Transaction) Fail(err error) { t.failed = cmp.Or(t.failed, err) }
 
 // publishing returns the publisher for one more message.
 func (t *Transaction) publishing() (_ *hub.Publisher, err error) {
-	s := t.client.sender
-	if t.failed != nil {
-		return nil, t.failed
+	if err := cmp.Or(t.failed, t.client.beginSending()); err != nil {
+		return nil, err
 	}
+	s := t.client.sender
 	if t.publisher == nil {
 		if t.publisher, s.spare = s.spare, nil; t.publisher == nil {
 			if t.publisher, err = s.newPublisher(t.client, nil); err != nil {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
 )
 
@@ -87,10 +86,6 @@ func (c *connection) resume(w *workspace) {
 
 // drainBacklog waits until publishers may go on, and executes the backlog.
 func (c *connection) drainBacklog() {
-	if err := c.BeginSending(message.AMQP10); err != nil {
-		c.Stop(err)
-		return
-	}
 	c.AwaitRoom()
 	w := workspaces.Get().(*workspace)
 	defer w.release()

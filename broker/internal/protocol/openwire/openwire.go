@@ -12,6 +12,7 @@ import (
 	"net"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
@@ -47,7 +48,7 @@ type Endpoint struct {
 func New(o endpoint.Options) *Endpoint {
 	e := &Endpoint{instance: "ID:turnstone-" + rand.Text()[:12]}
 	w := endpoint.Wire{Name: "openwire", FrameSize: command.Size, Heartbeat: command.AppendKeepAlive(nil), OnTick: e.directory.forget}
-	e.Endpoint = jms.NewEndpoint(o, w, "OpenWire")
+	e.Endpoint = jms.NewEndpoint(o, w, "OpenWire", message.AMQP10)
 	return e
 }
 

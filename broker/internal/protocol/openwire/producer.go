@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/zlib"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -30,9 +31,6 @@ const maxKeptTarget = 512
 
 // prepare returns the prepared destinations of a message or a producer.
 func (c *connection) prepare(d command.Destination) (*jms.Target, error) {
-	if err := c.BeginSending(message.AMQP10); err != nil {
-		return nil, err
-	}
 	t := c.lastTarget.Target
 	if t == nil || c.lastTarget.kind != d.Type || c.lastTarget.name != string(d.Name) {
 		all, err := c.destinations(d)
@@ -205,11 +203,12 @@ func (c *connection) convert(w *workspace) (err error) {
 // inflate replaces compressed content, so that consumers of all protocols can read it. Its memory is reserved as it grows.
 func (c *connection) inflate(m *command.Message) error {
 	const first, lengthBytes = 4 << 10, 4
-	packed, limit := m.Content, int(c.Config.Limits.MessageBytes)
-	if m.Type == command.TypeBytesMessage {
-		packed = packed[min(len(packed), lengthBytes):]
+	packed, limit, length := m.Content, int(c.Config.Limits.MessageBytes), int64(math.MaxInt64)
+	if m.Type == command.TypeBytesMessage && len(packed) >= lengthBytes { // the Java client compresses its whole buffer
+		packed, length = packed[lengthBytes:], int64(binary.BigEndian.Uint32(packed))
 	}
-	r, err := zlib.NewReader(bytes.NewReader(packed))
+	inflated, err := zlib.NewReader(bytes.NewReader(packed))
+	r := io.LimitReader(inflated, length)
 	var content []byte
 	for room := first; err == nil && len(content) <= limit; room = min(4*room, limit+1) {
 		if err := c.Reserve(room); err != nil {

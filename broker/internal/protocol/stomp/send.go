@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/destination"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -33,9 +32,6 @@ func (c *connection) send(w *workspace) (err error) {
 	in, err := c.transactionOf(f)
 	if err != nil {
 		return errors.Unwrap(err) // a message would be lost, so it is not harmless
-	}
-	if err := c.BeginSending(message.AMQP091); err != nil {
-		return err
 	}
 	if err := c.readReplyTo(w); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
 	"github.com/turnstone-mq/turnstone/broker/stomp/frame"
@@ -48,7 +49,8 @@ type Endpoint struct{ *jms.Endpoint }
 
 // New starts an endpoint, which the caller must shut down.
 func New(o endpoint.Options) *Endpoint {
-	return &Endpoint{jms.NewEndpoint(o, endpoint.Wire{Name: "stomp", FrameSize: frame.Size, Heartbeat: []byte(frame.Heartbeat)}, "STOMP")}
+	w := endpoint.Wire{Name: "stomp", FrameSize: frame.Size, Heartbeat: []byte(frame.Heartbeat)}
+	return &Endpoint{jms.NewEndpoint(o, w, "STOMP", message.AMQP091)}
 }
 
 // Serve implements endpoint.FrontEnd.

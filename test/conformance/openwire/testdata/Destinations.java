@@ -52,6 +52,7 @@ class Destinations extends Scenario {
         var other = connect("");
         for (var d : new Destination[] {session.createTemporaryQueue(), session.createTemporaryTopic()}) {
             var temporary = (ActiveMQTempDestination) d;
+            session(other, AUTO).createProducer(temporary);
             await("the advisory of the creation", () -> !other.isDeleted(temporary));
             var c = consumer(temporary);
             fails(JMSException.class, temporary::delete);
@@ -66,6 +67,7 @@ class Destinations extends Scenario {
     public void temporaryEndsWithConnection() throws Exception {
         var owner = connect("");
         var temporary = (ActiveMQDestination) session(owner, AUTO).createTemporaryQueue();
+        session.createProducer(null);
         await("the advisory of the creation", () -> !connection.isDeleted(temporary));
         drop(owner);
         await("the advisory of the deletion", () -> connection.isDeleted(temporary));

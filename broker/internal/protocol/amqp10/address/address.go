@@ -19,6 +19,9 @@ type Node struct {
 	create    bool // create the queue if it does not exist
 	Ambiguous bool // the name is a queue or an exchange, depending on which exists
 
+	// Also has the further parts of a composite destination of ActiveMQ.
+	Also []Node
+
 	Arguments   object.Arguments // of the binding to an exchange
 	topic       string           // the queue is a subscription of Service Bus to this exchange
 	address     string           // the queue is one of this address of Artemis

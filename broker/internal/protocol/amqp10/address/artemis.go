@@ -49,7 +49,7 @@ func (r Resolver) createAddress(name string) (object.ExchangeSpec, error) {
 	if err := r.Host.Exchanges.Declare(ctx, r.Access, hub.ExchangeDeclaration{Name: name, Spec: spec}); err != nil {
 		return spec, err
 	}
-	return spec, r.Host.Exchanges.Bind(ctx, r.Access, hub.Binding{Source: r.TopicExchange, Destination: name, ToExchange: true, Key: name, Origin: r.Origin})
+	return spec, r.Host.Exchanges.Bind(ctx, r.Access, hub.Binding{Source: r.topicExchange(), Destination: name, ToExchange: true, Key: name, Origin: r.Origin})
 }
 
 // createBound creates a durable queue that gets all messages of an exchange.

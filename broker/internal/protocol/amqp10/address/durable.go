@@ -3,6 +3,7 @@ package address
 import (
 	"context"
 	"net/url"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -25,7 +26,10 @@ func (s Subscriber) EnsureDurable(n Node, source *frame.Source, onReplace func()
 		return "", err
 	}
 	for _, b := range s.Host.Exchanges.BindingsOf(queue) {
-		if _, differ := b.Arguments.Differ(n.Arguments); b.Source != n.Exchange || b.Key != n.Key || differ {
+		if !slices.ContainsFunc(n.parts(), func(part Node) bool {
+			_, differ := b.Arguments.Differ(part.Arguments)
+			return b.Source == part.Exchange && b.Key == part.Key && !differ
+		}) {
 			b.Origin = s.Origin
 			if err := s.Host.Exchanges.Unbind(context.Background(), s.Access, b); err != nil {
 				return "", err
@@ -51,7 +55,7 @@ func (s Subscriber) FindDurable() (queue string, source *frame.Source, err error
 		return "", nil, err
 	}
 	b := bindings[0]
-	if b.Source == s.TopicExchange {
+	if b.Source == s.topicExchange() {
 		return queue, durableSource(b.Key, TopicCapability), nil
 	}
 	return queue, durableSource("/exchanges/" + url.PathEscape(b.Source) + "/" + url.PathEscape(b.Key)), nil

@@ -4,24 +4,21 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
-	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/destination"
 )
 
 // A Resolver finds and creates nodes for one connection, with the permissions of its user.
-type Resolver struct {
-	Host          *hub.VirtualHost
-	Access        *auth.Access
-	Origin        uint64 // the connection
-	TopicExchange string // of addresses with the capability topic
-}
+type Resolver struct{ destination.Space }
+
+// topicExchange returns the exchange of addresses with the capability topic.
+func (r Resolver) topicExchange() string { return r.Config.MQTT.Exchange }
 
 // Resolve returns the node that an address names. Its queue may not exist yet: see EnsureQueue.
 func (r Resolver) Resolve(address string, capabilities []string) (Node, error) {
-	n, err := parseAddress(address, capabilities, r.TopicExchange)
+	n, err := r.parse(address, capabilities)
 	if err != nil {
 		return n, err
 	}
@@ -55,6 +52,7 @@ func (r Resolver) hasQueue(name string) bool {
 func (r Resolver) EnsureQueue(n Node) error {
 	_, err := r.Host.Queues.Get(n.Queue, r.Origin)
 	switch {
+	case err == nil && n.create:
 	case err == nil, errcode.CodeOf(err) == errcode.Locked: // whether it may be used is decided later
 		return nil
 	case n.deadLetters:
@@ -66,8 +64,7 @@ func (r Resolver) EnsureQueue(n Node) error {
 	case !n.create:
 		return err
 	}
-	_, err = r.Host.Queues.Declare(context.Background(), r.Access, hub.QueueDeclaration{Name: n.Queue, Spec: object.QueueSpec{Durable: true}, Origin: r.Origin})
-	return err
+	return r.Space.EnsureQueue(n.Queue, nil)
 }
 
 // CreateExclusive creates a queue of the connection's own with a name of the broker's choice.
@@ -85,7 +82,7 @@ func (r Resolver) Addressee(m *frame.Message) (n Node, err error) {
 	if to == "" {
 		return n, fault.Link(frame.InvalidField, "message to a link without an address has no to")
 	}
-	if n, err = parseAddress(to, kindOfDestination(m.Sections.MessageAnnotations.Map()), r.TopicExchange); err != nil {
+	if n, err = r.parse(to, kindOfDestination(m.Sections.MessageAnnotations.Map())); err != nil {
 		return n, err
 	}
 	plain := n.Ambiguous
@@ -93,14 +90,16 @@ func (r Resolver) Addressee(m *frame.Message) (n Node, err error) {
 		return n, fault.Link(frame.NotAllowed, "requests go to a link that is attached to %s", ManagementAddress)
 	}
 	if n.Kind == Queue {
-		if err := r.Access.Write(auth.OnExchange, ""); err != nil {
+		if err := r.Host.Queues.MaySendTo(r.Access, n.Queue); err != nil {
 			return n, err
 		}
-		if !r.hasQueue(n.Queue) {
+		if !r.hasQueue(n.Queue) && !(n.create && r.Host.IsActiveMQ()) {
 			return n, fault.Link(frame.NotFound, "no queue '%s' in vhost '%s'", n.Queue, r.Host.Name())
 		}
 	}
-	n.Ambiguous = plain
+	if n.Ambiguous = plain; r.Host.IsActiveMQ() {
+		return n, r.PrepareTarget(n)
+	}
 	return n, nil
 }
 

@@ -19,7 +19,13 @@ type Subscriber struct {
 
 // Bind binds a queue to the exchange of a node.
 func (s Subscriber) Bind(queue string, n Node) error {
-	return s.Host.Exchanges.Bind(context.Background(), s.Access, hub.Binding{Source: n.Exchange, Destination: queue, Key: n.Key, Arguments: n.Arguments, Origin: s.Origin})
+	for _, part := range n.parts() {
+		b := hub.Binding{Source: part.Exchange, Destination: queue, Key: part.Key, Arguments: part.Arguments, Origin: s.Origin}
+		if err := s.Host.Exchanges.Bind(context.Background(), s.Access, b); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // mayRead reports whether the user of the connection may read all that a queue is bound to. It fails if a login source gives no answer.
