@@ -19,8 +19,8 @@ type Service struct {
 	// Ports that the Service BROKER-external exposes. Unset, a load balancer has those with TLS and those in nodePorts, and NodePort
 	// has all. Inside the cluster all ports are reached.
 	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:MaxItems=7
-	// +kubebuilder:validation:items:Enum=mqtt;mqtts;amqp;amqps;https;ws;wss
+	// +kubebuilder:validation:MaxItems=13
+	// +kubebuilder:validation:items:Enum=mqtt;mqtts;amqp;amqps;https;ws;wss;stomp;stomps;stompws;stompwss;openwire;openwires
 	// +listType=set
 	// +optional
 	Ports []string `json:"ports,omitempty"`
@@ -114,6 +114,30 @@ type NodePorts struct {
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	WSS int32 `json:"wss,omitempty"`
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	STOMP int32 `json:"stomp,omitempty"`
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	STOMPS int32 `json:"stomps,omitempty"`
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	STOMPWS int32 `json:"stompws,omitempty"`
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	STOMPWSS int32 `json:"stompwss,omitempty"`
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	OpenWire int32 `json:"openwire,omitempty"`
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	OpenWires int32 `json:"openwires,omitempty"`
 }
 
 // WebSocket configures MQTT over WebSocket.
@@ -189,9 +213,9 @@ type Gateway struct {
 }
 
 // ListenerRoute passes traffic from Gateways through to a listener.
-// +kubebuilder:validation:XValidation:rule="!has(self.hostnames) || self.listener in ['mqtts', 'amqps', 'iots']",message="hostnames require TLS: only mqtts, amqps and iots have them"
+// +kubebuilder:validation:XValidation:rule="!has(self.hostnames) || self.listener in ['mqtts', 'amqps', 'stomps', 'openwires', 'iots']",message="hostnames require TLS: only mqtts, amqps, stomps, openwires and iots have them"
 type ListenerRoute struct {
-	// +kubebuilder:validation:Enum=mqtt;mqtts;amqp;amqps;iots
+	// +kubebuilder:validation:Enum=mqtt;mqtts;amqp;amqps;stomp;stomps;openwire;openwires;iots
 	Listener string `json:"listener"`
 	// ParentRefs are the Gateways to attach to.
 	// +kubebuilder:validation:MinItems=1

@@ -143,6 +143,21 @@ type Endpoints struct {
 	WS string `json:"ws,omitempty"`
 	// +optional
 	WSS string `json:"wss,omitempty"`
+	// STOMP and STOMPS are set when the broker has these listeners.
+	// +optional
+	STOMP string `json:"stomp,omitempty"`
+	// +optional
+	STOMPS string `json:"stomps,omitempty"`
+	// STOMPWS and STOMPWSS, for STOMP over WebSocket, begin with ws:// and wss://.
+	// +optional
+	STOMPWS string `json:"stompws,omitempty"`
+	// +optional
+	STOMPWSS string `json:"stompwss,omitempty"`
+	// OpenWire and OpenWires begin with tcp:// and ssl://, as ActiveMQ's clients expect.
+	// +optional
+	OpenWire string `json:"openwire,omitempty"`
+	// +optional
+	OpenWires string `json:"openwires,omitempty"`
 	// ServiceBus is set once all pods follow spec.serviceBus.
 	// +optional
 	ServiceBus string `json:"serviceBus,omitempty"`

@@ -22,7 +22,7 @@ type TLS struct {
 	// +optional
 	DNSNames []string `json:"dnsNames,omitempty"`
 	// Listeners that show another certificate. Adding and removing one restarts the pod.
-	// +kubebuilder:validation:MaxItems=5
+	// +kubebuilder:validation:MaxItems=8
 	// +listType=map
 	// +listMapKey=listener
 	// +optional
@@ -50,7 +50,7 @@ type Authority struct {
 // ListenerCertificate is the certificate of one listener.
 type ListenerCertificate struct {
 	// Listener; https is that of the admin API, iots that of fleets.
-	// +kubebuilder:validation:Enum=mqtts;amqps;wss;https;iots
+	// +kubebuilder:validation:Enum=mqtts;amqps;wss;https;iots;stomps;stompwss;openwires
 	Listener string `json:"listener"`
 	// SecretRef names its Secret, as spec.tls.secretRef does; unset, the broker's own authority issues the certificate.
 	// +optional

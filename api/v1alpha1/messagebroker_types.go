@@ -64,14 +64,24 @@ type MessageBrokerSpec struct {
 	NetworkPolicy *NetworkPolicy `json:"networkPolicy,omitempty"`
 	// Listeners beside that of the admin API; unset, all. Changing them restarts the pod.
 	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:MaxItems=6
-	// +kubebuilder:validation:items:Enum=mqtt;mqtts;amqp;amqps;ws;wss
+	// +kubebuilder:validation:MaxItems=12
+	// +kubebuilder:validation:items:Enum=mqtt;mqtts;amqp;amqps;ws;wss;stomp;stomps;stompws;stompwss;openwire;openwires
 	// +listType=set
 	// +optional
 	Listeners []string `json:"listeners,omitempty"`
 	// WebSocket serves MQTT over WebSocket, on ports 8083 and, with TLS, 8084. Setting and removing it restarts the pod.
 	// +optional
 	WebSocket *WebSocket `json:"webSocket,omitempty"`
+	// STOMP serves STOMP, on ports 61613 and, with TLS, 61614. Changing it restarts the pods.
+	// +optional
+	STOMP *STOMP `json:"stomp,omitempty"`
+	// OpenWire, set to {}, serves ActiveMQ's clients, on ports 61616 and, with TLS, 61617. Setting and removing it restarts the pods.
+	// +optional
+	OpenWire *OpenWire `json:"openWire,omitempty"`
+	// ActiveMQ gives virtual hosts the destinations of ActiveMQ. It implies openWire and, unless stomp is set, stomp with webSocket.
+	// Changing it restarts the pods.
+	// +optional
+	ActiveMQ *ActiveMQ `json:"activeMQ,omitempty"`
 	// ServiceBus lets amqp and amqps serve Azure Service Bus too, and adds port 443. Setting and removing it
 	// restarts the pods.
 	// +optional
@@ -160,8 +170,8 @@ type MessageBrokerSpec struct {
 	// +listMapKey=name
 	// +optional
 	LoginSources []LoginSource `json:"loginSources,omitempty"`
-	// Routes lead from Gateways to listeners of MQTT, AMQP and devices.
-	// +kubebuilder:validation:MaxItems=5
+	// Routes lead from Gateways to listeners of MQTT, AMQP, STOMP, OpenWire and devices.
+	// +kubebuilder:validation:MaxItems=9
 	// +listType=map
 	// +listMapKey=listener
 	// +optional

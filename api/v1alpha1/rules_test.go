@@ -45,6 +45,11 @@ var _ = DescribeTable("an object that breaks a rule is refused with the rule's s
 	Entry(nil, "MessageBroker", "wspath", "{webSocket: {path: mqtt}}", "should match"),
 	Entry(nil, "MessageBroker", "wshost", "{webSocket: {ingress: {className: a}}}", "spec.webSocket.ingress.host: Required value"),
 	Entry(nil, "MessageBroker", "wsgateway", "{webSocket: {gateway: {parentRefs: []}}}", "should have at least 1 items"),
+	Entry(nil, "MessageBroker", "activemq-vhost", "{activeMQ: {vhosts: ['']}}", "should be at least 1 chars long"),
+	Entry(nil, "MessageBroker", "activemq-name", "{activeMQ: {virtualTopics: [{name: 'a.>.b', prefix: c.}]}}", "virtualTopics[0].name in body should match"),
+	Entry(nil, "MessageBroker", "activemq-prefix", "{activeMQ: {virtualTopics: [{name: a, prefix: 'Consumer.*'}]}}", "virtualTopics[0].prefix in body should match"),
+	Entry(nil, "MessageBroker", "activemq-route", "{routes: [{listener: openwire, parentRefs: [{name: g}], hostnames: [a]}]}", "hostnames require TLS"),
+	Entry(nil, "MessageBroker", "activemq-tls", "{tls: {listeners: [{listener: stomp}]}}", `Unsupported value: "stomp"`),
 	Entry(nil, "MessageBroker", "sources", "{tls: {secretRef: {name: a}, issuerRef: {name: b}}}", "secretRef and issuerRef exclude each other: a certificate has one source"),
 	Entry(nil, "MessageBroker", "names", "{tls: {secretRef: {name: a}, dnsNames: [b]}}", "dnsNames are for certificates that are issued"),
 	Entry(nil, "MessageBroker", "dnsname", "{tls: {dnsNames: ['a b']}}", "should match"),
@@ -192,6 +197,20 @@ var _ = DescribeTable("the replicas of a broker, in its spec and by /scale",
 	Entry(nil, "standalone: true", []int{0, 1}, "several replicas need volumes and a peer listener"),
 	Entry(nil, "storage: {ephemeral: true}", []int{0, 1}, "several replicas need volumes and a peer listener"),
 )
+
+var _ = Describe("a broker with activeMQ", func() {
+	It("can name all its listeners", func(ctx SpecContext) {
+		const all = "mqtt, mqtts, amqp, amqps, ws, wss, stomp, stomps, stompws, stompwss, openwire, openwires"
+		b := object("MessageBroker", "activemq", `{webSocket: {}, stomp: {webSocket: true}, openWire: {},
+			activeMQ: {vhosts: [/, shop], virtualTopics: [{name: "VirtualTopic.>", prefix: "Consumer.*."}, {name: ">", prefix: "All."}]},
+			listeners: [`+all+`], service: {type: NodePort, ports: [https, `+all+`], nodePorts: {stomp: 31613, openwires: 31617}},
+			tls: {listeners: [{listener: stomps}, {listener: stompwss}, {listener: openwires}]},
+			routes: [{listener: stomp, parentRefs: [{name: g}]}, {listener: openwires, parentRefs: [{name: g}], hostnames: [a]}]}`)
+		Expect(create(ctx, b)).To(Succeed())
+		DeferCleanup(func(ctx SpecContext) { Expect(api.Delete(ctx, b)).To(Succeed()) })
+		Expect(b.Object["spec"]).To(HaveKeyWithValue("openWire", BeEmpty()))
+	})
+})
 
 var _ = Describe("durations", func() {
 	It("are the same however they are written", func(ctx SpecContext) {

@@ -167,7 +167,7 @@ func (s *scope) dropRoutes(ctx context.Context, wanted []way) error {
 		resource.Foreign(s.broker, resource.HTTPRouteKind, resource.RouteName(s.broker.Name)),
 	}
 	for _, kind := range []schema.GroupVersionKind{s.offered(resource.TCPRouteKind), s.offered(resource.TLSRouteKind)} {
-		for _, listener := range []string{"mqtt", "mqtts", "amqp", "amqps", "iots"} {
+		for _, listener := range resource.RoutableListeners() {
 			possible = append(possible, resource.Foreign(s.broker, kind, resource.ListenerRouteName(s.broker.Name, listener)))
 		}
 	}

@@ -30,7 +30,7 @@ const ConfigFile = "turnstone.yaml"
 
 // Config returns the broker's configuration with the result of LoginSources. It fails if the broker would refuse it.
 func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Config, error) {
-	if err := cmp.Or(checkFleets(b), checkListeners(b)); err != nil {
+	if err := cmp.Or(checkFleets(b), checkListeners(b), checkProtocols(b)); err != nil {
 		return config.Config{}, err
 	}
 	c := config.Default()
@@ -61,7 +61,7 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 	if err := configureServiceBus(&c, b); err != nil {
 		return config.Config{}, err
 	}
-	c.Fleets = fleetsOf(b)
+	c.Fleets, c.ActiveMQ = fleetsOf(b), activeMQOf(b)
 	if StoresKeys(b) {
 		c.Auth.EncryptionKeyFile = encryptionDir + "/" + KeyEncryption
 	}
@@ -87,7 +87,7 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 // decided are the keys that other parts of the spec determine, or on which the operator relies.
 var decided = []string{
 	"dataDir", "listeners", "webSocket.", "auth.bootstrapUsers", "tls.certFile", "tls.keyFile", "tls.certificates", "tls.clientCAFile", "tls.crlFile", "tls.requireClientCert",
-	"tls.adminWithoutCert", "cluster.", "auth.sources", "fleets",
+	"tls.adminWithoutCert", "cluster.", "auth.sources", "fleets", "activemq.",
 }
 
 // DecidesKey reports whether other parts of the spec determine a key of the broker's configuration, so that

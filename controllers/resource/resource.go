@@ -4,12 +4,9 @@ package resource
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,94 +26,6 @@ const (
 	ManagedBy = "turnstone-operator"
 	appName   = "turnstone"
 )
-
-// Ports of a broker.
-const (
-	PortMQTT  = 1883
-	PortMQTTS = 8883
-	PortAMQP  = 5672
-	PortAMQPS = 5671
-	PortAdmin = 15671
-	PortWS    = 8083
-	PortWSS   = 8084
-)
-
-// port is a listener, with the port of the Services and of the container for it.
-type port struct {
-	name   string // the scheme of the listener
-	number int32
-	node   func(*v1alpha1.NodePorts) int32
-}
-
-var ports = []port{
-	{"mqtt", PortMQTT, func(n *v1alpha1.NodePorts) int32 { return n.MQTT }},
-	{"mqtts", PortMQTTS, func(n *v1alpha1.NodePorts) int32 { return n.MQTTS }},
-	{"amqp", PortAMQP, func(n *v1alpha1.NodePorts) int32 { return n.AMQP }},
-	{"amqps", PortAMQPS, func(n *v1alpha1.NodePorts) int32 { return n.AMQPS }},
-	{"https", PortAdmin, func(n *v1alpha1.NodePorts) int32 { return n.Admin }},
-}
-
-var webSocketPorts = []port{
-	{"ws", PortWS, func(n *v1alpha1.NodePorts) int32 { return n.WS }},
-	{"wss", PortWSS, func(n *v1alpha1.NodePorts) int32 { return n.WSS }},
-}
-
-// portsOf returns the ports of a broker. That of the admin API, which probes and the operator need, is always among them.
-func portsOf(b *v1alpha1.MessageBroker) []port {
-	has := ports
-	if b.Spec.WebSocket != nil {
-		has = slices.Concat(ports, webSocketPorts)
-	}
-	if len(b.Spec.Listeners) == 0 {
-		return has
-	}
-	return slices.DeleteFunc(slices.Clone(has), func(p port) bool {
-		return p.number != PortAdmin && !slices.Contains(b.Spec.Listeners, p.name)
-	})
-}
-
-// hasPort reports whether a broker has a port.
-func hasPort(b *v1alpha1.MessageBroker, number int32) bool {
-	return slices.ContainsFunc(portsOf(b), func(p port) bool { return p.number == number })
-}
-
-// checkListeners returns an error if other parts of the spec need a listener that spec.listeners leaves out, or the reverse.
-func checkListeners(b *v1alpha1.MessageBroker) error {
-	if len(b.Spec.Listeners) == 0 {
-		return nil
-	}
-	has := listenersOf(b)
-	missing := func(name string) bool { return !slices.ContainsFunc(has, func(p port) bool { return p.name == name }) }
-	for _, name := range b.Spec.Listeners {
-		if missing(name) {
-			return fmt.Errorf("listeners: %s needs spec.webSocket", name)
-		}
-	}
-	if t := b.Spec.TLS; t != nil {
-		for _, l := range t.Listeners {
-			if missing(l.Listener) {
-				return fmt.Errorf("tls.listeners: %s is not among spec.listeners", l.Listener)
-			}
-		}
-	}
-	for _, name := range b.Spec.Service.Ports {
-		if missing(name) {
-			return fmt.Errorf("service.ports: %s is not among spec.listeners", name)
-		}
-	}
-	if w := b.Spec.WebSocket; w != nil && (w.Ingress != nil || w.Gateway != nil) && missing("ws") {
-		return errors.New("listeners: ws is missing, to which webSocket.ingress and webSocket.gateway lead")
-	}
-	for _, r := range b.Spec.Routes {
-		if missing(r.Listener) {
-			return fmt.Errorf("routes: %s is not among spec.listeners", r.Listener)
-		}
-	}
-	if b.Spec.Service.Type == corev1.ServiceTypeLoadBalancer && len(Exposed(b, false)) == 0 {
-		return errors.New("service.ports: name those of the load balancer: by default it has the listeners with TLS, and there are none")
-	}
-	return nil
-}
 
 // The names of a broker's objects; the Service, the StatefulSet, the ConfigMap and the rest have its own.
 func AdminSecret(broker string) string       { return broker + "-admin" }
@@ -156,13 +65,12 @@ func Endpoints(b *v1alpha1.MessageBroker) *v1alpha1.Endpoints {
 	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})
 	urls := map[string]string{}
 	for _, p := range portsOf(b) {
-		urls[p.name] = fmt.Sprintf("%s://%s:%d", p.name, host, p.number)
-		if p.number == PortWS || p.number == PortWSS {
-			urls[p.name] += b.Spec.WebSocket.Path
-		}
+		urls[p.name] = p.url(b, host)
 	}
 	return &v1alpha1.Endpoints{
 		MQTT: urls["mqtt"], MQTTS: urls["mqtts"], AMQP: urls["amqp"], AMQPS: urls["amqps"], Admin: urls["https"], WS: urls["ws"], WSS: urls["wss"],
+		STOMP: urls["stomp"], STOMPS: urls["stomps"], STOMPWS: urls["stompws"], STOMPWSS: urls["stompwss"],
+		OpenWire: urls["openwire"], OpenWires: urls["openwires"],
 	}
 }
 
@@ -178,7 +86,7 @@ func Exposed(b *v1alpha1.MessageBroker, everyPort bool) (names []string) {
 		return nil
 	}
 	for _, p := range portsOf(b) {
-		if p.number == PortMQTTS || p.number == PortAMQPS || p.number == PortWSS || c.NodePorts != nil && p.node(c.NodePorts) != 0 {
+		if p.is(withTLS) && p.number != PortAdmin || c.NodePorts != nil && p.node(c.NodePorts) != 0 {
 			names = append(names, p.name)
 		}
 	}
@@ -192,14 +100,9 @@ func External(b *v1alpha1.MessageBroker, names []string, addresses []corev1.Load
 	for _, a := range addresses {
 		host := cmp.Or(a.Hostname, a.IP)
 		for _, p := range portsOf(b) {
-			if len(names) > 0 && !slices.Contains(names, p.name) {
-				continue
+			if len(names) == 0 || slices.Contains(names, p.name) {
+				urls = append(urls, p.url(b, host))
 			}
-			url := p.name + "://" + net.JoinHostPort(host, strconv.Itoa(int(p.number)))
-			if w != nil && (p.number == PortWS || p.number == PortWSS) {
-				url += w.Path
-			}
-			urls = append(urls, url)
 		}
 	}
 	if m := b.Spec.Management; m != nil && m.Ingress != nil {
@@ -278,18 +181,6 @@ func HeadlessService(b *v1alpha1.MessageBroker) *corev1.Service {
 		})
 	}
 	return s
-}
-
-// appProtocol returns what proxies may assume about a port. The broker's protocols are opaque, also with TLS: a mesh must neither
-// guess them nor route them by the server name. Meshes pass https through, and Ingress controllers need it to use TLS.
-func appProtocol(number int32) string {
-	switch number {
-	case PortAdmin, PortWSS:
-		return "https"
-	case PortWS:
-		return "kubernetes.io/ws"
-	}
-	return "tcp"
 }
 
 func service(b *v1alpha1.MessageBroker, name string) *corev1.Service {

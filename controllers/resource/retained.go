@@ -25,11 +25,22 @@ func KeepFromPruning(o metav1.Object) {
 	o.SetAnnotations(annotations)
 }
 
-// secretKeys are all keys that the operator writes into the Secrets of a broker. Other keys belong to other clients.
-var secretKeys = []string{
-	"type", "provider", "host", keyHosts, "port", "ports", KeyUsername, KeyPassword, "mqtt_url", "mqtts_url", "amqp_url", "amqps_url",
-	KeyCA, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, KeyFormer, KeyClientCA, KeyClientCRL, keyRotation, keyNextCert, keyNextKey,
-	"mqtts.crt", "mqtts.key", "amqps.crt", "amqps.key", "wss.crt", "wss.key", "https.crt", "https.key",
+// secretKeys returns all keys that the operator writes into the Secrets of a broker. Other keys belong to other clients.
+func secretKeys() []string {
+	keys := []string{
+		"type", "provider", "host", keyHosts, "port", "ports", KeyUsername, KeyPassword,
+		KeyCA, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, KeyFormer, KeyClientCA, KeyClientCRL, keyRotation, keyNextCert, keyNextKey,
+	}
+	for _, p := range ports {
+		if !p.is(overHTTP) {
+			keys = append(keys, p.urlKey())
+		}
+	}
+	for _, listener := range tlsListeners {
+		cert, key := listenerKeys(listener)
+		keys = append(keys, cert, key)
+	}
+	return keys
 }
 
 // RenewSecret changes a Secret of a broker to the wanted one, and keeps additions of other clients.
@@ -37,7 +48,7 @@ func RenewSecret(s, wanted *corev1.Secret) {
 	if s.Data == nil {
 		s.Data = map[string][]byte{}
 	}
-	for _, key := range secretKeys {
+	for _, key := range secretKeys() {
 		delete(s.Data, key)
 	}
 	maps.Copy(s.Data, wanted.Data)

@@ -80,7 +80,7 @@ func ListenerRouteKind(r v1alpha1.ListenerRoute) schema.GroupVersionKind {
 	return TCPRouteKind
 }
 
-// ListenerRoute routes from Gateways to a listener of MQTT, AMQP or devices. The kind is ListenerRouteKind, in the version
+// ListenerRoute routes from Gateways to one of RoutableListeners. The kind is ListenerRouteKind, in the version
 // that the cluster has.
 func ListenerRoute(b *v1alpha1.MessageBroker, r v1alpha1.ListenerRoute, kind schema.GroupVersionKind) *unstructured.Unstructured {
 	u := Foreign(b, kind, ListenerRouteName(b.Name, r.Listener))

@@ -48,17 +48,17 @@ func CredentialSecret(b *v1alpha1.MessageBroker, name, username, password string
 		"host": []byte(host), KeyUsername: []byte(username), KeyPassword: []byte(password), KeyCA: ca,
 	}
 	var listeners []string
-	for _, p := range ports { // those of WebSocket are for browsers, which have no Secrets
-		if !hasPort(b, p.number) {
+	for _, p := range portsOf(b) {
+		if p.is(overHTTP) && p.number != PortAdmin { // those of WebSocket are for browsers, which have no Secrets
 			continue
 		}
 		listeners = append(listeners, fmt.Sprintf("%s=%d", p.name, p.number))
-		if path, ok := clientPaths[p.number]; ok {
-			s.Data[p.name+"_url"] = fmt.Appendf(nil, "%s://%s@%s:%d%s", p.name, login, host, p.number, path)
+		if !p.is(overHTTP) {
+			s.Data[p.urlKey()] = []byte(p.clientURL(b, host, login))
 		}
 	}
 	s.Data["ports"] = []byte(strings.Join(listeners, ","))
-	for _, number := range []int32{PortAMQP, PortAMQPS, PortMQTTS, PortMQTT, PortAdmin} {
+	for _, number := range []int32{PortAMQP, PortAMQPS, PortMQTTS, PortMQTT, PortOpenWire, PortOpenWires, PortSTOMP, PortSTOMPS, PortAdmin} {
 		if hasPort(b, number) {
 			s.Data["port"] = []byte(strconv.Itoa(int(number)))
 			break
@@ -80,9 +80,6 @@ func podHosts(b *v1alpha1.MessageBroker) (hosts []string) {
 	}
 	return hosts
 }
-
-// clientPaths are the paths of the URLs by which clients connect: the virtual host "/" for AMQP.
-var clientPaths = map[int32]string{PortMQTT: "", PortMQTTS: "", PortAMQP: "/%2F", PortAMQPS: "/%2F"}
 
 // AnnotationPassword records in the default user's Secret the password that was last sent to the broker, as a
 // PasswordMark, or NewPassword.
@@ -180,7 +177,7 @@ func (s Shown) Admin() certificate.Pair {
 const AdminListener = "https"
 
 // tlsListeners are those that can have certificates of their own.
-var tlsListeners = []string{"mqtts", "amqps", "wss", AdminListener, devicePort.name}
+var tlsListeners = listenerNames(func(p port) bool { return p.is(withTLS) })
 
 // listenerKeys returns the keys of a listener's certificate.
 func listenerKeys(listener string) (cert, key string) { return listener + ".crt", listener + ".key" }

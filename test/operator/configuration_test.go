@@ -598,7 +598,7 @@ var _ = Describe("The listeners of a MessageBroker", func() {
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(tcp), tcp))).To(BeTrue())
 		reread(ctx, tls)
 		o.Spec.Routes[0].Listener = "mqtt"
-		Expect(api.Update(ctx, o)).To(MatchError(ContainSubstring("only mqtts, amqps and iots have them")))
+		Expect(api.Update(ctx, o)).To(MatchError(ContainSubstring("only mqtts, amqps, stomps, openwires and iots have them")))
 	}, NodeTimeout(time.Minute))
 })
 

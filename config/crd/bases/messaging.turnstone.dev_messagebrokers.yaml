@@ -81,6 +81,44 @@ spec:
             default: {}
             description: MessageBrokerSpec is the wanted state of a broker.
             properties:
+              activeMQ:
+                description: ActiveMQ gives virtual hosts the destinations of ActiveMQ. It implies openWire and, unless stomp is set, stomp with webSocket. Changing it restarts the pods.
+                properties:
+                  vhosts:
+                    description: VHosts have ActiveMQ's virtual topics, wildcards, composite destinations, message groups, dead-letter queue and delays; unset, /.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  virtualTopics:
+                    description: VirtualTopics say which queues get the messages of topics; unset, the name VirtualTopic.> with the prefix Consumer.*.
+                    items:
+                      description: VirtualTopic gives the messages of a topic to each queue whose name is a prefix and the topic's name.
+                      properties:
+                        name:
+                          description: Name matches the topics, with the wildcard * and a final >.
+                          maxLength: 255
+                          minLength: 1
+                          pattern: ^[^>]*>?$
+                          type: string
+                        prefix:
+                          description: Prefix matches the first words of the queues' names, with the wildcard *. It ends with a dot.
+                          maxLength: 255
+                          pattern: ^[^>]+\.$
+                          type: string
+                      required:
+                      - name
+                      - prefix
+                      type: object
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               adminService:
                 description: AdminService adds the Service BROKER-admin for the admin API alone.
                 properties:
@@ -1378,8 +1416,14 @@ spec:
                   - amqps
                   - ws
                   - wss
+                  - stomp
+                  - stomps
+                  - stompws
+                  - stompwss
+                  - openwire
+                  - openwires
                   type: string
-                maxItems: 6
+                maxItems: 12
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
@@ -2064,6 +2108,9 @@ spec:
                   type: string
                 description: NodeSelector as in a pod.
                 type: object
+              openWire:
+                description: OpenWire, set to {}, serves ActiveMQ's clients, on ports 61616 and, with TLS, 61617. Setting and removing it restarts the pods.
+                type: object
               podDisruptionBudget:
                 description: PodDisruptionBudget configures the budget that lets one pod be evicted at a time.
                 properties:
@@ -2243,7 +2290,7 @@ spec:
                 - s3
                 type: object
               routes:
-                description: Routes lead from Gateways to listeners of MQTT, AMQP and devices.
+                description: Routes lead from Gateways to listeners of MQTT, AMQP, STOMP, OpenWire and devices.
                 items:
                   description: ListenerRoute passes traffic from Gateways through to a listener.
                   properties:
@@ -2263,6 +2310,10 @@ spec:
                       - mqtts
                       - amqp
                       - amqps
+                      - stomp
+                      - stomps
+                      - openwire
+                      - openwires
                       - iots
                       type: string
                     parentRefs:
@@ -2291,9 +2342,9 @@ spec:
                   - parentRefs
                   type: object
                   x-kubernetes-validations:
-                  - message: 'hostnames require TLS: only mqtts, amqps and iots have them'
-                    rule: '!has(self.hostnames) || self.listener in [''mqtts'', ''amqps'', ''iots'']'
-                maxItems: 5
+                  - message: 'hostnames require TLS: only mqtts, amqps, stomps, openwires and iots have them'
+                    rule: '!has(self.hostnames) || self.listener in [''mqtts'', ''amqps'', ''stomps'', ''openwires'', ''iots'']'
+                maxItems: 9
                 type: array
                 x-kubernetes-list-map-keys:
                 - listener
@@ -2375,6 +2426,36 @@ spec:
                         maximum: 65535
                         minimum: 1
                         type: integer
+                      openwire:
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      openwires:
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      stomp:
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      stomps:
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      stompws:
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      stompwss:
+                        format: int32
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
                       ws:
                         format: int32
                         maximum: 65535
@@ -2397,8 +2478,14 @@ spec:
                       - https
                       - ws
                       - wss
+                      - stomp
+                      - stomps
+                      - stompws
+                      - stompwss
+                      - openwire
+                      - openwires
                       type: string
-                    maxItems: 7
+                    maxItems: 13
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
@@ -2448,6 +2535,13 @@ spec:
               standalone:
                 description: Standalone runs one pod without a peer listener, which keeps transient messages off the disk. Changing it restarts the pod. Unset, it is false for new brokers and unchanged for others.
                 type: boolean
+              stomp:
+                description: STOMP serves STOMP, on ports 61613 and, with TLS, 61614. Changing it restarts the pods.
+                properties:
+                  webSocket:
+                    description: WebSocket adds STOMP over WebSocket, on ports 15674 and, with TLS, 15673. The ports of spec.webSocket serve STOMP in any case.
+                    type: boolean
+                type: object
               storage:
                 default: {}
                 description: Storage is the volume that holds messages and metadata.
@@ -2598,6 +2692,9 @@ spec:
                           - wss
                           - https
                           - iots
+                          - stomps
+                          - stompwss
+                          - openwires
                           type: string
                         secretRef:
                           description: SecretRef names its Secret, as spec.tls.secretRef does; unset, the broker's own authority issues the certificate.
@@ -2612,7 +2709,7 @@ spec:
                       required:
                       - listener
                       type: object
-                    maxItems: 5
+                    maxItems: 8
                     type: array
                     x-kubernetes-list-map-keys:
                     - listener
@@ -2946,8 +3043,23 @@ spec:
                     type: string
                   mqtts:
                     type: string
+                  openwire:
+                    description: OpenWire and OpenWires begin with tcp:// and ssl://, as ActiveMQ's clients expect.
+                    type: string
+                  openwires:
+                    type: string
                   serviceBus:
                     description: ServiceBus is set once all pods follow spec.serviceBus.
+                    type: string
+                  stomp:
+                    description: STOMP and STOMPS are set when the broker has these listeners.
+                    type: string
+                  stomps:
+                    type: string
+                  stompws:
+                    description: STOMPWS and STOMPWSS, for STOMP over WebSocket, begin with ws:// and wss://.
+                    type: string
+                  stompwss:
                     type: string
                   ws:
                     description: WS and WSS are set when spec.webSocket is.
