@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -361,6 +362,8 @@ func (s *brokerStatus) printFacts(w io.Writer, wide bool, now time.Time) {
 		if wide {
 			fact("", e.MQTT+"  "+e.AMQP+"  "+e.Admin)
 		}
+		fact("stomp", listed(wide, []string{e.STOMPS, e.STOMPWSS}, []string{e.STOMP, e.STOMPWS}))
+		fact("openwire", listed(wide, []string{e.OpenWires}, []string{e.OpenWire}))
 	}
 	if wide {
 		for _, c := range s.Conditions {
@@ -370,6 +373,14 @@ func (s *brokerStatus) printFacts(w io.Writer, wide bool, now time.Time) {
 			fact("config hash", s.Live.ConfigHash)
 		}
 	}
+}
+
+// listed returns the URLs of a protocol's listeners with TLS. It adds the plain ones if the output is wide, or if there are no others.
+func listed(wide bool, secure, plain []string) string {
+	if wide || cmp.Or(secure...) == "" {
+		secure = slices.Concat(secure, plain)
+	}
+	return strings.Join(strings.Fields(strings.Join(secure, " ")), "  ")
 }
 
 // modeText is empty under an operator that does not report the mode.
