@@ -31,7 +31,7 @@ func (i *importer) backends() {
 	api := []string{"http", "https"}
 	var internal []string // the schemes at which internal users log in
 	if i.settings.has(forAPI) {
-		clients := []string{"amqp", "amqps", "mqtt", "mqtts", "ws", "wss"}
+		clients := []string{"amqp", "amqps", "mqtt", "mqtts", "ws", "wss", "stomp", "stomps", "stompws", "stompwss"}
 		if i.chain(forClients, clients) {
 			internal = clients
 		}

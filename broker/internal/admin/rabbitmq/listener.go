@@ -27,7 +27,7 @@ func (i *importer) listen() {
 	add("amqp", amqp, "")
 	add("amqps", i.addresses("listeners.ssl", nil), "ssl_options")
 
-	// Unless a list of plug-ins asks for MQTT, it must not offer a way around the limits of the listeners of AMQP.
+	// Unless a list of plug-ins asks for MQTT or STOMP, they must not offer a way around the limits of the listeners of AMQP.
 	limited := i.listed == "" && i.settings.has("listeners.tcp") && !slices.ContainsFunc(amqp, func(a string) bool { return a[0] == ':' })
 	unlessLimited := func(scheme, port string) []string {
 		addresses := i.defaults(scheme, port, i.listed != "")
@@ -48,6 +48,16 @@ func (i *importer) listen() {
 			i.out.set("webSocket.path", s.value)
 		}
 	}
+	if i.enabled(pluginSTOMP) {
+		add("stomp", i.addresses("stomp.listeners.tcp", unlessLimited("stomp", "61613")), "")
+		add("stomps", i.addresses("stomp.listeners.ssl", nil), "ssl_options")
+	}
+	if i.enabled(pluginWebSTOMP) {
+		add("stompws", i.webSTOMPAddresses(unlessLimited("stompws", "15674")), "")
+		add("stompwss", i.address("web_stomp.ssl", "15673", nil), "web_stomp.ssl")
+		i.settings.take("web_stomp.ws_path") // the listeners serve every path
+		i.allowOrigins()
+	}
 	if i.enabled(pluginManagement) {
 		i.listenManagement(add)
 	}
@@ -55,7 +65,7 @@ func (i *importer) listen() {
 		add("metrics", i.metricsAddresses(), "")
 	}
 	for _, url := range i.Listeners {
-		if scheme, _, _ := strings.Cut(url, "://"); !slices.Contains([]string{"amqp", "mqtt", "ws", "http", "metrics"}, scheme) && !slices.Contains(all, url) {
+		if scheme, _, _ := strings.Cut(url, "://"); !slices.Contains([]string{"amqp", "mqtt", "ws", "stomp", "stompws", "http", "metrics"}, scheme) && !slices.Contains(all, url) {
 			all = append(all, url)
 		}
 	}
@@ -123,6 +133,29 @@ func (i *importer) join(s *setting, host, port string) string {
 		}
 	}
 	return net.JoinHostPort(host, port)
+}
+
+// webSTOMPAddresses returns the addresses of STOMP over WebSocket without TLS. web_stomp.port is the older name of web_stomp.tcp.port.
+func (i *importer) webSTOMPAddresses(otherwise []string) []string {
+	port := "15674"
+	if s := i.settings.take("web_stomp.port"); s != nil {
+		port, otherwise = s.value, []string{i.join(s, "", s.value)}
+	}
+	return i.address("web_stomp.tcp", port, otherwise)
+}
+
+// allowOrigins keeps the restriction of the web pages that may connect.
+func (i *importer) allowOrigins() {
+	var origins []string
+	for _, s := range i.settings.takeAll("web_stomp.allow_origins") {
+		if s.value != none {
+			origins = append(origins, s.value)
+		}
+	}
+	if len(origins) > 0 {
+		i.out.set("webSocket.origins", origins)
+		i.translate("web_stomp.allow_origins", "the origins apply to every listener for WebSocket")
+	}
 }
 
 // listenManagement adds the listeners of the admin API. The default one is there only if no other is configured.

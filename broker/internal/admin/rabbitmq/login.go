@@ -17,6 +17,14 @@ func (i *importer) logins() {
 			i.refuse(s, "%s", r.text)
 		}
 	}
+	for _, section := range []string{"stomp", "web_stomp"} {
+		if !i.enabled(sections[section]) {
+			continue
+		}
+		if s := i.settings.take(section + ".proxy_protocol"); i.truth(s, false) {
+			i.refuse(s, "%s", nameProxies)
+		}
+	}
 	if s := i.settings.take("credential_validator.validation_backend"); s != nil && !strings.HasSuffix(s.value, "accept_everything") {
 		i.refuse(s, "there are no rules for passwords: remove the setting")
 	}
@@ -64,6 +72,11 @@ func (i *importer) certificateLogin(asked *setting) {
 	const key = "auth.certificateName"
 	if s := i.settings.take("mqtt.ssl_cert_login"); i.truth(s, false) && asked == nil {
 		asked = s
+	}
+	if i.enabled(pluginSTOMP) {
+		if s := i.settings.take("stomp.ssl_cert_login"); i.truth(s, false) && asked == nil {
+			asked = s
+		}
 	}
 	if !i.verifies {
 		if asked != nil {

@@ -13,12 +13,14 @@ const (
 	pluginManagement = "rabbitmq_management"
 	pluginMQTT       = "rabbitmq_mqtt"
 	pluginWebMQTT    = "rabbitmq_web_mqtt"
+	pluginSTOMP      = "rabbitmq_stomp"
+	pluginWebSTOMP   = "rabbitmq_web_stomp"
 	pluginPrometheus = "rabbitmq_prometheus"
 )
 
 // builtIn are the plug-ins whose features the broker has, with the scheme of the listener that they need, if any.
 var builtIn = map[string]string{
-	pluginManagement: "http", pluginMQTT: "mqtt", pluginWebMQTT: "ws", pluginPrometheus: "metrics",
+	pluginManagement: "http", pluginMQTT: "mqtt", pluginWebMQTT: "ws", pluginPrometheus: "metrics", pluginSTOMP: "stomp", pluginWebSTOMP: "stompws",
 	"rabbitmq_management_agent": "", "rabbitmq_web_dispatch": "", "rabbitmq_amqp1_0": "", "rabbitmq_auth_mechanism_ssl": "",
 	"rabbitmq_consistent_hash_exchange": "", "rabbitmq_random_exchange": "", "rabbitmq_delayed_message_exchange": "",
 	"rabbitmq_auth_backend_oauth2": "", "rabbitmq_auth_backend_http": "", "rabbitmq_auth_backend_ldap": "", "rabbitmq_auth_backend_cache": "",
@@ -42,6 +44,8 @@ func dependsOn(plugin, other string) bool {
 		return strings.HasSuffix(plugin, "_prometheus")
 	case pluginMQTT:
 		return plugin == pluginMQTT || dependsOn(plugin, pluginWebMQTT)
+	case pluginSTOMP:
+		return plugin == pluginSTOMP || dependsOn(plugin, pluginWebSTOMP)
 	}
 	return strings.HasPrefix(plugin, other)
 }

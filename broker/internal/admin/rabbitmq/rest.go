@@ -13,6 +13,7 @@ type rule struct{ name, text string }
 var always = map[string]string{
 	"log.console": "true", "log.file": "false", "mqtt.vhost": "/", "default_queue_type": "classic", "ssl_options": none,
 	"definitions.skip_if_unchanged": "false", "reverse_dns_lookups": "false",
+	"stomp.default_vhost": "/", "stomp.implicit_connect": "false", "web_stomp.ws_frame": "text", "web_stomp.use_http_auth": "false",
 }
 
 const (
@@ -43,7 +44,10 @@ var harmless = []rule{
 	{"anonymous_login_pass", noAnonymous}, {"mqtt.default_", noAnonymous}, {"amqp1_0.", "AMQP 1.0 is built in, without this setting"},
 	{"track_auth_attempt_source", "the log has the address of each failed login"},
 	{"ssl_cert_login_", "certificates replace no password"},
-	{"stomp.", noProtocol}, {"web_stomp.", noProtocol}, {"stream.", noProtocol},
+	{"stream.", noProtocol}, {"stomp.default_user", noAnonymous}, {"stomp.default_pass", noAnonymous},
+	{"stomp.default_vhost", "STOMP clients are in the virtual host /, unless their header host names another or their user name is VHOST:USER"},
+	{"stomp.default_topic_exchange", "STOMP's topics are on the exchange of MQTT: set mqtt.exchange"},
+	{"web_stomp.use_http_auth", "clients log in with the frame CONNECT, and not with a header of HTTP"},
 	{"shovel.", "each shovel has its own settings, such as src-predeclared"}, {"federation.", "each upstream has its own settings"},
 	{"mqtt.vhost", "MQTT clients are in the virtual host /, unless their user name is VHOST:USER"},
 	{"management.path_prefix", "the admin API and the web page have no prefix"},
@@ -60,9 +64,14 @@ var (
 	restricting = regexp.MustCompile(`(^|[._])(auth[a-z]*|ssl|tls|cert[a-z]*|verify|loopback|listeners?|restrictions|permissions|anonymous|ip|whitelist|allowlist)($|[._])`)
 )
 
+// sections are the plug-ins by the first word of their keys.
+var sections = map[string]string{
+	"management": pluginManagement, "mqtt": pluginMQTT, "web_mqtt": pluginWebMQTT, "stomp": pluginSTOMP, "web_stomp": pluginWebSTOMP,
+	"prometheus": pluginPrometheus,
+}
+
 // rest reports the settings that no step has taken. One that is not known and may restrict access is an error.
 func (i *importer) rest() {
-	sections := map[string]string{"management": pluginManagement, "mqtt": pluginMQTT, "web_mqtt": pluginWebMQTT, "prometheus": pluginPrometheus}
 	for _, s := range i.settings {
 		section, _, _ := strings.Cut(s.key, ".")
 		known := slices.IndexFunc(harmless, func(r rule) bool { return strings.HasPrefix(s.key, r.name) })

@@ -14,7 +14,7 @@ const verifyPeer = "verify_peer"
 type securedListener struct{ scheme, options string }
 
 // tlsOptions are all names below which the options of listeners can be.
-var tlsOptions = []string{"ssl_options", "management.ssl", "management.listener.ssl_opts", "web_mqtt.ssl", "ssl.versions"}
+var tlsOptions = []string{"ssl_options", "management.ssl", "management.listener.ssl_opts", "web_mqtt.ssl", "web_stomp.ssl", "ssl.versions"}
 
 // secure sets the keys of TLS. Each scheme has its certificate here, and all have the same rules for clients: the strictest.
 func (i *importer) secure(listeners []securedListener) {
