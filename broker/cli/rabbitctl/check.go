@@ -99,6 +99,10 @@ var protocols = map[string]listener{
 	"sbs":  {Protocol: "amqp/ssl", Purpose: "AMQP 0-9-1, AMQP 1.0 and Service Bus over TLS"},
 	"mqtt": {Protocol: "mqtt", Purpose: "MQTT"}, "mqtts": {Protocol: "mqtt/ssl", Purpose: "MQTT over TLS"},
 	"ws": {Protocol: "http/web-mqtt", Purpose: "MQTT over WebSockets"}, "wss": {Protocol: "https/web-mqtt", Purpose: "MQTT over WebSockets and TLS"},
+	"stomp": {Protocol: "stomp", Purpose: "STOMP"}, "stomps": {Protocol: "stomp/ssl", Purpose: "STOMP over TLS"},
+	"stompws":  {Protocol: "http/web-stomp", Purpose: "STOMP over WebSockets"},
+	"stompwss": {Protocol: "https/web-stomp", Purpose: "STOMP over WebSockets and TLS"},
+	"openwire": {Protocol: "openwire", Purpose: "OpenWire"}, "openwires": {Protocol: "openwire/ssl", Purpose: "OpenWire over TLS"},
 	"http": {Protocol: "http", Purpose: "HTTP API"}, "https": {Protocol: "https", Purpose: "HTTP API over TLS"},
 	"metrics": {Protocol: "http/prometheus", Purpose: "Prometheus metrics"}, "peer": {Protocol: "clustering", Purpose: "inter-node communication"},
 }
@@ -172,6 +176,7 @@ func checkPortListener(ctx context.Context, c *call, args []string) error {
 var protocolAliases = map[string]string{
 	"amqp091": "amqp", "amqp0-9-1": "amqp", "amqp10": "amqp", "amqp1.0": "amqp", "amqps": "amqp/ssl", "mqtts": "mqtt/ssl",
 	"management": "http", "web-mqtt": "http/web-mqtt", "prometheus": "http/prometheus",
+	"stomps": "stomp/ssl", "web-stomp": "http/web-stomp",
 }
 
 func checkProtocolListener(ctx context.Context, c *call, args []string) error {

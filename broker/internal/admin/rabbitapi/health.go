@@ -196,6 +196,7 @@ func checkPort(r *request, s client.Status) (fields, error) {
 var protocolAliases = map[string]string{
 	"amqp091": "amqp", "amqp0-9-1": "amqp", "amqp10": "amqp", "amqp1.0": "amqp", "amqps": "amqp/ssl", "mqtts": "mqtt/ssl",
 	"web-mqtt": "http/web-mqtt", "web-mqtt/ssl": "https/web-mqtt",
+	"stomps": "stomp/ssl", "web-stomp": "http/web-stomp", "web-stomp/ssl": "https/web-stomp",
 }
 
 func checkProtocols(r *request, s client.Status) (fields, error) {

@@ -18,7 +18,7 @@ import (
 // builtIn are the plug-ins of RabbitMQ whose work the broker does.
 var builtIn = []string{
 	"rabbitmq_amqp1_0", "rabbitmq_consistent_hash_exchange", "rabbitmq_delayed_message_exchange", "rabbitmq_management",
-	"rabbitmq_mqtt", "rabbitmq_random_exchange", "rabbitmq_web_mqtt",
+	"rabbitmq_mqtt", "rabbitmq_random_exchange", "rabbitmq_stomp", "rabbitmq_web_mqtt", "rabbitmq_web_stomp",
 }
 
 // nodes has the handlers of the nodes of the cluster, and of their health checks.

@@ -116,6 +116,8 @@ var protocols = map[string][]string{
 	"amqp": {"amqp"}, "amqps": {"amqp/ssl"}, "mqtt": {"mqtt"}, "mqtts": {"mqtt/ssl"}, "http": {"http"}, "https": {"https"},
 	"ws": {"http/web-mqtt", "http/web-amqp"}, "wss": {"https/web-mqtt", "https/web-amqp"}, "tcp": {"amqp", "mqtt"}, "tls": {"amqp/ssl", "mqtt/ssl"},
 	"sb": {"amqp", "mqtt"}, "sbs": {"amqp/ssl", "mqtt/ssl"},
+	"stomp": {"stomp"}, "stomps": {"stomp/ssl"}, "stompws": {"http/web-stomp"}, "stompwss": {"https/web-stomp"},
+	"openwire": {"openwire"}, "openwires": {"openwire/ssl"}, // which RabbitMQ does not have
 }
 
 // listenersOf returns the listeners, if the caller sees them; never nil.
