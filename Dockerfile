@@ -53,7 +53,7 @@ ENV PATH=/opt/rabbitmq/sbin:/usr/local/bin:/usr/bin:/bin \
     TURNSTONE_LISTEN="amqp://:5672 mqtt://:1883 ws://:15675 http://:15672 metrics://:15692" \
     TURNSTONE_RABBITMQ_DIR=/etc/rabbitmq \
     TURNSTONE_CONTROL_SOCKET=/dev/shm/turnstone/control
-EXPOSE 1883 8883 5672 5671 15672 15671 15675 15692
+EXPOSE 1883 8883 5672 5671 15672 15671 15675 15692 61613 61614 15674 15673
 VOLUME /var/lib/rabbitmq
 ENTRYPOINT ["docker-entrypoint.sh"]
 CMD ["rabbitmq-server"]
@@ -74,7 +74,7 @@ ENV TURNSTONE_DATA=/var/lib/turnstone/data \
     TURNSTONE_RABBITMQ_DIR=/etc/rabbitmq \
     TURNSTONE_MOSQUITTO_CONFIG=/mosquitto/config/mosquitto.conf:/etc/mosquitto/mosquitto.conf
 USER 65532:65532
-EXPOSE 1883 8883 5672 5671 5300 15672 15671
+EXPOSE 1883 8883 5672 5671 5300 15672 15671 61613 61614 15674 15673 61616 61617
 VOLUME /var/lib/turnstone
 ENTRYPOINT ["/turnstone"]
 CMD ["serve"]
