@@ -288,3 +288,13 @@ func TestContextFileIsPrivate(t *testing.T) {
 		t.Errorf("exit code %d, file %v: %v", code, info, err)
 	}
 }
+
+func TestVirtualHostShowsActiveMQsDestinations(t *testing.T) {
+	s := newScenario(t, "--dialect", "activemq", "--listen", "stomp://127.0.0.1:0")
+	s.run([]string{"vhosts", "add", "shop"})
+	for vhost, want := range map[string]bool{"/": true, "shop": false} {
+		if got := s.run([]string{"vhosts", "show", vhost}); strings.Contains(got, "as in ActiveMQ") != want || !strings.HasPrefix(got, "Name:") {
+			t.Errorf("%s: %s", vhost, got)
+		}
+	}
+}

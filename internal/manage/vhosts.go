@@ -40,10 +40,14 @@ func showVhost() verb {
 				return missing(c.key(object.KindVirtualHost, args[0]))
 			}
 			v := page.Items[0]
+			var destinations string
+			if v.ActiveMQ {
+				destinations = "as in ActiveMQ"
+			}
 			return c.describe(v, append([]field{
 				{"Name", v.Name}, {"Description", v.Spec.Description}, {"Owner", v.Owner}, {"Default queue type", v.Spec.DefaultQueueType},
 				{"Connection limit", limitText(v.Spec.MaxConnections, v.Spec.NoConnections)}, {"Queue limit", limitText(v.Spec.MaxQueues, v.Spec.NoQueues)},
-				{"Protected", v.Spec.ProtectedFromDeletion},
+				{"Protected", v.Spec.ProtectedFromDeletion}, {"Destinations", destinations},
 			}, totalFields(v.Totals)...)...)
 		},
 	}

@@ -17,6 +17,8 @@ type VirtualHost struct {
 	Totals  Totals                 `json:"totals"`
 	Rates   QueueRates             `json:"rates"` // sums over its queues
 	History *QueueHistory          `json:"history,omitempty"`
+	// ActiveMQ is set if the configuration gives the virtual host the destinations and defaults of ActiveMQ.
+	ActiveMQ bool `json:"activemq,omitempty"`
 }
 
 // A Queue is a live queue with its rates and its settings in force.

@@ -2,6 +2,7 @@ import { api, type Schema } from "../../api/client";
 import { createObject, saveObject } from "../../api/objects";
 import { useApp } from "../../app/context";
 import { Action } from "../../components/Action";
+import { Flags } from "../../components/Badge";
 import { Card } from "../../components/Card";
 import { numberColumn } from "../../components/columns";
 import { DeleteObject, Owned } from "../../components/Consequences";
@@ -29,7 +30,15 @@ export function VirtualHosts() {
           identify={(v) => v.name}
           empty="Your user has no permission in any virtual host."
           columns={[
-            { title: "Name", sort: "name", cell: (v) => v.name },
+            {
+              title: "Name",
+              sort: "name",
+              cell: (v) => (
+                <>
+                  {v.name} {v.activemq && <Flags of={{ "ActiveMQ destinations": true }} />}
+                </>
+              ),
+            },
             { title: "Description", secondary: true, cell: (v) => v.spec.description ?? <None /> },
             numberColumn("Queues", (v) => listedQueues(v.totals), { sort: "totals.queues" }),
             numberColumn("Connections", (v) => v.totals.connections, { sort: "totals.connections", secondary: true }),

@@ -15,7 +15,7 @@ import { navigate } from "../../lib/route";
 import type { Values } from "../../lib/values";
 import { channelTable } from "./Channels";
 import { Consumers } from "./Consumers";
-import { connectionName, State, WhyBlocked } from "./state";
+import { connectionName, hasChannels, State, WhyBlocked } from "./state";
 
 type Props = { connection: Schema["Connection"] };
 
@@ -46,7 +46,7 @@ export function Connection() {
                 "To client": `${bytes(c.sendRate)}/s`,
                 Received: bytes(c.receivedBytes),
                 Sent: bytes(c.sentBytes),
-                Channels: count(channels.length),
+                ...(hasChannels(c) ? { Channels: count(channels.length) } : { Consumers: count(consumers.length) }),
                 Age: age(c.since),
               }}
             />
@@ -74,6 +74,7 @@ export function Connection() {
 }
 
 function Details({ connection: c }: Props) {
+  const isMQTT = c.protocol.toLowerCase().startsWith("mqtt");
   return (
     <Card title="Details">
       <Facts
@@ -83,10 +84,8 @@ function Details({ connection: c }: Props) {
           User: c.user,
           "Login source": c.loginSource ?? "internal",
           "Virtual host": c.vhost,
-          Session:
-            c.clientID && c.protocol.toLowerCase().startsWith("mqtt") ? (
-              <SessionLink vhost={c.vhost} name={c.clientID} />
-            ) : undefined,
+          Session: c.clientID && isMQTT ? <SessionLink vhost={c.vhost} name={c.clientID} /> : undefined,
+          "Client ID": isMQTT ? undefined : c.clientID,
           Address: c.peer,
           Listener: c.local,
           Authentication: c.mechanism,

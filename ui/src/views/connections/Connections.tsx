@@ -5,15 +5,20 @@ import { numberColumn, useVhostColumn } from "../../components/columns";
 import { Heading } from "../../components/Heading";
 import { ConnectionLink } from "../../components/links";
 import { List } from "../../components/List";
+import { None } from "../../components/Text";
 import { age, bytes } from "../../lib/format";
-import { connectionName, State } from "./state";
+import { connectionName, hasChannels, State } from "./state";
 
 const throughput = (n: number) => `${bytes(n)}/s`;
+const channels = numberColumn<Schema["Connection"]>("Channels", (c) => c.channels ?? 0, {
+  sort: "channels",
+  secondary: true,
+});
 
 export function Connections() {
   return (
     <>
-      <Heading title="Connections" note="Clients of AMQP and MQTT." />
+      <Heading title="Connections" note="Clients of AMQP, MQTT, STOMP and OpenWire." />
       <Card>
         <List<Schema["Connection"]>
           label="Connections"
@@ -32,7 +37,7 @@ export function Connections() {
               cell: (c) => <Flags of={{ [c.protocol]: true, TLS: c.tls }} />,
             },
             { title: "State", sort: "blocked", cell: (c) => <State blocked={c.blocked} /> },
-            numberColumn("Channels", (c) => c.channels ?? 0, { sort: "channels", secondary: true }),
+            { ...channels, cell: (c) => (hasChannels(c) ? channels.cell(c) : <None />) },
             numberColumn("From client", (c) => c.receiveRate, {
               sort: "receiveRate",
               secondary: true,

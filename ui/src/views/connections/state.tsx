@@ -43,3 +43,8 @@ export function WhyBlocked({ blocked }: { blocked?: Reason }) {
 export function connectionName({ name, clientID, peer }: Schema["Connection"]): string {
   return name || clientID || peer;
 }
+
+/** Only AMQP has channels; the sessions of AMQP 1.0 count as such. */
+export function hasChannels({ protocol }: Schema["Connection"]): boolean {
+  return protocol.toLowerCase().startsWith("amqp");
+}
