@@ -21,13 +21,14 @@ const (
 	HashRabbitSHA512 = "$rabbit-sha512$"
 	HashRabbitMD5    = "$rabbit-md5$"
 	HashMosquitto    = "$mosquitto$"
+	HashArtemis      = "$artemis$" // ITERATIONS:SALT:SUM follows, as in artemis-users.properties
 )
 
 // MaxMosquittoIterations bounds the cost of a hash of Mosquitto.
 const MaxMosquittoIterations = 1_000_000
 
 // HashPrefixes lists them.
-var HashPrefixes = []string{HashArgon2id, HashRabbitSHA256, HashRabbitSHA512, HashRabbitMD5, HashMosquitto}
+var HashPrefixes = []string{HashArgon2id, HashRabbitSHA256, HashRabbitSHA512, HashRabbitMD5, HashMosquitto, HashArtemis}
 
 // LongestOverlap is for how many seconds a password may be right beside the one that took its place.
 const LongestOverlap = 30 * 24 * 60 * 60

@@ -168,6 +168,7 @@ var imported = map[string]func(encoded, password string) bool{
 	object.HashRabbitSHA512: rabbit(func(b []byte) []byte { s := sha512.Sum512(b); return s[:] }),
 	object.HashRabbitMD5:    rabbit(func(b []byte) []byte { s := md5.Sum(b); return s[:] }),
 	object.HashMosquitto:    verifyMosquitto,
+	object.HashArtemis:      verifyArtemis,
 }
 
 const rabbitSalt = 4 // bytes

@@ -6,21 +6,27 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
 type user struct {
 	at       any
-	password string // empty if the user cannot log in
+	password string // in clear; empty if the user has a hash or cannot log in
+	hash     string
 	groups   []string
 }
 
-// addUser adds a user. It has no password unless that is in clear.
+// addUser adds a user. It cannot log in unless its password is in clear or has the default hash of Artemis.
 func (i *importer) addUser(at any, name, password string, groups []string) {
 	u := &user{at: at, groups: groups}
 	why := ""
 	switch {
 	case strings.HasPrefix(password, "ENC(") && strings.HasSuffix(password, ")"):
-		why = "the password is hashed or encrypted in a form that this broker cannot check"
+		var err error
+		if u.hash, err = auth.ImportArtemisHash(password[len("ENC(") : len(password)-1]); err != nil {
+			why = "the password is hashed or encrypted in a form that this broker cannot check"
+		}
 	case hasPlaceholder(password):
 		why = "a placeholder in the password has no value"
 	case password == "":

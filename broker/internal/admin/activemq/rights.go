@@ -47,8 +47,8 @@ func (i *importer) grant(rolesOf func(groups []string) []string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(i.users)) {
 		u := i.users[name]
-		spec := object.UserSpec{NoPassword: u.password == ""}
-		if !spec.NoPassword {
+		spec := object.UserSpec{NoPassword: u.password == "" && u.hash == "", PasswordHash: u.hash}
+		if u.password != "" {
 			var err error
 			if spec.PasswordHash, err = auth.Hash(u.password); err != nil {
 				return fmt.Errorf("hash the password of user %q: %w", name, err)

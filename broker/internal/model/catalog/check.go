@@ -186,7 +186,7 @@ func checkUser(s *object.UserSpec) error {
 		return errors.New("noPassword takes the password away at once: leave it out, or password, passwordHash and overlapSeconds")
 	}
 	if s.PasswordHash != "" && !slices.ContainsFunc(object.HashPrefixes, func(begin string) bool { return strings.HasPrefix(s.PasswordHash, begin) }) {
-		return errors.New("passwordHash must have the form $argon2id$v=19$m=…,t=…,p=…$salt$hash, or be one of RabbitMQ's behind $rabbit-sha256$, $rabbit-sha512$ or $rabbit-md5$, or one of Mosquitto's behind $mosquitto")
+		return errors.New("passwordHash must have the form $argon2id$v=19$m=…,t=…,p=…$salt$hash, or be one of RabbitMQ's behind $rabbit-sha256$, $rabbit-sha512$ or $rabbit-md5$, or one of Mosquitto's behind $mosquitto, or one of Artemis' behind $artemis$")
 	}
 	if len(s.Password) > longestUserEntry || len(s.PasswordHash) > longestUserEntry {
 		return fmt.Errorf("password and passwordHash must not be longer than %d bytes", longestUserEntry)
