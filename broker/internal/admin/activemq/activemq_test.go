@@ -12,6 +12,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/reserved"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )
 
@@ -53,7 +54,7 @@ func describe(t *testing.T, path string) string {
 	for _, s := range i.Skipped {
 		out += fmt.Sprintf("not imported: %s: %s\n", s.What, s.Why)
 	}
-	return strings.ReplaceAll(salted.ReplaceAllString(out, "HASH"), wordExcept(reserved), "WORD")
+	return strings.ReplaceAll(salted.ReplaceAllString(out, "HASH"), strings.ReplaceAll(wordExcept(reserved.Prefixes), `\`, `\\`), "WORD")
 }
 
 // importOf describes the import of a file a.xml with further files, which are pairs of a name and a text.
@@ -215,12 +216,12 @@ func TestExpressions(t *testing.T) {
 			p.isOpen = p.isOpen || len(p.words) == 0
 			rules = append(rules, rule{p, random.IntN(3) > 0})
 		}
-		alternatives, _ := expressions(rules, reserved)
+		alternatives, _ := expressions(rules, reserved.Prefixes)
 		expression := regexp.MustCompile(anchored(append(alternatives, "none")))
 		for range 100 {
 			name := strings.Join(words(1, "a", "ab", "abc", "am", "amq", "amqp", "ö-]", "ö", "temp-queue/1"), ".")
 			n := slices.IndexFunc(rules, func(r rule) bool { return r.covers(literal(name)) })
-			if want := n >= 0 && rules[n].allows && !isReserved(name+"."); expression.MatchString(name) != want {
+			if want := n >= 0 && rules[n].allows && !reserved.Is(name+"."); expression.MatchString(name) != want {
 				t.Fatalf("seed %d: %v for %s: want %t of %s", seed, rules, name, want, expression)
 			}
 		}

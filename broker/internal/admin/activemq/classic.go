@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/reserved"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -137,7 +138,7 @@ func (i *importer) policyMap(policies *element) {
 			e.definition["dead-letter-expired"] = true // the default; a policy needs some setting
 		}
 		if len(e.definition) > 0 {
-			i.policy(e.at, "queues "+e.key(), e.pattern, reserved, wider, e.definition)
+			i.policy(e.at, "queues "+e.key(), e.pattern, reserved.Prefixes, wider, e.definition)
 		}
 	}
 }
@@ -301,10 +302,41 @@ func (i *importer) authorizationMap(plugin *element) map[string]*rights {
 	if limit := entries.child("tempDestinationAuthorizationEntry"); limit != nil {
 		e := cmp.Or(limit.child("tempDestinationAuthorizationEntry"), limit)
 		each(e, "write", func(g *rights) { g.replies = true })
-		i.drop(e, "only write is imported: every user may create temporary destinations, and consume from its own")
+		readers := list(e.get("read"))
+		each(e, "admin", func(g *rights) { g.requests = true })
+		for group, g := range groups { // a temporary destination always has its owner as a consumer
+			g.requests = g.requests && (slices.Contains(readers, group) || slices.Contains(readers, allUsers))
+		}
 	} else {
 		groups[allUsers] = cmp.Or(groups[allUsers], new(rights))
-		groups[allUsers].replies = true
+		groups[allUsers].replies, groups[allUsers].requests = true, true
+	}
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		i.allowVirtualTopics(entries, group, groups[group])
 	}
 	return groups
+}
+
+// allowVirtualTopics lets a group read the virtual topics whose queues it may create and read, which gets it their messages in ActiveMQ.
+func (i *importer) allowVirtualTopics(at *element, group string, g *rights) {
+	covers := func(rules []rule, p pattern) bool {
+		return slices.ContainsFunc(rules, func(r rule) bool { return r.covers(p) })
+	}
+	for _, v := range i.out.Config.ActiveMQ.AllVirtualTopics() {
+		all, _ := classicPattern(v.Prefix + v.Name)
+		for _, r := range g.read {
+			if !r.overlaps(all) {
+				continue
+			}
+			queues := r.meet(all)
+			switch topics := (pattern{queues.words[strings.Count(v.Prefix, "."):], queues.isOpen}); {
+			case covers(g.subscribe, topics):
+			case covers(g.configure, queues):
+				g.subscribe = append(g.subscribe, rule{topics, true})
+				i.translate(at, "group %s may also subscribe to %s, since it may create and read queues of those virtual topics", group, topics.key())
+			default:
+				i.translate(at, "the queues %s get no messages of virtual topics until a user that may subscribe to %s has used them, which group %s may not", queues.key(), topics.key(), group)
+			}
+		}
+	}
 }

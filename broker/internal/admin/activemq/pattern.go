@@ -68,6 +68,20 @@ func (p pattern) overlaps(o pattern) bool {
 	return p.isOpen || len(p.words) == len(o.words)
 }
 
+// meet returns the pattern of the names that two overlapping patterns both match.
+func (p pattern) meet(o pattern) pattern {
+	if len(p.words) < len(o.words) {
+		p, o = o, p
+	}
+	both := pattern{slices.Clone(p.words), p.isOpen && o.isOpen}
+	for n, word := range o.words {
+		if word != anyWord {
+			both.words[n] = word
+		}
+	}
+	return both
+}
+
 // key returns the pattern as the key of a binding.
 func (p pattern) key() string {
 	words := slices.Clone(p.words)
@@ -106,15 +120,6 @@ func (p pattern) filter() (filter string, isExact bool) {
 type rule struct {
 	pattern
 	allows bool
-}
-
-// reserved begin the names that are no queues of applications: the built-in exchanges, and queues with the messages of topics.
-var reserved = []string{
-	"amq.", "amqp-shared", "amqp-subscription/", "jms-subscription/", "mqtt-subscription-", "stomp-subscription-", "temp-queue/", "rule:", forwardPrefix,
-}
-
-func isReserved(name string) bool {
-	return slices.ContainsFunc(reserved, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // maxSteps bounds the work for one list of rules, which can grow exponentially with their wildcards.

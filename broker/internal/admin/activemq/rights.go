@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/reserved"
 	regular "github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -16,12 +17,13 @@ type rights struct {
 	configure, write, read []rule // about queues
 	publish, subscribe     []rule // about topics
 	replies                bool   // it may send to temporary destinations
+	requests               bool   // it may create temporary destinations, and consume from its own
 }
 
 // allRights are the rights in a broker without authorization.
 func allRights() rights {
 	all := []rule{{everything, true}}
-	return rights{all, all, all, all, all, true}
+	return rights{all, all, all, all, all, true, true}
 }
 
 // allUsers is the group that every user has.
@@ -29,9 +31,6 @@ const allUsers = "*"
 
 // anonymous is the user whose rights clients without a name have.
 const anonymous = "anonymous"
-
-// temporary matches what a client writes to when it sends to a temporary queue or topic.
-var temporary = []string{`temp-queue/.+`, `amq\.direct`}
 
 // grant adds the users. RolesOf returns the names of the roles for a user's groups.
 func (i *importer) grant(rolesOf func(groups []string) []string) error {
@@ -75,11 +74,14 @@ func (i *importer) role(groups []string, r rights) (names []string) {
 	if slices.Equal(groups, []string{allUsers}) {
 		name = "all users"
 	}
-	var replies []string
+	var replies, requests []string
 	if r.replies {
-		replies = temporary
+		replies = []string{`temp-queue/.+`, `amq\.direct`}
 	}
-	configure, write, read := i.parts(name, r.configure, nil), i.parts(name, r.write, replies), i.parts(name, r.read, nil)
+	if r.requests {
+		requests = []string{`temp-(queue|topic)/.+`}
+	}
+	configure, write, read := i.parts(name, r.configure, requests), i.parts(name, r.write, replies), i.parts(name, r.read, nil)
 	topics := topicRules(r.publish, r.subscribe)
 	for n := 1; len(configure)+len(write)+len(read)+len(topics) > 0; n++ {
 		spec := object.RoleSpec{Users: []string{}, Configure: shift(&configure), Write: shift(&write), Read: shift(&read), Topics: topics}
@@ -103,7 +105,7 @@ func shift(list *[]string) (first string) {
 
 // parts returns expressions that together match the queues which the rules allow, and some further names.
 func (i *importer) parts(role string, rules []rule, further []string) (parts []string) {
-	alternatives, ok := expressions(rules, reserved)
+	alternatives, ok := expressions(rules, reserved.Prefixes)
 	fits := func(alternatives ...string) bool { return len(anchored(alternatives)) <= regular.MaxLength }
 	if !ok || slices.ContainsFunc(alternatives, func(a string) bool { return !fits(a) }) {
 		i.skip(role, "its rights on queues have too many exceptions, so some are left out: add them with \"turnstone roles set\"")
@@ -144,7 +146,7 @@ func topicRules(publish, subscribe []rule) []object.RoleRule {
 
 // checkGrant reports the names of a pattern for which no role can have rights.
 func (i *importer) checkGrant(at *element, p pattern, forQueues, forTopics bool) {
-	if forQueues && isReserved(p.key()) {
+	if forQueues && reserved.Is(p.key()) {
 		i.skip(at, "such names of queues are the broker's own, so no one gets rights for them: rename the queues")
 	}
 	if _, isExact := p.filter(); forTopics && !isExact {

@@ -7,14 +7,11 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/reserved"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-const (
-	topicExchange = "amq.topic"
-	// forwardPrefix begins the names of the exchanges and queues that only pass messages on.
-	forwardPrefix = "forward/"
-)
+const topicExchange = "amq.topic"
 
 // A route leads the messages that pass a selector to a queue.
 type route struct {
@@ -36,7 +33,7 @@ func (i *importer) queue(at any, name string, arguments object.Arguments) bool {
 
 // toTopic returns the name of a queue that passes its messages to a topic. A binding could not change their key.
 func (i *importer) toTopic(at *element, topic string) string {
-	name := forwardPrefix + "topic/" + topic
+	name := reserved.Forward + "topic/" + topic
 	i.queue(at, name, object.Arguments{object.ForwardExchange: topicExchange, object.ForwardRoutingKey: topic})
 	return name
 }
@@ -70,7 +67,7 @@ func (i *importer) finishForwards() {
 		key := object.Key{Kind: object.KindQueue, VirtualHost: object.DefaultVirtualHost, Name: name}
 		i.out.Objects = slices.DeleteFunc(i.out.Objects, func(o object.Object) bool { return o.Key == key })
 		delete(i.added, key)
-		exchange := forwardPrefix + "queue/" + name
+		exchange := reserved.Forward + "queue/" + name
 		if i.add(f.at, object.KindExchange, exchange, object.ExchangeSpec{Type: cmp.Or(f.exchange, object.ExchangeFanout), Durable: true}) &&
 			i.queue(f.at, name, object.Arguments{object.ForwardExchange: exchange}) {
 			i.translate(f.at, "the queue %q forwards its messages through the exchange %q; consume from the queues behind it", name, exchange)

@@ -127,6 +127,9 @@ func (a *artemis) securitySettings() (settings []securitySetting) {
 // configuring are the types of permission that together amount to configure.
 var configuring = []string{"createDurableQueue", "deleteDurableQueue", "createAddress"}
 
+// subscribing are those that amount to subscribe: a subscription creates a queue, which may be durable.
+var subscribing = []string{"consume", "createDurableQueue"}
+
 // reportPartial reports the permissions that exist here only as a part of a wider right.
 func (a *artemis) reportPartial(e *element, s securitySetting) {
 	check := func(has string, needs []string, format string) {
@@ -136,6 +139,7 @@ func (a *artemis) reportPartial(e *element, s securitySetting) {
 		}
 	}
 	check("browse", []string{"consume"}, "the right to browse includes consuming, so %s cannot browse: grant read if that is acceptable")
+	check("createNonDurableQueue", []string{"createDurableQueue"}, "the right to subscribe to topics includes durable subscriptions, so %s cannot subscribe: grant subscribe if that is acceptable")
 	check("createDurableQueue", configuring, "the right to create queues includes deleting them and creating addresses, so %s cannot create any: declare the queues, or grant configure")
 	check("deleteDurableQueue", []string{"createDurableQueue"}, "the right to delete queues includes creating them, so %s cannot delete any: grant configure if that is acceptable")
 	if len(s.roles["manage"])+len(s.roles["view"])+len(s.roles["edit"]) > 0 {
@@ -188,11 +192,10 @@ func (a *artemis) rightsOf(settings []securitySetting, roles []string) rights {
 	}
 	r := rights{configure: onQueues(configuring...), write: onQueues("send"), read: onQueues("consume")}
 	r.publish = ordered(func(s securitySetting) bool { return s.allows(roles, "send") })
-	r.subscribe = ordered(func(s securitySetting) bool { // a subscription creates a queue
-		return s.allows(roles, "consume", "createNonDurableQueue") || s.allows(roles, "consume", "createDurableQueue")
-	})
+	r.subscribe = ordered(func(s securitySetting) bool { return s.allows(roles, subscribing...) })
 	// The address of a temporary destination is a UUID.
-	namespace := a.core.get("temporary-queue-namespace")
-	r.replies = decide(r.publish, strings.TrimPrefix(namespace+".00000000-0000-0000-0000-000000000000", "."))
+	temporary := strings.TrimPrefix(a.core.get("temporary-queue-namespace")+".00000000-0000-0000-0000-000000000000", ".")
+	r.replies = decide(r.publish, temporary)
+	r.requests = decide(ordered(func(s securitySetting) bool { return s.allows(roles, "consume", "createNonDurableQueue") }), temporary)
 	return r
 }
