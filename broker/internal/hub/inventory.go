@@ -73,3 +73,8 @@ func IsTap(q *Queue) bool { return session.IsTap(q) }
 
 // Alarm returns which resources are short, so that the publishers of the virtual host wait; it is empty while there is enough of each.
 func (v *VirtualHost) Alarm() string { return v.hub.store.Pressure().AlarmOf(v.state.Memory()) }
+
+// HoldsBack reports whether Publisher.AwaitRoom would wait. A publisher that does not block asks again each second.
+func (v *VirtualHost) HoldsBack() bool {
+	return v.state.Memory().HoldsBack() || v.hub.store.Pressure().Disk.Blocked()
+}

@@ -7,7 +7,7 @@ import (
 )
 
 // Java's modified UTF-8 writes NUL as two bytes, and a character above U+FFFF as its two surrogates with three bytes each. Some clients
-// send standard UTF-8 instead, and all read the modified form.
+// send standard UTF-8 instead.
 
 // UTF8 returns a string of OpenWire in UTF-8. The result aliases the string unless the two differ.
 func UTF8(text []byte) []byte {
@@ -52,6 +52,11 @@ func Modified(text []byte) []byte {
 		return text
 	}
 	return AppendModified(make([]byte, 0, len(text)+len(text)/2), text)
+}
+
+// IsModified reports whether a text is in modified UTF-8, so that Modified undoes UTF8.
+func IsModified(text []byte) bool {
+	return isCommon(text) || bytes.Equal(Modified(UTF8(text)), text)
 }
 
 // isCommon reports whether a text is the same in both encodings.

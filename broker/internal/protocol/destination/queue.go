@@ -3,9 +3,10 @@ package destination
 import (
 	"context"
 	"slices"
-	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/reserved"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -13,11 +14,12 @@ import (
 // EnsureQueue creates a durable queue unless there is a queue of that name, and binds it if it belongs to a virtual topic. The arguments
 // count only for a new queue.
 func (s Space) EnsureQueue(name string, arguments object.Arguments) error {
-	return s.Ensure(name, object.QueueSpec{Durable: true, Arguments: arguments})
+	return s.Ensure(name, hub.QueueDeclaration{Spec: object.QueueSpec{Arguments: arguments}})
 }
 
-// Ensure is EnsureQueue with a whole spec.
-func (s Space) Ensure(name string, spec object.QueueSpec) error {
+// Ensure is EnsureQueue with a whole declaration. The queue is durable unless it is exclusive.
+func (s Space) Ensure(name string, d hub.QueueDeclaration) error {
+	d.Name, d.Origin, d.Spec.Durable = name, s.Origin, !d.Exclusive
 	_, err := s.Host.Queues.Get(name, s.Origin)
 	missing := errcode.CodeOf(err) == errcode.NotFound
 	if err != nil && !missing {
@@ -33,7 +35,7 @@ func (s Space) Ensure(name string, spec object.QueueSpec) error {
 		}
 	}
 	if missing {
-		if _, err := s.Host.Queues.Declare(context.Background(), s.Access, hub.QueueDeclaration{Name: name, Spec: spec, Origin: s.Origin}); err != nil {
+		if _, err := s.Host.Queues.Declare(context.Background(), s.Access, d); err != nil {
 			return err
 		}
 	}
@@ -46,12 +48,16 @@ func (s Space) Ensure(name string, spec object.QueueSpec) error {
 // AppendShared appends the queues that patterns may match: those that belong to no connection, subscription or service of the broker.
 func (s Space) AppendShared(dst []*hub.Queue) []*hub.Queue {
 	return slices.DeleteFunc(s.Host.Queues.Append(dst), func(q *hub.Queue) bool {
-		return q.Exclusive() || isSubscription(q.Name()) || strings.HasPrefix(q.Name(), "amq.") || strings.HasPrefix(q.Name(), object.RuleQueuePrefix)
+		return q.Exclusive() || reserved.Is(q.Name())
 	})
 }
 
-// CreateTemporary creates a temporary destination of the connection, unless it has that already. It needs no permission.
+// CreateTemporary creates a temporary destination of the connection, unless it has that already. The user needs the permission to configure
+// its queue, or those that the broker names for clients of AMQP.
 func (s Space) CreateTemporary(d Destination) error {
+	if err := s.Access.Configure(auth.OnQueue, d.Queue()); err != nil && s.Access.Configure(auth.OnQueue, "amq.gen-"+d.Name) != nil {
+		return err
+	}
 	q := hub.QueueDeclaration{Name: d.Queue(), Exclusive: true, Implicit: true, Origin: s.Origin}
 	if d.Kind == TemporaryTopic {
 		q.Spec.Arguments = object.Arguments{"x-max-length": int64(0)}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -21,12 +20,6 @@ import (
 
 // durablePrefix begins the names of the queues of durable subscriptions.
 const durablePrefix = "jms-subscription/"
-
-// isSubscription reports whether a queue is a lasting subscription of JMS or AMQP 1.0.
-func isSubscription(queue string) bool {
-	first, _, ok := strings.Cut(queue, "/")
-	return ok && (first+"/" == durablePrefix || first == "amqp-subscription" || strings.HasPrefix(first, "amqp-shared"))
-}
 
 func (s Space) binding(queue string, topic Destination) hub.Binding {
 	exchange, key := s.Route(topic)

@@ -66,6 +66,7 @@ var foreign = []struct {
 }{
 	{"TLS", []string{"\x16\x03"}}, // a record with a handshake, of any version
 	{"AMQP", []string{"AMQP"}},
+	{"STOMP", []string{"CONNECT\n", "CONNECT\r", "STOMP\n", "STOMP\r"}},
 	{"HTTP", []string{"GET ", "HEAD ", "POST ", "PUT ", "DELETE ", "OPTIONS ", "PRI "}},
 	{"the PROXY protocol", []string{"PROXY ", "\r\n\r\n\x00\r\nQUIT\n"}},
 }
@@ -73,6 +74,9 @@ var foreign = []struct {
 // Foreign names the protocol that a connection's first bytes belong to, so that the log distinguishes a client with the
 // wrong port from a faulty one. It is empty when they identify none, as those of MQTT, which are few.
 func Foreign(first []byte) string {
+	if len(first) > 4 && bytes.HasPrefix(first[4:], []byte("\x01Act")) { // behind its size, the type of WireFormatInfo and "ActiveMQ"
+		return "OpenWire"
+	}
 	for _, f := range foreign {
 		for _, b := range f.begins {
 			if bytes.HasPrefix(first, []byte(b)) {

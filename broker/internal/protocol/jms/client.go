@@ -238,10 +238,14 @@ func (c *Client) checkProgress(now uint32) error {
 	}
 	idle := int64(now-c.progress.Load()) * 1000
 	timeout := func(k *source) int64 {
-		if ms := unacked.Timeout(k.consumer, &c.Config.Limits); ms <= idle && !k.subscription.Browse {
-			return ms
+		ms := unacked.Timeout(k.consumer, &c.Config.Limits)
+		if k.subscription.Credited { // some of its modes acknowledge only when more messages come
+			ms, _ = k.queue.ConsumerTimeout()
 		}
-		return 0
+		if ms > idle || k.subscription.Browse {
+			return 0
+		}
+		return ms
 	}
 	for s := range c.subscriptions {
 		if k, ms := s.held.Overdue(now, timeout); k != nil {

@@ -57,7 +57,7 @@ func (s *Subscription) Pull(timeout time.Duration) {
 	s.await()
 	drain := timeout < 0 || s.Browse
 	for _, k := range s.sources {
-		k.pull(drain)
+		k.grantMore(1, drain)
 	}
 	switch {
 	case drain:
@@ -90,10 +90,11 @@ func (s *Subscription) isPulling() bool {
 	return s.waiting && s.Prefetch == 0
 }
 
-func (k *source) pull(drain bool) {
+// grantMore sets the credit to a number of deliveries beyond those that the client has got.
+func (k *source) grantMore(n uint32, drain bool) {
 	c := k.subscription.client
 	c.mu.Lock()
-	k.granted = k.skipped + uint32(k.delivered) + 1
+	k.granted = k.skipped + uint32(k.delivered) + n
 	c.mu.Unlock()
 	k.consumer.Grant(k.granted, drain, false)
 }
@@ -105,6 +106,17 @@ func (s *Subscription) endPull() {
 		k.consumer.Grant(k.granted, true, false)
 	}
 	s.endIfEmpty()
+}
+
+// revokePull takes back the credit that the other queues have left after a pull has got its message.
+func (s *Subscription) revokePull() {
+	if s.Prefetch > 0 || s.state != open || s.isPulling() {
+		return
+	}
+	s.stopTimer()
+	for _, k := range s.sources {
+		k.grantMore(0, false)
+	}
 }
 
 func (s *Subscription) stopTimer() {

@@ -10,6 +10,7 @@
 package jms
 
 import (
+	"crypto/rand"
 	"sync"
 	"sync/atomic"
 
@@ -20,6 +21,9 @@ import (
 // An Endpoint has the connections of one protocol. Its methods are safe for concurrent use.
 type Endpoint struct {
 	*endpoint.Endpoint
+	// Instance begins the ids that the broker makes up. It differs in each process.
+	Instance string
+
 	name, title string
 	encoding    message.Encoding
 
@@ -34,6 +38,7 @@ type Endpoint struct {
 func NewEndpoint(o endpoint.Options, w endpoint.Wire, title string, encoding message.Encoding) *Endpoint {
 	w.ErrSilent, w.AwaitsMemory = errSilent, true
 	e := &Endpoint{Endpoint: endpoint.New(o, w), name: w.Name, title: title, encoding: encoding, holders: make(map[clientKey]*Client)}
+	e.Instance = "ID:turnstone-" + rand.Text()[:12]
 	e.Start()
 	return e
 }

@@ -234,7 +234,7 @@ func (s *sender) wait(c *Client) {
 }
 
 // IsBlocked reports whether the publishers of the virtual host must wait for memory or disk. Any goroutine may call it.
-func (c *Client) IsBlocked() bool { return c.Host.Alarm() != "" }
+func (c *Client) IsBlocked() bool { return c.Host.HoldsBack() }
 
 // AwaitRoom waits until the client may send again or must end.
 func (c *Client) AwaitRoom() {

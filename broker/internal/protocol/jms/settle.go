@@ -28,13 +28,16 @@ func (s *Subscription) holds() bool {
 	return s.held.Len() > 0
 }
 
-// CountUnseen returns how many deliveries of a range the application has not had, as far as See was told.
-func (s *Subscription) CountUnseen(from, to uint64) (n int) {
+// Count returns how many deliveries of a range are not settled.
+func (s *Subscription) Count(from, to uint64) (n int) {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
-	s.held.Each(max(from, s.seen), to, func(*source, uint64, uint64) { n++ })
+	s.held.Each(from, to, func(*source, uint64, uint64) { n++ })
 	return n
 }
+
+// CountUnseen is Count for those that the application has not had, as far as See was told.
+func (s *Subscription) CountUnseen(from, to uint64) int { return s.Count(max(from, s.seen), to) }
 
 // See records that the application has had the subscription's deliveries up to a number.
 func (s *Subscription) See(number uint64) {

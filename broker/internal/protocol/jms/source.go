@@ -135,7 +135,7 @@ func (k *source) start() {
 	if s := k.subscription; s.Credited {
 		k.refill()
 		if s.isPulling() {
-			k.pull(false)
+			k.grantMore(1, false)
 		}
 	}
 }
@@ -188,7 +188,11 @@ func (k *source) append(ds []queue.Delivery) (open bool) {
 		return dst
 	})
 	c.nextNumber, *d = s.held.Next(), Delivery{}
-	s.waiting = s.waiting && s.Prefetch > 0 // a pull has its message
+	if s.waiting && s.Prefetch == 0 { // a pull has its message
+		if s.waiting = false; len(s.sources) > 1 {
+			c.later(s.revokePull)
+		}
+	}
 	return true
 }
 

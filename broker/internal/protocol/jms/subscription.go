@@ -27,7 +27,7 @@ type Options struct {
 	Unwanted string
 	NoLocal  bool
 	// Durable is the name of a durable subscription. Queue, if it has a name, is the client's own declaration of the queue for topics.
-	// Otherwise its arguments are for the queues that the subscription creates.
+	// Otherwise it is for the queues that the subscription creates.
 	Durable string
 	Queue   hub.QueueDeclaration
 
@@ -157,9 +157,7 @@ func (s *Subscription) joinQueue(d destination.Destination) (err error) {
 		q, err = space.OwnTemporary(d)
 	} else {
 		if err = c.Access.Read(auth.OnQueue, d.Name); err == nil && !d.MustExist { // before the result reveals whether the queue exists
-			spec := s.Queue.Spec
-			spec.Durable = true
-			err = space.Ensure(d.Name, spec)
+			err = space.Ensure(d.Name, s.Queue)
 		}
 		if err == nil {
 			q, err = c.Host.Queues.Get(d.Name, c.Origin)

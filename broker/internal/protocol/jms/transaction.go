@@ -107,9 +107,9 @@ var ErrDeliveriesLost = errors.New("the deliveries of the transaction may have r
 func (t *Transaction) Commit() error {
 	c := t.client
 	c.Flush()
-	if t.failed != nil {
+	if err := t.failed; err != nil {
 		t.Rollback()
-		return t.failed
+		return err
 	}
 	defer t.end()
 	if t.publisher == nil && len(t.settled) == 0 {

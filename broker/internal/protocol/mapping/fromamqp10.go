@@ -240,7 +240,8 @@ func textValue(v frame.Value) (any, bool) {
 		return string(b), true
 	case frame.KindList, frame.KindArray:
 		all := []any{}
-		for e := range v.Elements() {
+		elements, _ := elementsOf(v)
+		for e := range elements {
 			if w, ok := tableValue(e); ok {
 				all = append(all, w)
 			}

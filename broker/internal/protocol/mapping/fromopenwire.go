@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
@@ -45,14 +46,15 @@ func (f FromOpenWire) AppendProperties(dst []byte, w *command.Message, replyTo [
 	if err != nil {
 		return dst, nil, fmt.Errorf("properties: %w", err)
 	}
-	if user := command.UTF8(w.UserID); string(user) == f.User {
+	if user := command.UTF8(w.UserID); string(user) == f.User { // a message that is sent on has the name of its first sender
 		p.UserID = user
-	} else if user != nil { // the field user-id has only names that the broker has checked
-		dst = frame.AppendString(frame.AppendString(dst, propertyUser), user)
 	}
 	application := frame.Map(dst[at:])
 	if kind, needed := kindOf(w); needed {
 		annotations = frame.AppendByte(frame.AppendSymbol(annotations, annotationKind), kind)
+	}
+	if w.Type == command.TypeTextMessage && !isNullText(w.Content) && !command.IsModified(w.Content[4:]) {
+		annotations = frame.AppendBool(frame.AppendSymbol(annotations, annotationVerbatim), true)
 	}
 	if w.Type == command.TypeObjectMessage {
 		p.ContentType = []byte(contentTypeOfObjects)
@@ -119,7 +121,12 @@ func (f FromOpenWire) AppendBody(dst []byte, w *command.Message) ([]byte, error)
 		if int(binary.BigEndian.Uint32(w.Content)) != len(text) {
 			return dst, errors.New("text has another length than it says")
 		}
-		text = command.UTF8(text)
+		if !utf8.Valid(text) {
+			if !command.IsModified(text) {
+				return frame.AppendData(dst, text), nil
+			}
+			text = command.UTF8(text)
+		}
 		return append(frame.AppendTextHeader(dst, len(text)), text...), nil
 	case command.TypeMapMessage:
 		v := command.Value{Kind: command.Map}

@@ -17,8 +17,9 @@ import (
 // FromSTOMP converts a SEND frame to a message in the encoding of AMQP 0-9-1. The caller sets the exported fields for each frame.
 type FromSTOMP struct {
 	// ActiveMQ selects ActiveMQ's meaning of the headers on which it differs from RabbitMQ.
-	ActiveMQ bool
-	Now      int64 // in milliseconds since 1970
+	ActiveMQ  bool
+	Now       int64  // in milliseconds since 1970
+	MessageID []byte // for a message that names none; it may be empty
 	// ReplyTo is the address for replies in AMQP 1.0, or else ReplyQueue the property reply-to as it is. Both may be empty.
 	ReplyTo    string
 	ReplyQueue []byte
@@ -34,7 +35,7 @@ type FromSTOMP struct {
 // Append appends the message's properties, and sets the fields of the message and its attributes. These alias the result and the frame.
 func (s *FromSTOMP) Append(dst []byte, f *stomp.Frame, m *message.Message, a *AttributesAMQP091) ([]byte, error) {
 	at := len(dst)
-	s.basic, s.headers, s.expiry, s.created, s.kind, s.sized = basic.Basic{ReplyTo: s.ReplyQueue}, dst, 0, 0, nil, false
+	s.basic, s.headers, s.expiry, s.created, s.kind, s.sized = basic.Basic{MessageID: s.MessageID, ReplyTo: s.ReplyQueue}, dst, 0, 0, nil, false
 	if s.ActiveMQ {
 		s.basic.Priority, s.created = frame.DefaultPriority, s.Now
 	}
@@ -110,6 +111,9 @@ func (s *FromSTOMP) header(name, value []byte) (err error) {
 		n, err = numberUpTo(value, math.MaxInt64)
 		s.basic.Timestamp, s.created = uint64(n), n
 	case "expires":
+		if !s.ActiveMQ {
+			return s.user(name, value)
+		}
 		if n, err = numberUpTo(value, math.MaxInt64); n > 0 {
 			s.expiry, s.headers = n, s.headers.WithInt(headerExpiry, n)
 			s.basic.Expiration = strconv.AppendInt(nil, min(max(n-s.Now, 0), object.MaxMillis), 10)
@@ -165,6 +169,8 @@ func (s *FromSTOMP) user(name, value []byte) error {
 	switch {
 	case len(name) > maxShort:
 		return errLong
+	case s.ActiveMQ && string(name) == propertyUser:
+		return nil
 	case s.ActiveMQ && string(name) == propertyGroup:
 		name = []byte(headerGroup)
 	case s.ActiveMQ && string(name) == propertySequence:

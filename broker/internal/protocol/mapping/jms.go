@@ -1,6 +1,7 @@
 package mapping
 
 import (
+	"iter"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -18,7 +19,7 @@ const (
 	propertyOriginalExpiration = "originalExpiration"
 )
 
-// The properties of JMS that are fields in AMQP 1.0.
+// The properties of JMS that are fields in AMQP 1.0. Consumers get propertyUser only from its field, which the broker has checked.
 const (
 	propertyGroup    = "JMSXGroupID"
 	propertySequence = "JMSXGroupSeq"
@@ -27,6 +28,10 @@ const (
 
 // annotationKind tells the kinds of JMS messages apart where their bodies do not.
 const annotationKind = "x-opt-jms-msg-type"
+
+// annotationVerbatim marks a text of OpenWire that is not in modified UTF-8. The C++ client writes and reads any bytes as a text, so
+// consumers of OpenWire get it unchanged.
+const annotationVerbatim = "x-opt-verbatim-text"
 
 // The values of annotationKind.
 const (
@@ -55,4 +60,13 @@ func causeOfDeath(reason []byte) []byte {
 		return []byte("java.lang.Throwable: Message Expired") // as in ActiveMQ, whose applications look for it
 	}
 	return append([]byte("java.lang.Throwable: "), reason...)
+}
+
+// elementsOf yields the elements of a list or an array for a conversion. An array of nulls or constants needs no bytes for its elements, so
+// a tiny message could become a huge one. Such an array counts as empty if it has more elements than bytes.
+func elementsOf(v frame.Value) (all iter.Seq[frame.Value], n int) {
+	if v.Len() > v.Size() {
+		v = frame.Value{}
+	}
+	return v.Elements(), v.Len()
 }

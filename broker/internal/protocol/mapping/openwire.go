@@ -27,6 +27,7 @@ type ToOpenWire struct {
 
 	kind        command.Type
 	dead        bool
+	verbatim    bool // see annotationVerbatim
 	annotations frame.Map
 	application frame.Map
 	properties  frame.Properties
@@ -36,7 +37,7 @@ type ToOpenWire struct {
 
 // Read sets the fields of a command.Message other than its id and its destinations.
 func (t *ToOpenWire) Read(m *message.Message, w *command.Message) {
-	t.properties, t.dead, t.DiedIn = frame.Properties{}, m.Dead, nil
+	t.properties, t.dead, t.verbatim, t.DiedIn = frame.Properties{}, m.Dead, false, nil
 	if m.Encoding == message.AMQP10 {
 		var s frame.Sections
 		if s.Locate(m.Properties); len(s.Properties) > 0 {
@@ -46,6 +47,9 @@ func (t *ToOpenWire) Read(m *message.Message, w *command.Message) {
 		t.readBody(m)
 	} else {
 		t.readConverted(m)
+	}
+	if _, marked := t.annotations.Lookup(annotationVerbatim); marked && (t.kind == command.TypeTextMessage || t.kind == command.TypeBytesMessage) {
+		t.kind, t.verbatim = command.TypeTextMessage, true
 	}
 	p := &t.properties
 	*w = command.Message{
@@ -83,8 +87,6 @@ func (t *ToOpenWire) readFields(w *command.Message) {
 		switch {
 		case k.IsKey(propertyGroup) && w.Group == nil:
 			w.Group = command.Modified(text)
-		case k.IsKey(propertyUser) && w.UserID == nil:
-			w.UserID = command.Modified(text)
 		case k.IsKey(propertySequence) && w.GroupSequence == 0:
 			n, ok := v.Int()
 			if !ok {
@@ -177,7 +179,11 @@ func (t *ToOpenWire) AppendContent(dst []byte) ([]byte, bool) {
 	switch t.kind {
 	case command.TypeTextMessage:
 		at := len(dst)
-		dst = command.AppendModified(append(dst, 0, 0, 0, 0), t.content)
+		if dst = append(dst, 0, 0, 0, 0); t.verbatim {
+			dst = append(dst, t.content...)
+		} else {
+			dst = command.AppendModified(dst, t.content)
+		}
 		binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-4))
 		return dst, t.content != nil
 	case command.TypeMapMessage:
@@ -188,7 +194,8 @@ func (t *ToOpenWire) AppendContent(dst []byte) ([]byte, bool) {
 			if k := section.Kind(); k != frame.KindList && k != frame.KindArray {
 				dst = appendOpenWire(dst, section)
 			}
-			for v := range section.Elements() {
+			elements, _ := elementsOf(section)
+			for v := range elements {
 				dst = appendOpenWire(dst, v)
 			}
 		}
@@ -274,8 +281,9 @@ func appendOpenWire(dst []byte, v frame.Value) []byte {
 
 // appendOpenWireList is apart, since its loop costs an allocation at its beginning.
 func appendOpenWireList(dst []byte, v frame.Value) []byte {
-	dst = command.Value{Kind: command.List, Bits: uint64(v.Len())}.Append(dst)
-	for e := range v.Elements() {
+	elements, n := elementsOf(v)
+	dst = command.Value{Kind: command.List, Bits: uint64(n)}.Append(dst)
+	for e := range elements {
 		dst = appendOpenWire(dst, e)
 	}
 	return dst
@@ -307,11 +315,11 @@ func simpleOfOpenWire(v frame.Value) command.Value {
 	case frame.KindDouble:
 		return command.Value{Kind: command.Double, Bits: math.Float64bits(f)}
 	case frame.KindChar:
-		if r, _ := v.Char(); r > math.MaxUint16 {
+		r, _ := v.Char()
+		if r > math.MaxUint16 {
 			return text([]byte(string(r)))
-		} else {
-			return command.Value{Kind: command.Char, Bits: uint64(r)}
 		}
+		return command.Value{Kind: command.Char, Bits: uint64(r)}
 	}
 	if n, ok := v.Int(); ok {
 		return command.Value{Kind: openWireNumbers[v.Kind()], Bits: uint64(n)}

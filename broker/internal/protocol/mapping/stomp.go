@@ -125,6 +125,9 @@ func (t *ToSTOMP) appendAsActiveMQ(dst []byte) []byte {
 	if m.Durable {
 		dst = append(dst, "persistent:true\n"...)
 	}
+	if len(t.basic.UserID) > 0 {
+		dst = stomp.AppendHeader(dst, t.Version, propertyUser, t.basic.UserID)
+	}
 	if t.DiedIn != nil {
 		dst = stomp.AppendHeader(dst, t.Version, propertyFailureCause, t.cause)
 	}
@@ -155,13 +158,13 @@ func (t *ToSTOMP) appendAsRabbitMQ(dst []byte) []byte {
 func (t *ToSTOMP) appendHeader(dst, name []byte, v basic.Value) []byte {
 	switch string(name) {
 	case "destination", "subscription", "message-id", "ack", "redelivered", "receipt", "reply-to", "browser", stomp.ContentLength,
-		headerPayloadFormat, annotationKind, headerCreation, headerSubject, headerCorrelation, headerLongID, headerAddress, headerReplyTo, annotationFailureCause:
+		headerPayloadFormat, annotationKind, annotationVerbatim, headerCreation, headerSubject, headerCorrelation, headerLongID, headerAddress, headerReplyTo, annotationFailureCause:
 		return dst
 	case "user-id": // in RabbitMQ only the broker sets it
 		if !t.ActiveMQ {
 			return dst
 		}
-	case ignored.ScheduledDelay:
+	case ignored.ScheduledDelay, propertyUser:
 		if t.ActiveMQ {
 			return dst
 		}
@@ -221,7 +224,8 @@ func appendJSON(dst []byte, v frame.Value) []byte {
 		return closeJSON(dst, '}')
 	case frame.KindList, frame.KindArray:
 		dst = append(dst, '[')
-		for e := range v.Elements() {
+		elements, _ := elementsOf(v)
+		for e := range elements {
 			dst = append(appendJSON(dst, e), ',')
 		}
 		return closeJSON(dst, ']')

@@ -114,7 +114,7 @@ func (a *advisories) appendLocked(dst []byte, c *connection, news *command.Desti
 	a.sequence++
 	d := command.Dispatch{Consumer: a.consumer, Message: command.Message{
 		Type: command.TypeMessage, Destination: command.Destination{Type: command.TypeTopic, Name: []byte(topic)}, Subject: []byte("Advisory"), Advisory: news,
-		ID: command.MessageID{Producer: command.ID{Type: command.TypeProducerID, Connection: []byte(c.endpoint.instance), Value: int64(c.Origin)}, Sequence: a.sequence},
+		ID: command.MessageID{Producer: command.ID{Type: command.TypeProducerID, Connection: []byte(c.endpoint.Instance), Value: int64(c.Origin)}, Sequence: a.sequence},
 	}}
 	return d.Append(dst, c.version)
 }

@@ -29,7 +29,7 @@ const postponedBytes = 128
 // postpone adds a command to the backlog if it must wait, and reports whether it has.
 func (c *connection) postpone(w *workspace, cmd command.Command) bool {
 	b := &c.backlog
-	if !w.blocked && len(b.commands) == 0 || c.state != open {
+	if c.state != open || len(b.commands) == 0 && !(cmd.Type.IsMessage() && c.IsBlocked()) {
 		return false
 	}
 	var in *transaction
@@ -52,8 +52,7 @@ func (c *connection) postpone(w *workspace, cmd command.Command) bool {
 	size := int64(len(cmd.Fields) + postponedBytes)
 	if b.bytes > int64(c.Config.Limits.OutboxBytes) || !c.Account().TryTake(size) {
 		c.drainBacklog()
-		w.blocked = false
-		return false
+		return len(b.commands) > 0 // then the connection ends, and the command must not overtake them
 	}
 	if cmd.Fields = bytes.Clone(cmd.Fields); in != nil {
 		in.postponed++
@@ -63,31 +62,35 @@ func (c *connection) postpone(w *workspace, cmd command.Command) bool {
 	return true
 }
 
-// resume executes the backlog unless publishers must still wait.
+// resume executes the backlog until publishers must wait again.
 func (c *connection) resume(w *workspace) {
 	b := &c.backlog
-	if w.blocked || len(b.commands) == 0 {
+	if len(b.commands) == 0 {
 		return
 	}
-	commands, size := b.commands, b.bytes
-	b.commands, b.bytes = nil, 0
-	b.waits.Store(false)
-	for _, p := range commands {
-		if p.in != nil {
+	var size int64
+	for len(b.commands) > 0 && c.state == open && !c.End.Begun() && !c.IsBlocked() {
+		p := b.commands[0]
+		if b.commands[0], b.commands = (postponed{}), b.commands[1:]; p.in != nil {
 			p.in.postponed--
 		}
-		if c.state == open && !c.End.Begun() {
-			c.execute(w, p.Command)
-		}
+		size += int64(len(p.Fields) + postponedBytes)
+		c.execute(w, p.Command)
+	}
+	if b.bytes -= size; len(b.commands) == 0 {
+		b.commands = nil
+		b.waits.Store(false)
 	}
 	c.Flush()
 	c.Account().Add(-size)
 }
 
-// drainBacklog waits until publishers may go on, and executes the backlog.
+// drainBacklog waits for room, and executes the whole backlog unless the connection ends.
 func (c *connection) drainBacklog() {
-	c.AwaitRoom()
 	w := workspaces.Get().(*workspace)
 	defer w.release()
-	c.resume(w)
+	for more := true; more; more = len(c.backlog.commands) > 0 && c.state == open && !c.End.Begun() {
+		c.AwaitRoom()
+		c.resume(w)
+	}
 }

@@ -6,10 +6,12 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -38,6 +40,7 @@ type connection struct {
 	version       command.Version
 	inactivity    int64 // milliseconds; zero is for ever
 	properties    object.Arguments
+	greeted       time.Time
 	faultTolerant bool
 
 	// Owned by the reader.
@@ -54,7 +57,7 @@ type connection struct {
 
 // A workspace has what the reader needs for the commands of one read.
 type workspace struct {
-	blocked    bool   // publishers must wait
+	inflater   inflater
 	answer     []byte // scratch
 	wire       command.Message
 	message    message.Message
@@ -65,7 +68,7 @@ type workspace struct {
 var workspaces = sync.Pool{New: func() any { return new(workspace) }}
 
 func (w *workspace) release() {
-	*w = workspace{answer: w.answer[:0]}
+	*w = workspace{answer: w.answer[:0], inflater: w.inflater}
 	workspaces.Put(w)
 }
 
@@ -76,15 +79,17 @@ func (c *connection) maxCommand() int {
 	if c.Access == nil {
 		return c.Config.Limits.PreAuthPacketBytes
 	}
-	return int(c.Config.Limits.MessageBytes) + maxHeadBytes
+	return int(c.maxFrame())
 }
+
+// maxFrame is the size of the largest command after the login, in both directions. Modified UTF-8 can double a text.
+func (c *connection) maxFrame() int64 { return 2*c.Config.Limits.MessageBytes + maxHeadBytes }
 
 // HandleInput implements endpoint.Handler.
 func (c *connection) HandleInput() error {
 	c.Heard()
 	w := workspaces.Get().(*workspace)
 	defer w.release()
-	w.blocked = c.state == open && c.IsBlocked()
 	c.resume(w)
 	for c.state < refused && !c.End.Begun() {
 		cmd, n, err := command.Read(c.In.Unread(), c.maxCommand())
@@ -202,6 +207,7 @@ func (c *connection) handleError(cmd command.Command, err error) {
 	c.CountError(err)
 	switch {
 	case c.mustReconnect(err):
+		syncs.Sleep(time.Until(c.greeted.Add(shortestLife)), c.End.Done())
 		c.Stop(err)
 	case errors.As(err, new(fatal)) || errors.Is(err, command.ErrMalformed):
 		if cmd.ResponseRequired {
@@ -219,6 +225,10 @@ func (c *connection) handleError(cmd command.Command, err error) {
 		}
 	}
 }
+
+// shortestLife is for how long a connection stays open before its client is sent to another node. The Java client misses a close that comes
+// while it restores its state, and then waits for ever.
+const shortestLife = time.Second
 
 // mustReconnect reports whether a client can repeat a failed request on another node.
 func (c *connection) mustReconnect(err error) bool { return c.faultTolerant && c.IsOutage(err) }
@@ -253,9 +263,7 @@ func (c *connection) HandleNotify() {
 	if c.backlog.waits.Load() {
 		w := workspaces.Get().(*workspace)
 		defer w.release()
-		w.blocked = c.IsBlocked()
 		c.resume(w)
-		c.Flush()
 	}
 }
 

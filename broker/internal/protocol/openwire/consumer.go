@@ -3,12 +3,10 @@ package openwire
 import (
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"math"
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
 )
@@ -19,13 +17,17 @@ import (
 // the ids that it got on its earlier connection. So the first deliveries of such a client also get a name, from their producer and sequence.
 type consumer struct {
 	*jms.Subscription
-	conn   *connection
-	id     command.ID // immutable
-	toName int        // deliveries that still get a name; guarded by the lock of deliveries
+	conn    *connection
+	id      command.ID    // immutable
+	timeout time.Duration // of the last pull
+	toName  int           // deliveries that still get a name; guarded by the lock of deliveries
 }
 
 // maxConnectionID is the length of the longest id of a connection in the id of a consumer.
 const maxConnectionID = 512
+
+// maxPrefetch is the largest prefetch of the Java client.
+const maxPrefetch = math.MaxInt16
 
 func (c *connection) consumer(id command.ID) *consumer {
 	if s := c.sessions[id.Session]; s != nil {
@@ -60,7 +62,7 @@ func (c *connection) subscribe(i *command.ConsumerInfo) (err error) {
 		o.Unwanted = "JMSMessageID IS NOT NULL AND JMSMessageID LIKE '" + prefix + ":%' ESCAPE '!'"
 	}
 	if c.Reconnected {
-		k.toName = math.MaxInt16 // the largest prefetch of the Java client
+		k.toName = maxPrefetch
 	}
 	if o.Destinations, err = c.destinations(i.Destination); err != nil {
 		return err
@@ -119,82 +121,8 @@ func (c *connection) controlConsumer(i *command.ConsumerControl) error {
 func (c *connection) pull(p *command.MessagePull) error {
 	const longest = math.MaxInt64 / int64(time.Millisecond)
 	if k := c.consumer(p.Consumer); k != nil {
-		k.Pull(time.Duration(min(max(p.Timeout, -1), longest)) * time.Millisecond)
+		k.timeout = time.Duration(min(max(p.Timeout, -1), longest)) * time.Millisecond
+		k.Pull(k.timeout)
 	}
 	return nil
-}
-
-var seed = maphash.MakeSeed()
-
-func (k *consumer) nameOf(id *command.MessageID) uint64 {
-	return maphash.Comparable(seed, [...]int64{
-		int64(maphash.Bytes(seed, id.Producer.Connection)), id.Producer.Session, id.Producer.Value, id.Sequence, k.id.Session, k.id.Value,
-	})
-}
-
-// numberOf returns the number of the unsettled delivery that an id names.
-func (k *consumer) numberOf(id *command.MessageID) (number uint64, ok bool) {
-	if number = uint64(id.BrokerSequence); k.Holds(number) {
-		return number, true
-	}
-	s, number := k.conn.Find(k.nameOf(id))
-	return number, s == k.Subscription
-}
-
-var errNotHeld = errors.New("it acknowledges messages that this connection does not hold any more")
-
-func (c *connection) acknowledge(cmd command.Command) error {
-	var a command.MessageAck
-	if err := a.Decode(cmd.Fields, c.version); err != nil {
-		return err
-	}
-	k := c.consumer(a.Consumer)
-	var first, last uint64
-	held, whole := false, true
-	if k != nil {
-		last, held = k.numberOf(&a.Last)
-	}
-	if a.Type == command.Individual || a.First.BrokerSequence == a.Last.BrokerSequence {
-		first = last
-	} else if held && a.First.Producer.Type != 0 {
-		if first, whole = k.numberOf(&a.First); !whole {
-			first = 0
-		}
-	}
-	if a.Transaction.Type != 0 && (a.Type == command.Consumed || a.Type == command.Individual) {
-		return c.acknowledgeIn(a.Transaction, k, first, last, held && whole && first <= last)
-	}
-	switch {
-	case !held: // a client also acknowledges what it got before a failover
-	case a.Type == command.Delivered, a.Type == command.Redelivered:
-		k.See(last)
-	case a.Type == command.Poison:
-		k.Reject(first, last, causeOf(a.Cause), false)
-	case a.Type == command.Expired:
-		k.Reject(first, last, "java.lang.Throwable: Message Expired", true)
-	default:
-		k.Settle(first, last, queue.Accept)
-	}
-	return nil
-}
-
-// acknowledgeIn accepts deliveries with a transaction. If the consumer, which may be nil, does not hold them, another one may have them.
-func (c *connection) acknowledgeIn(id command.TransactionID, k *consumer, first, last uint64, held bool) error {
-	in, err := c.transactionOf(id)
-	switch {
-	case err != nil:
-		return err
-	case held:
-		in.Fail(in.Settle(k.Subscription, first, last, queue.Accept))
-	case k == nil || !k.Browse:
-		in.Fail(errNotHeld)
-	}
-	return nil
-}
-
-func causeOf(e command.Exception) string {
-	if e.Class == nil {
-		return ""
-	}
-	return text(e.Class) + ": " + text(e.Text)
 }

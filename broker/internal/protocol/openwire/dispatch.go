@@ -52,7 +52,7 @@ func (k *consumer) AppendMessage(dst []byte, d *jms.Delivery) []byte {
 func (c *connection) idOf(d *jms.Delivery, own []byte) command.MessageID {
 	id, native := command.ParseMessageID(command.Modified(own))
 	if !native {
-		producer := c.endpoint.instance // the ids of transient messages come again after a restart
+		producer := c.endpoint.Instance // the ids of transient messages come again after a restart
 		if d.Durable {
 			producer = "ID:turnstone"
 		}

@@ -51,13 +51,13 @@ func (c *connection) negotiate(theirs *command.WireFormatInfo) error {
 		}
 	}
 	ours := command.WireFormatInfo{
-		Version: command.NewestVersion, MaxInactivity: c.inactivity, MaxFrameSize: c.Config.Limits.MessageBytes + maxHeadBytes,
+		Version: command.NewestVersion, MaxInactivity: c.inactivity, MaxFrameSize: c.maxFrame(),
 		ProviderName: []byte("Turnstone"), ProviderVersion: []byte(c.endpoint.Version), Platform: []byte("Go"),
 	}
 	c.Out.Append(func(dst []byte) []byte {
-		return command.AppendBrokerInfo(ours.Append(dst), []byte(c.endpoint.instance), nil, []byte("turnstone"))
+		return command.AppendBrokerInfo(ours.Append(dst), []byte(c.endpoint.Instance), nil, []byte("turnstone"))
 	})
-	c.state = awaitLogin
+	c.state, c.greeted = awaitLogin, time.Now()
 	return nil
 }
 

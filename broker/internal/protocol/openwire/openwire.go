@@ -8,7 +8,6 @@ package openwire
 
 import (
 	"bytes"
-	"crypto/rand"
 	"net"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -40,13 +39,12 @@ func detect(first []byte) endpoint.Match {
 // An Endpoint serves OpenWire connections. Its methods are safe for concurrent use.
 type Endpoint struct {
 	*jms.Endpoint
-	instance  string // differs in each process
 	directory directory
 }
 
 // New starts an endpoint, which the caller must shut down.
 func New(o endpoint.Options) *Endpoint {
-	e := &Endpoint{instance: "ID:turnstone-" + rand.Text()[:12]}
+	e := new(Endpoint)
 	w := endpoint.Wire{Name: "openwire", FrameSize: command.Size, Heartbeat: command.AppendKeepAlive(nil), OnTick: e.directory.forget}
 	e.Endpoint = jms.NewEndpoint(o, w, "OpenWire", message.AMQP10)
 	return e

@@ -3,11 +3,7 @@ package openwire
 import (
 	"bytes"
 	"cmp"
-	"compress/zlib"
-	"encoding/binary"
 	"errors"
-	"fmt"
-	"io"
 	"math"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -155,23 +151,14 @@ func (c *connection) convert(w *workspace) (err error) {
 		return errcode.Errorf(errcode.TooMany, "message has %d bytes, and limits.messageBytes is %d", len(wire.Content), limits.MessageBytes)
 	case len(wire.Properties) > maxHeadBytes:
 		return errcode.Errorf(errcode.TooMany, "the properties of a message may have %d bytes", maxHeadBytes)
-	case wire.Compressed && len(wire.Content) > 0:
-		if err := c.inflate(wire); err != nil {
-			return err
-		}
 	}
 	nests := wire.Type == command.TypeMapMessage || wire.Type == command.TypeStreamMessage
+	if err := c.unpack(w, nests); err != nil {
+		return err
+	}
 	*m = message.Message{Durable: wire.Persistent, Priority: wire.Priority, Expiry: max(wire.Expiration, 0), Owned: len(wire.Content) >= largeContent}
 	if m.Durable {
 		m.QoS = 1
-	}
-	if size := len(wire.Content) + len(wire.Properties); size >= largeContent {
-		if nests {
-			size *= 4 // their values grow, and are copied into their section
-		}
-		if err := c.Reserve(size); err != nil {
-			return err
-		}
 	}
 	var replyTo []byte
 	if d := wire.ReplyTo; d.Type != 0 {
@@ -200,34 +187,28 @@ func (c *connection) convert(w *workspace) (err error) {
 	return w.scan.Scan(m.Properties, frame.Limits{Depth: limits.TableDepth + 1, Elements: 2 * limits.TableEntries})
 }
 
-// inflate replaces compressed content, so that consumers of all protocols can read it. Its memory is reserved as it grows.
-func (c *connection) inflate(m *command.Message) error {
-	const first, lengthBytes = 4 << 10, 4
-	packed, limit, length := m.Content, int(c.Config.Limits.MessageBytes), int64(math.MaxInt64)
-	if m.Type == command.TypeBytesMessage && len(packed) >= lengthBytes { // the Java client compresses its whole buffer
-		packed, length = packed[lengthBytes:], int64(binary.BigEndian.Uint32(packed))
-	}
-	inflated, err := zlib.NewReader(bytes.NewReader(packed))
-	r := io.LimitReader(inflated, length)
-	var content []byte
-	for room := first; err == nil && len(content) <= limit; room = min(4*room, limit+1) {
-		if err := c.Reserve(room); err != nil {
+// unpack reserves the memory for the conversion of a message, all at once. It replaces compressed content, so that consumers of all
+// protocols can read it.
+func (c *connection) unpack(w *workspace, nests bool) (err error) {
+	wire := &w.wire
+	size, inflated := len(wire.Content), 0
+	if wire.Compressed = wire.Compressed && size > 0; wire.Compressed {
+		if size, err = w.inflater.measure(wire, c.Config.Limits.MessageBytes); err != nil {
 			return err
 		}
-		content = append(make([]byte, 0, room), content...)
-		for err == nil && len(content) < room {
-			var n int
-			n, err = r.Read(content[len(content):room])
-			content = content[:len(content)+n]
-		}
+		inflated = size
 		c.In.Yield()
 	}
-	switch {
-	case len(content) > limit:
-		return errcode.Errorf(errcode.TooMany, "message has more than limits.messageBytes, which is %d, when it is not compressed", limit)
-	case err != io.EOF:
-		return fmt.Errorf("its compressed body: %w", err)
+	if size += len(wire.Properties); size >= largeContent {
+		if nests {
+			size *= 4 // their values grow, and are copied into their section
+		}
+		if err := c.Reserve(inflated + size); err != nil {
+			return err
+		}
 	}
-	m.Content, m.Compressed = content, false
+	if wire.Compressed {
+		return w.inflater.inflate(wire, inflated)
+	}
 	return nil
 }

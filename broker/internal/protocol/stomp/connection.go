@@ -1,6 +1,7 @@
 package stomp
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +33,7 @@ type connection struct {
 	connected     bool
 	finished      bool // the last frame is sent
 	lastTarget    target
+	sent          uint64                   // messages that have got an id
 	subscriptions map[string]*subscription // by the client's id
 	numbered      map[uint32]*subscription // also those that have ended, and still hold deliveries
 	lastNumber    uint32
@@ -83,6 +85,9 @@ func (c *connection) HandleInput() error {
 		c.In.Take(frame.SkipHeartbeats(c.In.Unread()))
 		w.receipt = w.receipt[:0]
 		n, err := c.decoder.Read(c.In.Unread(), c.limits(), &w.frame)
+		if unread := c.In.Unread(); n == 0 && !c.connected && len(unread) >= endpoint.DetectBytes && detect(unread) == endpoint.No {
+			err = notSTOMP(bytes.SplitN(unread, []byte{'\n'}, 2)[0]) // another protocol may never send the end of a frame
+		}
 		if err == nil && n == 0 {
 			break
 		}

@@ -34,6 +34,9 @@ func (c *connection) destinations(f *frame.Frame, routing string) ([]destination
 	if !c.activeMQ && bytes.HasPrefix(name, []byte(localQueuePrefix)) {
 		return nil, fmt.Errorf("%s… is only for the header reply-to, which subscribes to it", localQueuePrefix)
 	}
+	if c.activeMQ {
+		name, _, _ = bytes.Cut(name, []byte{'?'}) // the options of a client of JMS
+	}
 	usual := destination.Queue
 	if bytes.EqualFold(f.Get(routing), []byte("MULTICAST")) {
 		usual = destination.Topic
@@ -73,9 +76,13 @@ func (c *connection) parse(text string, usual destination.Kind) (d destination.D
 	return d, nil
 }
 
-// parsePlain reads a name without a prefix, as Artemis does: it is an address, which may be an exchange, or ADDRESS::QUEUE.
+// parsePlain reads a name without a prefix. In RabbitMQ it is a queue. In Artemis it is an address, which may be an exchange, or ADDRESS::QUEUE.
 func (c *connection) parsePlain(text string, usual destination.Kind) (destination.Destination, error) {
-	if !c.activeMQ {
+	switch {
+	case c.activeMQ:
+	case !strings.HasPrefix(text, "/"):
+		return destination.Destination{Kind: destination.Queue, Name: c.unescape(text)}, nil
+	default:
 		return destination.Destination{}, fmt.Errorf("destination %.80q begins with none of %s, %s, %s, %s and %s", text, queuePrefix, topicPrefix, exchangePrefix, existingPrefix, replyPrefix)
 	}
 	if address, queue, ok := strings.Cut(text, "::"); ok {

@@ -42,6 +42,10 @@ func (c *connection) send(w *workspace) (err error) {
 	}
 	w.converter.ActiveMQ, w.converter.Now = c.activeMQ, time.Now().UnixMilli()
 	scratch := c.Scratch()
+	if at := len(*scratch); c.activeMQ {
+		*scratch = c.appendMessageID(*scratch)
+		w.converter.MessageID = (*scratch)[at:]
+	}
 	if *scratch, err = w.converter.Append(*scratch, f, &w.message, &w.attributes); err != nil {
 		return err
 	}
@@ -49,6 +53,13 @@ func (c *connection) send(w *workspace) (err error) {
 		return endpoint.ErrForeignUserID
 	}
 	return c.Send(to, &w.message, &w.attributes, in.transaction(), w.receipt)
+}
+
+// appendMessageID appends a new id, in the form that the messages of a producer of OpenWire have.
+func (c *connection) appendMessageID(dst []byte) []byte {
+	c.sent++
+	dst = strconv.AppendUint(append(append(dst, c.endpoint.Instance...), '-'), c.Origin, 36)
+	return strconv.AppendUint(append(dst, ":1:1:"...), c.sent, 10)
 }
 
 // target returns the prepared destinations of a SEND frame.

@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/stomp/frame"
 )
 
@@ -57,5 +58,6 @@ func New(o endpoint.Options) *Endpoint {
 func (e *Endpoint) Serve(conn net.Conn, listener string, ended func()) {
 	c := &connection{endpoint: e}
 	c.Init(e.Endpoint, c)
+	c.decoder.Lenient = e.Hub.Configuration().IsActiveMQ(object.DefaultVirtualHost) // until the client has named its own
 	e.Run(c, conn, listener, ended)
 }

@@ -141,7 +141,7 @@ func (c *connection) readQueue(f *frame.Frame, id string, o *jms.Options) (err e
 		return err
 	}
 	if o.Destinations[0].IsQueue() {
-		d.Spec.AutoDelete = isTrue(f, "auto-delete")
+		d.Spec.AutoDelete, d.Exclusive = isTrue(f, "auto-delete"), isTrue(f, "exclusive") && !c.activeMQ
 		return nil
 	}
 	d.Spec.Durable, d.Spec.AutoDelete = isTrue(f, "durable") || isTrue(f, "persistent"), string(f.Get("auto-delete")) != "false"

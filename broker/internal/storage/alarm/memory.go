@@ -14,6 +14,7 @@ type Memory struct {
 	limit     func() int64 // of transient messages
 	transient atomic.Int64
 	waiting   atomic.Int32 // publishers
+	heldBack  atomic.Int32 // updates for which a publisher that does not block still counts as waiting
 	low       atomic.Bool  // transient messages exceed their limit, or did lately
 	alarm     atomic.Bool  // low, or publishers wait
 }
@@ -37,7 +38,11 @@ func (m *Memory) UpdateAlarm() {
 		m.low.Store(false)
 	}
 	m.budget.Wake()
-	m.alarm.Store(m.low.Load() || m.waiting.Load() > 0)
+	heldBack := m.heldBack.Load() > 0
+	if heldBack {
+		m.heldBack.Add(-1)
+	}
+	m.alarm.Store(m.low.Load() || m.waiting.Load() > 0 || heldBack)
 }
 
 // Low reports whether publishers wait, or did lately.
@@ -121,6 +126,15 @@ func (h *Host) Excess() int64 { return h.transient.Excess() + h.backlog.Excess()
 // Full reports whether the publishers of the virtual host must wait.
 func (h *Host) Full() bool {
 	return h.Excess() > 0 || h.hasMany() && h.memory.transient.Load() > h.memory.limit()
+}
+
+// HoldsBack is Full for a publisher that asks again each second instead of calling Wait. It raises the alarm meanwhile.
+func (h *Host) HoldsBack() bool {
+	full := h.Full()
+	if full {
+		h.memory.heldBack.Store(2)
+	}
+	return full
 }
 
 // Low reports whether they must wait, or had to lately.

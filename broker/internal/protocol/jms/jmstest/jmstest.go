@@ -1,0 +1,105 @@
+// Package jmstest runs the front ends of STOMP and OpenWire over a hub in memory, for their tests.
+package jmstest
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// WaitTimeout bounds each wait of a test.
+const WaitTimeout = 30 * time.Second
+
+// A Broker is a front end on loopback. Its virtual host "/" has ActiveMQ's destinations, and "rabbit" has not. The user ann with the
+// password secret has all permissions in both.
+type Broker struct {
+	Hub     *hub.Hub
+	address string
+}
+
+// Config returns a configuration for Start.
+func Config() config.Config {
+	c := config.Default()
+	c.Dialect, c.Storage.Shards, c.Storage.SegmentBytes, c.Limits.MessageBytes = config.DialectActiveMQ, 2, 4<<20, 1<<20
+	return c
+}
+
+// Start runs a broker until the test ends, which fails if a connection has panicked.
+func Start(t testing.TB, p endpoint.Protocol, c config.Config) *Broker {
+	t.Helper()
+	logger, panics := slog.New(slog.DiscardHandler), crash.Contained()
+	h, err := hub.Open(hub.Options{
+		Config: c, FS: vfs.NewMemory(), Dir: "data", Incarnation: "test", Logger: logger, Formats: mapping.Formats{Logger: logger},
+		Fatal: func(err error) { t.Errorf("journal: %v", err) },
+	})
+	Check(t, err)
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	Check(t, err)
+	front := p.New(endpoint.Options{Hub: h, Logger: logger, Version: "test"})
+	var serving crash.Group
+	serving.Go(func() { // ends when the listener is closed
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			serving.Go(func() { front.Serve(conn, "", func() {}) }) // ends with Shutdown
+		}
+	})
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
+		defer cancel()
+		Check(t, l.Close())
+		Check(t, front.Shutdown(ctx))
+		serving.Wait()
+		if Check(t, h.Close(ctx)); crash.Contained() != panics {
+			t.Error("a connection has panicked")
+		}
+	})
+	b := &Broker{Hub: h, address: l.Addr().String()}
+	all := object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
+	b.Apply(t, object.KindVirtualHost, "", "rabbit", object.VirtualHostSpec{})
+	b.Apply(t, object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
+	b.Apply(t, object.KindPermission, "/", "ann", all)
+	b.Apply(t, object.KindPermission, "rabbit", "ann", all)
+	return b
+}
+
+// Apply declares an object.
+func (b *Broker) Apply(t testing.TB, kind object.Kind, vhost, name string, spec any) {
+	t.Helper()
+	o, err := object.New(kind, vhost, name, spec)
+	Check(t, err)
+	results, err := b.Hub.Apply(t.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
+	if Check(t, err); results[0].Outcome == object.Refused {
+		t.Fatalf("%+v", results[0])
+	}
+}
+
+// Dial connects to the front end until the test ends.
+func (b *Broker) Dial(t testing.TB) *net.TCPConn {
+	t.Helper()
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", b.address)
+	Check(t, err)
+	t.Cleanup(func() { conn.Close() }) //nolint:errcheck // the test may have closed it
+	Check(t, conn.SetDeadline(time.Now().Add(WaitTimeout)))
+	return conn.(*net.TCPConn)
+}
+
+// ConnectionBytes returns the memory that is counted for all connections.
+func (b *Broker) ConnectionBytes() int64 { return b.Hub.Budget().Kinds()[budget.Connections].Bytes }
+
+// Check ends the test with an error.
+func Check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
