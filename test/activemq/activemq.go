@@ -2,10 +2,12 @@
 package activemq
 
 import (
+	"context"
 	_ "embed"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 )
 
@@ -14,6 +16,9 @@ const ClientJar = "/usr/share/java/activemq-client.jar"
 
 //go:embed Peer.java
 var source []byte
+
+//go:embed Load.java
+var loadSource []byte
 
 // ClassPath returns the class path of ActiveMQ's client, followed by further jars of Debian.
 func ClassPath(jars ...string) string {
@@ -33,6 +38,19 @@ func Command(dir, openWire, stomp string, javaFlags ...string) *exec.Cmd {
 	cmd := exec.Command("java", javaFlags...)
 	cmd.Args = append(cmd.Args, "-cp", jars, file, dir, openWire, stomp)
 	if err := os.WriteFile(file, source, 0o600); err != nil {
+		cmd.Err = err
+	}
+	return cmd
+}
+
+// LoadCommand returns the command of the benchmark's Java clients, whose source it writes to dir. Load.java explains the arguments.
+func LoadCommand(ctx context.Context, dir, address, queue string, producers, consumers, size, window, transaction int) *exec.Cmd {
+	file := filepath.Join(dir, "Load.java")
+	cmd := exec.CommandContext(ctx, "java", "-cp", ClassPath(), file, address, queue)
+	for _, n := range []int{producers, consumers, size, window, transaction} {
+		cmd.Args = append(cmd.Args, strconv.Itoa(n))
+	}
+	if err := os.WriteFile(file, loadSource, 0o600); err != nil {
 		cmd.Err = err
 	}
 	return cmd

@@ -30,10 +30,7 @@ func idle(s *site, w work) (f figures, err error) {
 	if err != nil {
 		return nil, err
 	}
-	herd, err := mqtt.Gather(mqtt.HerdOptions{
-		Address: s.address, Prefix: fmt.Sprintf("bench-%08x", s.nextRun()), Count: count,
-		User: s.mqttUser(), Password: s.password, Persistent: w.persistent,
-	})
+	herd, err := s.gather(w, count)
 	if err != nil {
 		herd.Close()
 		return nil, err
@@ -54,6 +51,21 @@ func idle(s *site, w work) (f figures, err error) {
 		f[perConnection] = float64(to.Resident-span.from.Resident) / 1024 / float64(count)
 	}
 	return f, errors.Join(s.ctx.Err(), herd.Ping())
+}
+
+// A herd is many connections that say nothing.
+type herd interface {
+	Ping() error
+	Close()
+}
+
+// gather connects a herd with the work's protocol. Close must be called also when it fails.
+func (s *site) gather(w work, count int) (herd, error) {
+	prefix := fmt.Sprintf("bench-%08x", s.nextRun())
+	if w.protocol == stompProtocol {
+		return gatherSTOMP(s, w, prefix, count)
+	}
+	return mqtt.Gather(mqtt.HerdOptions{Address: s.address, Prefix: prefix, Count: count, User: s.mqttUser(), Password: s.password, Persistent: w.persistent})
 }
 
 // affordable returns how many of so many connections this process may have; the broker on this machine has the same limit.

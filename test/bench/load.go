@@ -80,6 +80,8 @@ func newLoad(s *site, w work) (*load, error) {
 		return l, l.connectCluster(s)
 	case w.protocol == amqp10Protocol:
 		return l, l.connectAMQP10(s)
+	case w.protocol == stompProtocol:
+		return l, l.connectSTOMP(s)
 	}
 	return l, l.connectAMQP(s)
 }

@@ -8,6 +8,7 @@
 //	hack/bench -address amqp://guest:guest@broker:5672 -only transient
 //	hack/bench -growth -only bindings -nodes 3
 //	hack/bench -fleet -targets -rounds 1
+//	hack/bench -activemq -targets -length 10s
 //
 // A closed loop gives each publisher a window of 1,000 messages between publish and receive, so that nothing is dropped by
 // overload and the throughput is the broker's maximum; workloads with a rate send when a message is due, and count its
@@ -40,7 +41,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/bench/peer"
 )
 
-const allPeers = "turnstone,single,floor,disk,mosquitto,nats,mochi,rabbitmq"
+const allPeers = "turnstone,single,floor,disk,mosquitto,nats,mochi,rabbitmq,activemq"
 
 type options struct {
 	only, peers, turnstone, address string
@@ -50,7 +51,8 @@ type options struct {
 	manual, from                    string
 	rounds, nodes                   int
 	scale                           scale
-	length, warmUp                  time.Duration
+	length, warmUp, jvmWarmUp       time.Duration
+	activeMQ                        bool
 	list, growth, targets, fleet    bool
 }
 
@@ -80,6 +82,8 @@ func main() {
 	flag.IntVar(&o.scale.trials, "trials", 5, "failures of a leader, for each kind of failure")
 	flag.DurationVar(&o.length, "length", 3*time.Second, "length of one measurement")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "time before it")
+	flag.DurationVar(&o.jvmWarmUp, "jvm-warm-up", 40*time.Second, "the same where the broker or the client is a JVM")
+	flag.BoolVar(&o.activeMQ, "activemq", false, "run the works of OpenWire and STOMP on a standalone node, beside ActiveMQ and RabbitMQ, instead of the others")
 	flag.BoolVar(&o.list, "list", false, "list the works")
 	flag.BoolVar(&o.growth, "growth", false, "run the works that measure how Turnstone's cost grows with their size, beside a bystander")
 	flag.BoolVar(&o.fleet, "fleet", false, "run the works of a fleet of devices on three nodes of Turnstone, instead of the others")
@@ -111,12 +115,14 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("-only: %w", err)
 	}
 	switch {
-	case o.manual != "" && (o.growth || o.targets || o.only != "" || o.address != "" || o.peers != allPeers || o.modes != allModes):
+	case o.manual != "" && (o.growth || o.targets && !o.activeMQ || o.only != "" || o.address != "" || o.peers != allPeers || o.modes != allModes):
 		return errors.New("-manual needs all works and peers of one run: leave out -growth, -targets, -only, -address, -peers and -modes")
 	case o.targets && (o.growth || o.address != "" || o.tolerance > 0):
 		return errors.New("-targets chooses its own peers and rounds: leave out -growth, -address and -tolerance")
 	case o.fleet && (o.growth || o.address != "" || o.manual != ""):
 		return errors.New("-fleet has its own works and starts its own brokers: leave out -growth, -address and -manual")
+	case o.activeMQ && (o.growth || o.fleet || o.address != "" || o.modes != allModes):
+		return errors.New("-activemq has its own works and starts its own brokers: leave out -growth, -fleet, -address and -modes")
 	case o.fleet && min(o.scale.devices, o.scale.updaters, o.scale.reconnects) < 1:
 		return errors.New("-devices, -updaters and -reconnects must be at least 1")
 	case o.from != "":
@@ -127,9 +133,15 @@ func run(ctx context.Context, o options) error {
 	if o.scale.trials < 1 {
 		return fmt.Errorf("-trials is %d; want at least 1", o.scale.trials)
 	}
-	all := works(o.scale)
+	all, others := works(o.scale), peer.Peers
 	if o.fleet {
 		all, o.peers = fleetWorks(o.scale), ours
+	}
+	if o.activeMQ {
+		all, others = activeMQWorks(o.scale), peer.STOMPPeers
+		if o.peers == allPeers { // or the others would be installed
+			o.peers = "turnstone,activemq,rabbitmq"
+		}
 	}
 	chosen := slices.DeleteFunc(all, func(w work) bool { return !only.MatchString(w.name) })
 	if o.list {
@@ -157,7 +169,7 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	peers := slices.DeleteFunc(peer.Peers(tools), func(p peer.Peer) bool { return !slices.Contains(strings.Split(o.peers, ","), p.Name) })
+	peers := slices.DeleteFunc(others(tools), func(p peer.Peer) bool { return !slices.Contains(strings.Split(o.peers, ","), p.Name) })
 	clusters := slices.DeleteFunc(peer.ClusterPeers(binary, tools), func(p peer.ClusterPeer) bool { return !slices.Contains(strings.Split(o.peers, ","), p.Name) })
 	if slices.Contains(strings.Split(o.peers, ","), ours) {
 		b.builds = append(b.builds, build{ours, binary})
@@ -301,6 +313,9 @@ func (b *bench) measure(s *site, w work, p peer.Peer) (f figures, err error) {
 	}
 	defer func() { err = errors.Join(err, broker.Stop()) }()
 	s.broker, s.meter, s.address = broker, broker, broker.Address(w.protocol)
+	if p.Name == activeMQPeer || w.protocol == openWireProtocol {
+		s.warmUp = b.jvmWarmUp
+	}
 	if mode, is := strings.CutPrefix(p.Name, ours); is && b.profile != "" {
 		stop, failed := broker.Profile(filepath.Join(b.profile, w.name+mode+".perf"))
 		if failed != nil {

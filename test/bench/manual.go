@@ -44,34 +44,48 @@ var manualTables = []manualTable{
 		figures: []figure{connections, connected, subscribes, unsubscribes, stored, replayed, p50, p99, perConnection, perSubscription, perRetained}},
 }
 
+// activeMQTables are the tables of a run with -activemq.
+var activeMQTables = []manualTable{
+	{name: "openwire", works: `^openwire-`, peers: []string{activeMQPeer}, figures: []figure{rate, cpu, peak, clientCPU}},
+	{name: "stomp", works: `^stomp-256B`, peers: []string{ours + plainSuffix, activeMQPeer, "rabbitmq"}, figures: []figure{rate, cpu, p50, p99, peak}},
+	{name: "stomp-idle", works: `^stomp-idle`, peers: []string{ours + plainSuffix}, figures: []figure{connections, connected, perConnection}},
+}
+
 // peerTitles are the names of the peers in the manual.
 var peerTitles = map[string]string{
 	"rabbitmq": "RabbitMQ", "mosquitto": "Mosquitto", "nats": "NATS", floorPeer: "floor", "single": "one node",
 	oneMember.of(ours): "cluster of one", threeNodes.of(ours): "three nodes",
 	threeNodes.of(floorPeer): "three floors", diskPeer: "disk",
+	activeMQPeer: "ActiveMQ", ours + plainSuffix: "without the dialect",
 }
 
 func (t manualTable) has(work string) bool { return regexp.MustCompile(t.works).MatchString(work) }
 
 // inManual reports whether a table of the manual shows a peer's figures for a work.
 func inManual(work, peer string) bool {
-	return slices.ContainsFunc(manualTables, func(t manualTable) bool {
+	return slices.ContainsFunc(slices.Concat(manualTables, activeMQTables), func(t manualTable) bool {
 		return t.has(work) && (peer == ours || slices.Contains(t.peers, peer))
 	})
 }
 
 // writeManual replaces the tables in a page, and the sentence that says when and where they were measured.
-// It changes nothing unless the results have all works, so that the page never mixes two runs.
+// It changes nothing unless the results have all works, so that the page never mixes two runs. A run with -activemq has its own works
+// and tables, and its targets follow its sentence.
 func (r *results) writeManual(file string) error {
-	if err := r.complete(); err != nil {
+	all, tables, section, text := works(scale{}), manualTables, "run", r.description()
+	if own := activeMQWorks(scale{}); slices.ContainsFunc(own, func(w work) bool { return r.byName[w.name] != nil }) {
+		verdicts, _ := r.judgeTargets() // the table marks the misses
+		all, tables, section, text = own, activeMQTables, "activemq", text+"\n"+verdicts
+	}
+	if err := r.complete(all); err != nil {
 		return err
 	}
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	page, err := replaceSection(string(content), "run", r.description())
-	for _, t := range manualTables {
+	page, err := replaceSection(string(content), section, text)
+	for _, t := range tables {
 		if err == nil {
 			page, err = replaceSection(page, t.name, t.render(r))
 		}
@@ -83,9 +97,9 @@ func (r *results) writeManual(file string) error {
 }
 
 // complete returns an error for each work of the manual that was left out, and for each peer that failed in all its rounds.
-func (r *results) complete() error {
+func (r *results) complete(all []work) error {
 	var errs []error
-	for _, w := range works(scale{}) {
+	for _, w := range all {
 		i := slices.IndexFunc(r.Works, func(measured *workResults) bool { return measured.Work == w.name })
 		if i < 0 {
 			errs = append(errs, fmt.Errorf("the manual needs all works of one run, and %s was not measured", w.name))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,6 +57,29 @@ func TestManualGetsTheTablesOfARun(t *testing.T) {
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
+
+func TestRunBesideActiveMQChangesOnlyItsOwnTables(t *testing.T) {
+	file, before := copyOfManual(t)
+	r, stored := newResults(), filepath.Join(t.TempDir(), "run.json")
+	for _, w := range activeMQWorks(scale{}) {
+		r.add(w, ours, figures{cpu: 30})
+		r.add(w, activeMQPeer, figures{cpu: 100})
+	}
+	if err := errors.Join(r.writeJSON(stored), writeManualFrom(stored, file)); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	begins, _ := sectionMarks("activemq")
+	others, _, _ := strings.Cut(before, begins)
+	for _, want := range []string{others, "| activemq | ≤ 0.2 | **0.300** |", "\n| openwire-tx-256B | CPU s per million | 30.0 | 100 | 1/3.33 |\n"} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the page lacks %.80q", want)
 		}
 	}
 }

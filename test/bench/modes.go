@@ -50,6 +50,9 @@ type build struct{ name, program string }
 
 // inModes returns the builds as contenders for a work, in each of the chosen modes.
 func (b *bench) inModes(w work) (all []contender) {
+	if b.activeMQ {
+		return b.inDialects(w)
+	}
 	for _, m := range b.chosenModes {
 		if (w.links || w.rules) && m != standalone {
 			continue

@@ -204,5 +204,9 @@ func readResults(file string) (*results, error) {
 	if err := json.Unmarshal(b, r); err != nil {
 		return nil, fmt.Errorf("%s is not a file of -json: %w", file, err)
 	}
+	r.byName = make(map[string]*workResults)
+	for _, w := range r.Works {
+		r.byName[w.Work] = w
+	}
 	return r, nil
 }

@@ -15,7 +15,7 @@ type target struct {
 	bound   float64 // a minimum for rates, and a maximum for costs
 }
 
-// targets are the project's goals for clusters, durable messages, rules and fleets. The baseline is the commit cd1b7cc.
+// targets are the project's goals for clusters, durable messages, rules, fleets, OpenWire and STOMP. The baseline is the commit cd1b7cc.
 var targets = slices.Concat(
 	modeTargets("mqtt-qos1-64B", rate, 0.95, 0.4),
 	modeTargets("mqtt-qos2-64B", rate, 0.95, 0.35),
@@ -35,8 +35,23 @@ var targets = slices.Concat(
 		{"fleet-registry", perDevice, ours, "", 200},
 		{"fleet-shadows-1KB", rate, ours, "", 5000},
 		{"fleet-reconnect", reconnected, ours, "", 10},
+		{"openwire-16x4-256B", cpu, ours, activeMQPeer, 0.2},
+		{"openwire-1x1-256B", cpu, ours, activeMQPeer, 0.2},
+		{"openwire-tx-256B", cpu, ours, activeMQPeer, 0.2},
 	},
+	stompTargets(ours),
+	stompTargets(ours+plainSuffix),
 )
+
+// stompTargets returns the targets of STOMP, which are the same with and without the dialect activemq.
+func stompTargets(of string) []target {
+	return []target{
+		{"stomp-256B", cpu, of, activeMQPeer, 0.2},
+		{"stomp-256B", cpu, of, "rabbitmq", 0.2},
+		{"stomp-idle", perConnection, of, "", 6},
+		{"stomp-idle-subscribed", perConnection, of, "", 6},
+	}
+}
 
 // modeTargets returns the targets of a cluster of one and of three nodes beside a standalone node: for a figure, and for their memory.
 func modeTargets(work string, f figure, one, three float64) []target {

@@ -9,7 +9,7 @@ import (
 
 func TestTargetsNameExistingWorks(t *testing.T) {
 	for _, goal := range targets {
-		if !slices.ContainsFunc(append(works(scale{}), fleetWorks(scale{})...), func(w work) bool { return w.name == goal.work }) {
+		if !slices.ContainsFunc(slices.Concat(works(scale{}), fleetWorks(scale{}), activeMQWorks(scale{})), func(w work) bool { return w.name == goal.work }) {
 			t.Errorf("no work is called %s", goal.work)
 		}
 	}

@@ -8,14 +8,14 @@ import (
 // work is one thing to measure.
 type work struct {
 	name, what string
-	protocol   string // mqtt, amqp or amqp10
+	protocol   string // mqtt, amqp, amqp10, stomp or openwire
 	measure    func(*site, work) (figures, error)
 
 	size                  int // bytes of a payload
 	publishers, consumers int // connections
 	queues                int // AMQP; publisher and consumer n use queue n modulo queues
 	bindings              int // AMQP: of a topic exchange that feeds the queue; zero publishes to the queue itself
-	filters               int // MQTT: shared out among the consumers; each message has a random topic that one of them matches
+	filters               int // MQTT: shared out among the consumers; each message has a random topic that one of them matches. STOMP: idle connections that subscribe
 	persistent            bool
 	steady                bool   // the warm-up lasts until a log is in its steady state; see site.warm
 	kind                  string // type of the queues; "" is the broker's default
@@ -25,6 +25,7 @@ type work struct {
 	clients               int    // that share the subscriptions, or repeat a cycle
 	qos                   byte   // MQTT
 	inFlight              int    // MQTT: publishes that wait for their acknowledgement; zero is unconfirmed
+	transaction           int    // OpenWire: messages of a commit; zero is without transactions
 	fan                   bool   // every consumer gets every message
 	shared                bool   // MQTT: the consumers share one subscription
 	links                 bool   // a second broker pulls from the first with links
@@ -61,7 +62,7 @@ type scale struct {
 	devices, updaters, reconnects                         int // of fleets
 }
 
-// works returns all but those of fleetWorks.
+// works returns all but those of fleetWorks and activeMQWorks.
 func works(of scale) []work {
 	amqp := func(name, what string, size int, w work) work {
 		w.name, w.what, w.protocol, w.size, w.measure = name, what, "amqp", size, throughput

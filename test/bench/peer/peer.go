@@ -23,7 +23,7 @@ import (
 // Peer is a broker that can be started.
 type Peer struct {
 	Name string
-	// Protocols are "mqtt", "nats", "amqp" and "amqp10", which is on the port of "amqp".
+	// Protocols are "mqtt", "nats", "stomp", "openwire", "amqp" and "amqp10", which is on the port of "amqp".
 	Protocols []string
 	command   func(dir string, ports map[string]int) *exec.Cmd
 	// before starts a process that the broker would otherwise leave behind as a daemon; nil when there is none.
@@ -159,7 +159,7 @@ func (p Peer) start(ctx context.Context) (*Broker, error) {
 
 // begin takes ports and starts the processes. Stop must be called also when it fails.
 func (b *Broker) begin(ctx context.Context) (err error) {
-	for _, use := range []string{"mqtt", "amqp", "nats", "dist", "epmd"} {
+	for _, use := range []string{"mqtt", "amqp", "nats", "stomp", "openwire", "dist", "epmd"} {
 		if b.ports[use], err = freePort(); err != nil {
 			return err
 		}
@@ -240,9 +240,7 @@ func (b *Broker) await(ctx context.Context, protocol string) error {
 }
 
 // Address returns where the broker speaks a protocol.
-func (b *Broker) Address(protocol string) string {
-	return "127.0.0.1:" + strconv.Itoa(b.ports[protocol])
-}
+func (b *Broker) Address(protocol string) string { return local(b.ports[protocol]) }
 
 // PID returns the id of the broker's first process.
 func (b *Broker) PID() int { return b.cmd.Process.Pid }
