@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -60,11 +61,11 @@ func startBroker(t *testing.T) *broker {
 	t.Setenv("GOGC", "")
 	t.Setenv("GODEBUG", "")
 	configuration := filepath.Join(dir, "turnstone.yaml")
-	if err := os.WriteFile(configuration, append(serviceBusConfiguration(), fleetConfiguration()...), 0o600); err != nil {
+	if err := os.WriteFile(configuration, slices.Concat(serviceBusConfiguration(), fleetConfiguration(), activeMQConfiguration()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	single, err := loopback.Start(t.Context(), loopback.Options{
-		Program: *program, Dir: dir, Size: 1, Standalone: true, Schemes: []string{"mqtt", "amqp", "sb", "iot"},
+		Program: *program, Dir: dir, Size: 1, Standalone: true, Schemes: []string{"mqtt", "amqp", "sb", "iot", "stomp", "openwire"},
 		User: administrator, Password: password, Args: []string{"--config", configuration, "--user", administrator + ":" + password},
 	})
 	if err != nil {

@@ -63,7 +63,7 @@ type behaviour struct {
 
 // selected returns the behaviours that take part.
 func selected(t *testing.T) (chosen []behaviour) {
-	all := slices.Concat(mqttBehaviours, amqp091Behaviours, amqp10Behaviours, serviceBusBehaviours, fleetBehaviours, ruleBehaviours, httpBehaviours)
+	all := slices.Concat(mqttBehaviours, amqp091Behaviours, amqp10Behaviours, jmsBehaviours, serviceBusBehaviours, fleetBehaviours, ruleBehaviours, httpBehaviours)
 	for prefix := range strings.SplitSeq(*only, ",") {
 		before := len(chosen)
 		for _, b := range all {

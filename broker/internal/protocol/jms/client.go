@@ -54,11 +54,11 @@ type Client struct {
 	progress     atomic.Uint32 // the endpoint's second of the last acknowledgement
 
 	mu            sync.Mutex
-	subscriptions map[*Subscription]struct{} // written by the reader, with mu held
-	firstNumber   uint64                     // immutable; of a delivery
-	nextNumber    uint64                     // guarded by mu
-	unsettled     int                        // guarded by mu
-	names         names                      // guarded by mu
+	subscriptions slots  // written by the reader, with mu held
+	firstNumber   uint64 // immutable; of a delivery
+	nextNumber    uint64 // guarded by mu
+	unsettled     int    // guarded by mu
+	names         names  // guarded by mu
 }
 
 var errSilent = errors.New("no heartbeat from the client")
@@ -177,7 +177,7 @@ func (c *Client) Reset() {
 	for t := range c.transactions {
 		crash.Each(c, t.Rollback)
 	}
-	for s := range c.subscriptions {
+	for s := range c.subscriptions.all {
 		crash.Each(c, s.abort)
 	}
 	if c.Host != nil {
@@ -247,7 +247,7 @@ func (c *Client) checkProgress(now uint32) error {
 		}
 		return ms
 	}
-	for s := range c.subscriptions {
+	for s := range c.subscriptions.all {
 		if k, ms := s.held.Overdue(now, timeout); k != nil {
 			return errcode.Errorf(errcode.Precondition, "no message of queue %q was acknowledged for %d ms: acknowledge sooner, or raise limits.consumerTimeoutMillis "+
 				"or the queue's x-consumer-timeout", k.queue.Name(), ms)

@@ -1,6 +1,7 @@
 package jms
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"slices"
@@ -29,7 +30,7 @@ type Options struct {
 	// Durable is the name of a durable subscription. Queue, if it has a name, is the client's own declaration of the queue for topics.
 	// Otherwise it is for the queues that the subscription creates.
 	Durable string
-	Queue   hub.QueueDeclaration
+	Queue   *hub.QueueDeclaration // it may be nil
 
 	AutoAck bool // a delivery is settled when it is sent
 	// Prefetch bounds the deliveries of each queue that are not settled; zero is no bound. With Credited it bounds those that are not
@@ -53,6 +54,7 @@ type Receiver interface {
 // A Subscription gets the messages of one or more queues for a client.
 type Subscription struct {
 	Options
+	Slot   uint32 // no other subscription of the client has it meanwhile
 	client *Client
 
 	// Owned by the reader.
@@ -88,7 +90,7 @@ var ErrSelector = errors.New("selector is invalid")
 
 // Subscribe makes a subscription, and creates the queues and bindings that it needs. Its deliveries begin with Start.
 func (c *Client) Subscribe(o Options) (*Subscription, error) {
-	if limit := c.Config.Limits.ConsumersPerChannel; len(c.subscriptions) >= limit {
+	if limit := c.Config.Limits.ConsumersPerChannel; c.subscriptions.len() >= limit {
 		return nil, errcode.Errorf(errcode.TooMany, "a connection may have %d consumers: close some, or raise limits.consumersPerChannel", limit)
 	}
 	if _, err := filter.New(o.Selector, 0); err != nil {
@@ -103,21 +105,19 @@ func (c *Client) Subscribe(o Options) (*Subscription, error) {
 		return nil, err
 	}
 	c.mu.Lock()
-	if c.subscriptions == nil {
-		c.subscriptions = make(map[*Subscription]struct{})
-	}
-	c.subscriptions[s] = struct{}{}
+	c.subscriptions.add(s)
 	c.mu.Unlock()
 	if s.patterns {
 		c.patterns++
 		c.reviewed.CompareAndSwap(0, c.generation())
 	}
+	s.Queue = cmp.Or(s.Queue, new(hub.QueueDeclaration))
 	if err := s.connect(); err != nil {
 		s.Receiver = nil
 		s.close(queue.Release, nil)
 		return nil, err
 	}
-	s.Queue = hub.QueueDeclaration{} // its arguments are not counted
+	s.Queue = nil // its arguments are not counted
 	return s, nil
 }
 
@@ -157,7 +157,7 @@ func (s *Subscription) joinQueue(d destination.Destination) (err error) {
 		q, err = space.OwnTemporary(d)
 	} else {
 		if err = c.Access.Read(auth.OnQueue, d.Name); err == nil && !d.MustExist { // before the result reveals whether the queue exists
-			err = space.Ensure(d.Name, s.Queue)
+			err = space.Ensure(d.Name, *s.Queue)
 		}
 		if err == nil {
 			q, err = c.Host.Queues.Get(d.Name, c.Origin)
@@ -199,7 +199,7 @@ func (s *Subscription) joinTopics(topics []destination.Destination) error {
 	case s.Durable != "":
 		return s.joinDurable(topics)
 	case s.Queue.Name != "":
-		q, err := space.SubscribeAs(s.Queue, topics)
+		q, err := space.SubscribeAs(*s.Queue, topics)
 		if err != nil {
 			return err
 		}
@@ -255,7 +255,7 @@ func (c *Client) review() {
 		return
 	}
 	all := c.Space().AppendShared(nil)
-	for s := range c.subscriptions {
+	for s := range c.subscriptions.all {
 		if s.state != open || s.Browse || !s.patterns {
 			continue
 		}
@@ -317,11 +317,11 @@ func (s *Subscription) abort() {
 
 func (s *Subscription) close(unsettled queue.Outcome, cause error) {
 	c := s.client
-	if _, open := c.subscriptions[s]; !open {
+	if c.InSlot(s.Slot) != s {
 		return
 	}
 	c.mu.Lock()
-	delete(c.subscriptions, s)
+	c.subscriptions.remove(s)
 	c.mu.Unlock()
 	c.submitSettled()
 	s.stopTimer()

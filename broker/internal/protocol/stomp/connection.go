@@ -33,10 +33,8 @@ type connection struct {
 	connected     bool
 	finished      bool // the last frame is sent
 	lastTarget    target
-	sent          uint64                   // messages that have got an id
-	subscriptions map[string]*subscription // by the client's id
-	numbered      map[uint32]*subscription // also those that have ended, and still hold deliveries
-	lastNumber    uint32
+	sent          uint64 // messages that have got an id
+	subscriptions byID
 	transactions  map[string]*transaction
 
 	temporaries temporaries

@@ -21,7 +21,7 @@ const handlePrefix = "T_"
 
 func (s *subscription) appendHandle(dst []byte, number uint64) []byte {
 	dst = append(strconv.AppendUint(append(dst, handlePrefix...), s.conn.Origin, 36), '.')
-	return strconv.AppendUint(append(strconv.AppendUint(dst, uint64(s.number), 10), '.'), number, 10)
+	return strconv.AppendUint(append(strconv.AppendUint(dst, uint64(s.Slot), 10), '.'), number, 10)
 }
 
 // parseHandle returns nil for a text that is no handle of a subscription of this connection.
@@ -33,10 +33,11 @@ func (c *connection) parseHandle(text []byte) (_ *subscription, number uint64) {
 		return nil, 0
 	}
 	of, err := strconv.ParseUint(string(second), 10, 32)
-	if number, _ = strconv.ParseUint(string(third), 10, 64); err != nil {
+	found := c.InSlot(uint32(of))
+	if number, _ = strconv.ParseUint(string(third), 10, 64); err != nil || found == nil {
 		return nil, 0
 	}
-	return c.numbered[uint32(of)], number
+	return found.Receiver.(*subscription), number
 }
 
 var seed = maphash.MakeSeed()
@@ -153,7 +154,7 @@ func (c *connection) deliveryOf(f *frame.Frame) (s *subscription, number uint64,
 		return s, number, nil
 	case s != nil && c.HasDelivered(number): // an acknowledgement of a later one has covered it, or it needs none
 		return nil, 0, nil
-	case s == nil && c.activeMQ && c.subscriptions[string(f.Get("subscription"))] != nil:
+	case s == nil && c.activeMQ && c.subscriptions.get(string(f.Get("subscription"))) != nil:
 		return nil, 0, nil // its name has gone with it
 	}
 	return nil, 0, harmless{fmt.Errorf("%s names no message that this connection holds: %.80q", f.Command, id)}

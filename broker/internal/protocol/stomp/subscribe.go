@@ -10,6 +10,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/destination"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
@@ -23,7 +24,6 @@ type subscription struct {
 	id           string // in STOMP 1.0, the destination if the client has named none
 	header       string // destination
 	declared     string // the queue that the client has declared for topics; empty for none
-	number       uint32 // in the connection
 	acknowledges bool   // the client has asked to
 	hasID        bool
 	cumulative   bool // an acknowledgement covers the earlier deliveries
@@ -48,7 +48,7 @@ func (c *connection) subscribe(f *frame.Frame) (*subscription, error) {
 	if s.id, s.hasID, err = c.subscriptionID(f); err != nil {
 		return nil, err
 	}
-	if c.subscriptions[s.id] != nil {
+	if c.subscriptions.get(s.id) != nil {
 		return nil, fmt.Errorf("there is a subscription with the id %.80q already", s.id)
 	}
 	for _, u := range unsupported {
@@ -87,16 +87,11 @@ func (c *connection) subscriptionID(f *frame.Frame) (id string, named bool, err 
 }
 
 func (c *connection) add(s *subscription, o jms.Options) (err error) {
-	for c.lastNumber++; c.numbered[c.lastNumber] != nil; c.lastNumber++ {
-	}
-	s.number, o.Receiver, o.Tag = c.lastNumber, s, s.id
+	o.Receiver, o.Tag = s, s.id
 	if s.Subscription, err = c.Subscribe(o); err != nil {
 		return err
 	}
-	if c.subscriptions == nil {
-		c.subscriptions, c.numbered = make(map[string]*subscription), make(map[uint32]*subscription)
-	}
-	c.subscriptions[s.id], c.numbered[s.number] = s, s
+	c.subscriptions.add(s)
 	return nil
 }
 
@@ -136,7 +131,8 @@ func (s *subscription) readFlow(f *frame.Frame, o *jms.Options) (err error) {
 
 // readQueue reads RabbitMQ's headers about the subscription's queue.
 func (c *connection) readQueue(f *frame.Frame, id string, o *jms.Options) (err error) {
-	d := &o.Queue
+	d := new(hub.QueueDeclaration)
+	o.Queue = d
 	if d.Spec.Arguments, err = queueArguments(f); err != nil || o.Durable != "" {
 		return err
 	}
@@ -173,7 +169,7 @@ func (c *connection) subscribeToReplies(name string) (destination.Destination, e
 		return destination.Destination{}, fmt.Errorf("the name of a temporary queue may have %d bytes", maxID)
 	}
 	d, err := c.temporary(name, destination.TemporaryQueue)
-	if err != nil || c.subscriptions[name] != nil {
+	if err != nil || c.subscriptions.get(name) != nil {
 		return d, err
 	}
 	s := &subscription{conn: c, id: name, hasID: true}
@@ -191,13 +187,13 @@ func (c *connection) unsubscribe(f *frame.Frame) error {
 	if err != nil && durable == "" {
 		return err
 	}
-	s := c.subscriptions[id]
+	s := c.subscriptions.get(id)
 	if s == nil && c.version == frame.V10 {
-		s = c.subscriptionTo(f)
+		s = c.subscriptions.to(string(f.Get("destination"))) // STOMP 1.0 may name it so
 	}
 	deletes := isTrue(f, "durable") || isTrue(f, "persistent")
 	if s != nil {
-		if delete(c.subscriptions, s.id); c.activeMQ || deletes || durable != "" {
+		if c.subscriptions.remove(s); c.activeMQ || deletes || durable != "" {
 			s.Leave()
 		} else {
 			s.Drain() // RabbitMQ still takes the acknowledgements
@@ -214,16 +210,6 @@ func (c *connection) unsubscribe(f *frame.Frame) error {
 	return nil
 }
 
-// subscriptionTo returns a subscription to the destinations of a frame, by which STOMP 1.0 may name it.
-func (c *connection) subscriptionTo(f *frame.Frame) *subscription {
-	for _, s := range c.subscriptions {
-		if s.header == string(f.Get("destination")) {
-			return s
-		}
-	}
-	return nil
-}
-
 func asHarmless(err error) error {
 	if err == nil {
 		return nil
@@ -234,10 +220,7 @@ func asHarmless(err error) error {
 // Closed implements jms.Receiver.
 func (s *subscription) Closed(cause error) {
 	c := s.conn
-	if delete(c.numbered, s.number); c.subscriptions[s.id] == s {
-		delete(c.subscriptions, s.id)
-	}
-	if cause != nil { // a client has no other way to learn of it
+	if c.subscriptions.remove(s); cause != nil { // a client has no other way to learn of it
 		c.Stop(fmt.Errorf("subscription %.80q has ended: %w", s.id, cause))
 	}
 }
