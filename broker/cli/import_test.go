@@ -123,11 +123,11 @@ func TestImportOfActiveMQ(t *testing.T) {
 		},
 		"artemis/broker.xml": {
 			allowed: []string{
-				"ann read orders.new", "ann read payments", "ann read dear", "ann publish news", "ann subscribe news/#", "ann write temp-queue/1",
+				"ann read orders.new", "ann read payments", "ann read dear", "ann publish news", "ann write temp-queue/1", "ann configure temp-queue/1",
 				"bob read payroll", "bob read board", "bob configure pay.new", "bob subscribe pay/#", "sue publish pay/x", "sue publish news", "sue read payroll",
 			},
 			refused: []string{
-				"ann read pay", "ann write pay.salaries", "ann read payroll", "ann read board", "ann publish pay/x", "ann subscribe #", "ann configure orders.new",
+				"ann read pay", "ann write pay.salaries", "ann read payroll", "ann read board", "ann publish pay/x", "ann subscribe news/#", "ann configure orders.new",
 				"ann write amq.default", "bob read orders.new", "bob publish news", "bob write temp-queue/1", " read orders.new",
 			},
 		},

@@ -122,7 +122,7 @@ func appProtocol(number int32) string {
 	return "kubernetes.io/ws"
 }
 
-// portsOf returns the ports of a broker. That of the admin API, which probes and the operator need, is always among them.
+// portsOf returns the ports of a broker. The admin API's port, which probes and the operator need, is always among them.
 func portsOf(b *v1alpha1.MessageBroker) []port {
 	return slices.DeleteFunc(slices.Clone(ports), func(p port) bool {
 		isSelected := len(b.Spec.Listeners) == 0 || p.number == PortAdmin || slices.Contains(b.Spec.Listeners, p.name)

@@ -49,7 +49,7 @@ func CredentialSecret(b *v1alpha1.MessageBroker, name, username, password string
 	}
 	var listeners []string
 	for _, p := range portsOf(b) {
-		if p.is(overHTTP) && p.number != PortAdmin { // those of WebSocket are for browsers, which have no Secrets
+		if p.is(overHTTP) && p.number != PortAdmin { // the ports of WebSocket are for browsers, which have no Secrets
 			continue
 		}
 		listeners = append(listeners, fmt.Sprintf("%s=%d", p.name, p.number))

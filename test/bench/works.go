@@ -62,7 +62,7 @@ type scale struct {
 	devices, updaters, reconnects                         int // of fleets
 }
 
-// works returns all but those of fleetWorks and activeMQWorks.
+// works returns all works except fleetWorks and activeMQWorks.
 func works(of scale) []work {
 	amqp := func(name, what string, size int, w work) work {
 		w.name, w.what, w.protocol, w.size, w.measure = name, what, "amqp", size, throughput

@@ -24,7 +24,7 @@ type Imported struct {
 	Config config.Config
 	// Objects are in the order in which they can be applied.
 	Objects []object.Object
-	// Skipped are the settings that were not imported, Translated those with another form or effect. Neither has passwords.
+	// Skipped are the settings that were not imported. Translated settings have another form or effect. Neither has passwords.
 	Skipped, Translated []client.Skipped
 }
 

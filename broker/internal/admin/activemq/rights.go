@@ -37,7 +37,7 @@ func (i *importer) grant(rolesOf func(groups []string) []string) error {
 	a := &i.out.Config.Auth
 	if a.Anonymous = "never"; i.guest != nil && !i.isLocked {
 		if u := i.users[anonymous]; u != nil {
-			i.skip(u.at, "the name %s is that of clients without a name: the user is left out, so give it another name", anonymous)
+			i.skip(u.at, "the name %s is reserved for clients without a name: the user is left out, so give it another name", anonymous)
 		}
 		i.users[anonymous], a.Anonymous = i.guest, "always"
 		if i.anyName {

@@ -127,7 +127,7 @@ func (a *artemis) securitySettings() (settings []securitySetting) {
 // configuring are the types of permission that together amount to configure.
 var configuring = []string{"createDurableQueue", "deleteDurableQueue", "createAddress"}
 
-// subscribing are those that amount to subscribe: a subscription creates a queue, which may be durable.
+// subscribing are the types of permission that amount to subscribe: a subscription creates a queue, which may be durable.
 var subscribing = []string{"consume", "createDurableQueue"}
 
 // reportPartial reports the permissions that exist here only as a part of a wider right.

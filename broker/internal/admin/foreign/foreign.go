@@ -12,7 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
-// AdminListener is the listener of the admin API, which an import adds to those of the other broker.
+// AdminListener is the listener of the admin API, which an import adds to the other broker's listeners.
 const AdminListener = "http://127.0.0.1:15672"
 
 // Locate returns where a file is that a configuration names. A configuration that was copied from another machine, or out of a container, names

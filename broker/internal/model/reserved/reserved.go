@@ -1,5 +1,5 @@
-// Package reserved knows the names that are no queues of applications, so that the wildcards of ActiveMQ match none of them: neither
-// those of consumers, nor those of imported rights.
+// Package reserved knows the names that are no queues of applications, so that the wildcards of ActiveMQ match none of them,
+// in the names of consumers or in imported rights.
 package reserved
 
 import (

@@ -45,7 +45,7 @@ type addressee struct {
 	to            string // of an anonymous link, or the subject where that is the key
 	known         bool
 	exchange, key string
-	also          [][2]string // the same for the further parts of a composite destination
+	next          *address.Node // the further parts of a composite destination
 	route         *hub.Route
 }
 
@@ -480,7 +480,7 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 		m.QoS = 1
 	}
 	m.Expiry = section.Expiry(h, p)
-	if len(l.to.also) > 0 {
+	if l.to.next != nil {
 		routed, err = l.publishToAll(with, token, r)
 	} else {
 		routed, err = l.publishTo(route, with, token, r)
@@ -494,7 +494,11 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 // publishToAll publishes the message to each part of a composite destination, if it may go to all.
 func (l *incoming) publishToAll(with *hub.Publisher, token uint64, r *terminus.Delivery) (routed int, err error) {
 	c := l.session.conn
-	all := append([][2]string{{l.to.exchange, l.to.key}}, l.to.also...)
+	all := [][2]string{{l.to.exchange, l.to.key}}
+	for part := l.to.next; part != nil; part = part.Next {
+		exchange, key := part.Route("")
+		all = append(all, [2]string{exchange, key})
+	}
 	for _, to := range all {
 		if _, err := with.Route([]byte(to[0]), []byte(to[1])); err != nil {
 			return 0, err
@@ -578,9 +582,6 @@ func (l *incoming) updateDestination() error {
 	exchange, key := n.Route(string(p.Subject))
 	// The node of a plain address, and the key of one without a key, may be different next time.
 	*d = addressee{to: string(by), known: l.node.Kind != address.Anonymous || !n.Ambiguous && (n.Kind == address.Queue || n.HasKey), exchange: exchange, key: key}
-	for _, part := range n.Also {
-		exchange, key := part.Route("")
-		d.also = append(d.also, [2]string{exchange, key})
-	}
+	d.next = n.Next
 	return nil
 }

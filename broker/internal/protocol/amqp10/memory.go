@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -18,6 +19,7 @@ const (
 	handleBytes      = 512     // a link, attached or refused
 	terminusBytes    = 1 << 10 // with its consumer
 	unsettledBytes   = 200     // a delivery that is remembered until its sender settles it
+	partBytes        = 128     // of a composite destination
 	// attachFactor is how many times its attach a terminus keeps, and filterFactor how many times its filters once they are compiled.
 	attachFactor = 3
 	filterFactor = 32
@@ -37,6 +39,9 @@ func (c *connection) admitTerminus(t *linkEnd, a *frame.Attach, size int) error 
 	n := int64(terminusBytes + attachFactor*size)
 	if a.Source != nil && a.Role == frame.Receiver {
 		n += int64(filterFactor * len(a.Source.Filter))
+	}
+	if a.Target != nil && a.Role == frame.Sender && c.Host.IsActiveMQ() {
+		n += int64(partBytes * strings.Count(a.Target.Address, ","))
 	}
 	if t.Account == nil {
 		t.Account = c.endpoint.Hub.Budget().Open(budget.Sessions, c.Access.Account())

@@ -45,7 +45,7 @@ func (s Space) Ensure(name string, d hub.QueueDeclaration) error {
 	return nil
 }
 
-// AppendShared appends the queues that patterns may match: those that belong to no connection, subscription or service of the broker.
+// AppendShared appends the queues that patterns may match. They belong to no connection, subscription or service of the broker.
 func (s Space) AppendShared(dst []*hub.Queue) []*hub.Queue {
 	return slices.DeleteFunc(s.Host.Queues.Append(dst), func(q *hub.Queue) bool {
 		return q.Exclusive() || reserved.Is(q.Name())
@@ -53,7 +53,7 @@ func (s Space) AppendShared(dst []*hub.Queue) []*hub.Queue {
 }
 
 // CreateTemporary creates a temporary destination of the connection, unless it has that already. The user needs the permission to configure
-// its queue, or those that the broker names for clients of AMQP.
+// its queue, or the queues that the broker names for clients of AMQP.
 func (s Space) CreateTemporary(d Destination) error {
 	if err := s.Access.Configure(auth.OnQueue, d.Queue()); err != nil && s.Access.Configure(auth.OnQueue, "amq.gen-"+d.Name) != nil {
 		return err

@@ -90,7 +90,7 @@ func (s *Subscription) isPulling() bool {
 	return s.waiting && s.Prefetch == 0
 }
 
-// grantMore sets the credit to a number of deliveries beyond those that the client has got.
+// grantMore sets the credit to a number of further deliveries.
 func (k *source) grantMore(n uint32, drain bool) {
 	c := k.subscription.client
 	c.mu.Lock()

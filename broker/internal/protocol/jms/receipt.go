@@ -17,7 +17,7 @@ import (
 // maxReceiptBytes is how much memory the waiting receipts may take before the reader waits for them.
 const maxReceiptBytes = 256 << 10
 
-// receipts are those that wait.
+// receipts has the receipts that wait.
 type receipts struct {
 	issued  uint64 // the last token; owned by the reader
 	counted int64  // bytes in the account; owned by the reader
@@ -27,7 +27,7 @@ type receipts struct {
 	mu        sync.Mutex
 	confirmed uint64    // guarded by mu
 	waiting   []receipt // guarded by mu
-	bytes     []byte    // guarded by mu; of those that wait
+	bytes     []byte    // guarded by mu; of the waiting receipts
 }
 
 type receipt struct {

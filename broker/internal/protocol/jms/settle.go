@@ -36,7 +36,7 @@ func (s *Subscription) Count(from, to uint64) (n int) {
 	return n
 }
 
-// CountUnseen is Count for those that the application has not had, as far as See was told.
+// CountUnseen is Count for the deliveries that the application has not had, as far as See was told.
 func (s *Subscription) CountUnseen(from, to uint64) int { return s.Count(max(from, s.seen), to) }
 
 // See records that the application has had the subscription's deliveries up to a number.
@@ -75,7 +75,7 @@ func (s *Subscription) Settle(from, to uint64, o queue.Outcome) {
 	}
 }
 
-// Reject makes dead letters of the deliveries of a range, which name a cause. Those that have expired are dropped if their queue says so.
+// Reject makes dead letters of the deliveries of a range, which name a cause. Expired ones are dropped if their queue says so.
 func (s *Subscription) Reject(from, to uint64, cause string, expired bool) {
 	s.See(to)
 	annotations := mapping.FailureCause(cause)
@@ -90,7 +90,7 @@ func (s *Subscription) Reject(from, to uint64, cause string, expired bool) {
 	}
 }
 
-// take takes the deliveries of a range out of those that are held. The result is valid until the next call.
+// take removes the deliveries of a range from the held set. The result is valid until the next call.
 func (s *Subscription) take(from, to uint64) []unacked.Settled[source] {
 	const kept = 16
 	c := s.client

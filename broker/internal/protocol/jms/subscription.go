@@ -24,7 +24,7 @@ type Options struct {
 	Tag          string // the client's name for it
 	Destinations []destination.Destination
 	Selector     string
-	// Unwanted is a further selector, for the messages of topics that the subscription drops. NoLocal drops those of its own connection.
+	// Unwanted is a further selector, for the messages of topics that the subscription drops. NoLocal drops its own connection's messages.
 	Unwanted string
 	NoLocal  bool
 	// Durable is the name of a durable subscription. Queue, if it has a name, is the client's own declaration of the queue for topics.
@@ -274,7 +274,7 @@ func (s *Subscription) fail(cause error) {
 	s.close(queue.Release, cause)
 }
 
-// Drain ends the deliveries, and closes the subscription when the client has settled those that it holds.
+// Drain ends the deliveries, and closes the subscription when the client has settled all that it holds.
 func (s *Subscription) Drain() { s.stop(draining) }
 
 // Leave ends the deliveries, and closes the subscription when no transaction refers to it. The deliveries that the client holds then

@@ -100,7 +100,7 @@ func (f FromOpenWire) appendEntries(dst, properties []byte) (_ []byte, annotatio
 		switch {
 		case v.Kind != command.Map && v.Kind != command.List:
 			dst = appendSimple(frame.AppendString(dst, name), v)
-		case !isASCII(name) || bytes.HasPrefix(name, []byte("x-")) || string(name) == headerCC: // those could route the message
+		case !isASCII(name) || bytes.HasPrefix(name, []byte("x-")) || string(name) == headerCC: // such a name could route the message
 			err = fmt.Errorf("%.80q is a map or a list, whose name must be ASCII, and neither CC nor begin with x-", name)
 		default:
 			annotations, err = appendNested(frame.AppendSymbol(annotations, name), &r, v, f.Depth-1)

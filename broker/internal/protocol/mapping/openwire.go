@@ -16,7 +16,7 @@ import (
 // ToOpenWire converts a message of any encoding for a consumer of OpenWire. After Read it is the message's command.Body. Its fields alias
 // the message.
 type ToOpenWire struct {
-	// ActiveMQ means that the virtual host has delayed the message as its properties asked. Those are left out, so that the message is
+	// ActiveMQ means that the virtual host has delayed the message as its properties asked. They are left out, so that the message is
 	// not delayed again when its consumer sends it on.
 	ActiveMQ bool
 

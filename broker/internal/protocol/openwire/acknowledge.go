@@ -29,7 +29,7 @@ func (k *consumer) numberOf(id *command.MessageID) (number uint64, ok bool) {
 var (
 	errNotHeld = errors.New("it acknowledges messages that this connection does not hold any more")
 	// The application has only had the ends of an unmatched span for certain.
-	errUnmatched = errors.New("messages were acknowledged in another order than that of their delivery, so some stay unacknowledged: " +
+	errUnmatched = errors.New("messages were acknowledged in another order than they were delivered, so some stay unacknowledged: " +
 		"turn jms.messagePrioritySupported off, and give the queue x-max-priority")
 )
 

@@ -10,7 +10,7 @@ import (
 )
 
 // In a virtual host with ActiveMQ's conventions, a plain address may be a composite destination or have wildcards. A link consumes from
-// one queue, so only a source of topics can have those.
+// one queue, so only a source of topics can have parts and wildcards.
 
 // parse reads an address.
 func (r Resolver) parse(address string, capabilities []string) (Node, error) {
@@ -33,13 +33,20 @@ func (r Resolver) parse(address string, capabilities []string) (Node, error) {
 			all[i] = Node{Kind: Exchange, HasKey: true}
 			all[i].Exchange, all[i].Key = r.Route(d)
 		}
+		if i > 0 {
+			all[i-1].Next = &all[i]
+		}
 	}
-	all[0].Also = all[1:]
 	return all[0], nil
 }
 
 // parts returns the node and the further parts of its destination.
-func (n *Node) parts() []Node { return append([]Node{*n}, n.Also...) }
+func (n *Node) parts() (all []Node) {
+	for ; n != nil; n = n.Next {
+		all = append(all, *n)
+	}
+	return all
+}
 
 func (r Resolver) isPattern(n Node) bool {
 	return n.Kind == Queue && n.create && r.IsPattern(destination.Destination{Kind: destination.Queue, Name: n.Queue})
@@ -51,13 +58,13 @@ func (r Resolver) ResolveSource(address string, capabilities []string) (Node, er
 	switch {
 	case err != nil || !r.Host.IsActiveMQ():
 		return n, err
-	case r.isPattern(n), len(n.Also) > 0 && slices.ContainsFunc(n.parts(), func(part Node) bool { return part.Kind == Queue }):
+	case r.isPattern(n), n.Next != nil && slices.ContainsFunc(n.parts(), func(part Node) bool { return part.Kind == Queue }):
 		return n, fault.Link(frame.NotImplemented, "a link consumes from one queue, and %q names several: attach a link to each, or use OpenWire or STOMP", address)
 	case n.Exchange == r.topicExchange():
 		n.Key = r.BindingKey(n.Key)
 	}
-	for i := range n.Also {
-		n.Also[i].Key = r.BindingKey(n.Also[i].Key)
+	for part := n.Next; part != nil; part = part.Next {
+		part.Key = r.BindingKey(part.Key)
 	}
 	return n, nil
 }

@@ -11,22 +11,22 @@ import (
 
 // A Node is the source or destination of messages that an address names.
 type Node struct {
-	Kind      Kind
-	Exchange  string
-	Key       string
-	HasKey    bool
-	Queue     string
-	create    bool // create the queue if it does not exist
-	Ambiguous bool // the name is a queue or an exchange, depending on which exists
+	Exchange    string
+	Key         string
+	Queue       string
+	Kind        Kind
+	HasKey      bool
+	create      bool // create the queue if it does not exist
+	Ambiguous   bool // the name is a queue or an exchange, depending on which exists
+	deadLetters bool // the address names the dead-letter queue of Queue
 
-	// Also has the further parts of a composite destination of ActiveMQ.
-	Also []Node
+	// Next is the next part of a composite destination of ActiveMQ; nil for none.
+	Next *Node
 
-	Arguments   object.Arguments // of the binding to an exchange
-	topic       string           // the queue is a subscription of Service Bus to this exchange
-	address     string           // the queue is one of this address of Artemis
-	literal     string           // how the client spells a subscription of Service Bus, or a queue of an address
-	deadLetters bool             // the address names the dead-letter queue of Queue
+	Arguments object.Arguments // of the binding to an exchange
+	topic     string           // the queue is a subscription of Service Bus to this exchange
+	address   string           // the queue is one of this address of Artemis
+	literal   string           // how the client spells a subscription of Service Bus, or a queue of an address
 }
 
 // Kind is the kind of a node.
