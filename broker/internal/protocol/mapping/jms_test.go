@@ -278,6 +278,19 @@ func TestConversionsOfArraysWithoutBytesStaySmall(t *testing.T) {
 	}
 }
 
+func TestDeliveriesToOpenWireAreNotAllocated(t *testing.T) {
+	properties := command.Value{Kind: command.Int}.Append(command.AppendName(command.AppendCount(nil, 1), []byte("p")))
+	m, err := fromOpenWire(&command.Message{Type: command.TypeBytesMessage, Properties: properties, Content: []byte("body")}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	to, dst := new(ToOpenWire), make([]byte, 0, 1<<10)
+	d := &command.Dispatch{Body: to}
+	if allocs := testing.AllocsPerRun(100, func() { to.Read(m, &d.Message); d.Append(dst, command.NewestVersion) }); allocs > 0 {
+		t.Errorf("%.0f allocations", allocs)
+	}
+}
+
 func TestJMSXUserIDIsChecked(t *testing.T) {
 	w, err := fromOpenWire(&command.Message{Type: command.TypeMessage, UserID: []byte("boss")}, nil)
 	if err != nil {

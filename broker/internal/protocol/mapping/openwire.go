@@ -190,18 +190,23 @@ func (t *ToOpenWire) AppendContent(dst []byte) ([]byte, bool) {
 		entries, _ := t.body.Value().Map()
 		return appendOpenWireMap(dst, entries), true
 	case command.TypeStreamMessage:
-		for section := range (&frame.Message{Sections: frame.Sections{Body: t.body}}).Body() {
-			if k := section.Kind(); k != frame.KindList && k != frame.KindArray {
-				dst = appendOpenWire(dst, section)
-			}
-			elements, _ := elementsOf(section)
-			for v := range elements {
-				dst = appendOpenWire(dst, v)
-			}
-		}
-		return dst, true
+		return t.appendStream(dst), true
 	}
 	return append(dst, t.content...), t.content != nil
+}
+
+// appendStream is apart for the same reason as appendOpenWireList.
+func (t *ToOpenWire) appendStream(dst []byte) []byte {
+	for section := range (&frame.Message{Sections: frame.Sections{Body: t.body}}).Body() {
+		if k := section.Kind(); k != frame.KindList && k != frame.KindArray {
+			dst = appendOpenWire(dst, section)
+		}
+		elements, _ := elementsOf(section)
+		for v := range elements {
+			dst = appendOpenWire(dst, v)
+		}
+	}
+	return dst
 }
 
 // AppendProperties implements command.Body.
