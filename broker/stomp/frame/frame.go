@@ -11,6 +11,7 @@ package frame
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -117,7 +118,7 @@ func (d *Decoder) findHead(src []byte, l Limits) error {
 	switch {
 	case end == 0 && len(src) >= l.HeadBytes:
 		return fmt.Errorf("%w: its headers have more than %d bytes", ErrTooLarge, l.HeadBytes)
-	case end == 0 && bytes.IndexByte(within[d.searched:], 0) >= 0:
+	case bytes.IndexByte(within[d.searched:cmp.Or(end, len(within))], 0) >= 0:
 		return errors.New("frame ends before the empty line that follows its headers")
 	case end == 0:
 		d.searched = int32(max(len(within)-len("\n\r"), 0))
@@ -185,8 +186,8 @@ func (d *Decoder) findBody(src []byte, l Limits) (int, error) {
 }
 
 func (d *Decoder) readHead(head []byte, l Limits, f *Frame) (err error) {
-	if !utf8.Valid(head) || bytes.IndexByte(head, 0) >= 0 {
-		return errors.New("the headers of a frame must be UTF-8 without NUL")
+	if !utf8.Valid(head) {
+		return errors.New("the headers of a frame must be UTF-8")
 	}
 	escaped := d.Version > V10 && bytes.IndexByte(head, '\\') >= 0
 	f.Command, head = cutLine(head)

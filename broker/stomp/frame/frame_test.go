@@ -73,6 +73,7 @@ func TestNoHeaderCanBeInjected(t *testing.T) {
 // FuzzRead checks that a frame is the same however it is cut, and after it is written again.
 func FuzzRead(f *testing.F) {
 	f.Add("SEND\ndestination:/queue/a\\cb\ncontent-length:3\n\na\x00b\x00", uint8(1))
+	f.Add("\x00\n\n", uint8(0))
 	f.Add("ACK\r\nid:1\r\n\r\n\x00\n", uint8(3))
 	f.Fuzz(func(t *testing.T, input string, step uint8) {
 		d := Decoder{Version: V12}

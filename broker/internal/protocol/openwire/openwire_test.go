@@ -3,6 +3,7 @@ package openwire_test
 import (
 	"bytes"
 	"compress/zlib"
+	"crypto/rand"
 	"io"
 	"net"
 	"strings"
@@ -321,7 +322,6 @@ func TestMessagesAreNotAllocated(t *testing.T) {
 // FuzzConnection sends anything over a connection that holds a message. The broker must end the connection or go on, without a panic.
 func FuzzConnection(f *testing.F) {
 	id := command.MessageID{Producer: producer, Sequence: 1}
-	temporary := command.Destination{Type: command.TypeTemporaryQueue, Name: []byte("ID:c:1")}
 	other := command.ID{Type: command.TypeConsumerID, Session: 2}
 	for _, commands := range [][]encodable{
 		{&command.TransactionInfo{Transaction: local}, accept(id, local), &command.Message{Type: command.TypeMapMessage, Destination: queue, Transaction: local, ID: id}, &command.TransactionInfo{Transaction: local, Step: command.Commit}},
@@ -336,7 +336,10 @@ func FuzzConnection(f *testing.F) {
 	}
 	b := jmstest.Start(f, openwire.Protocol, jmstest.Config())
 	f.Fuzz(func(t *testing.T, input []byte) {
-		c := connect(t, b, true)
+		c, info := greet(t, b), login(true)
+		info.ClientID = []byte("ID:" + rand.Text()) // so that it does not wait for the names of the last round
+		temporary := command.Destination{Type: command.TypeTemporaryQueue, Name: info.ClientID}
+		c.must(info)
 		m := c.message(nil)
 		m.Destination = temporary
 		c.must(&command.DestinationInfo{Destination: temporary})
