@@ -50,6 +50,18 @@ func TestRelease(t *testing.T) {
 	})
 }
 
+// TestReleaseWithItsFirstShards is TestRelease for a standalone node that never got further shards.
+func TestReleaseWithItsFirstShards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, r := open(t, vfs.NewMemory(), small()), releasedDirectory{Made: time.Now().Unix(), User: "ann"}
+		b.user(r.User, object.UserLimits{})
+		b.storeEverything(&r, 1)
+		b.hub.Storage().Checkpoint()
+		b.storeEverything(&r, 2)
+		b.release(&r)
+	})
+}
+
 // TestReleaseOfAMember is TestRelease for the sole member of a cluster, with watermarks, fences, claims, leases and transient objects.
 func TestReleaseOfAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -93,7 +105,7 @@ func (b *bench) storeForwarded(round int) {
 func (b *bench) release(r *releasedDirectory) {
 	t := b.T
 	archive := b.archive()
-	contents := b.contents(r.Sessions)
+	contents := r.contents(b)
 	b.close()
 	r.Digests = recoveredDigests(t, extract(t, archive))
 	r.checkContents(t, extract(t, archive), contents)
@@ -139,6 +151,9 @@ func (b *bench) storeEverything(r *releasedDirectory, round int) {
 	b.storeTransactions(name)
 	b.storeTopics(name)
 	b.storeProducers(name)
+	b.storeWork(name)
+	b.storeServices(name)
+	r.Details = true
 	r.Sessions = append(r.Sessions, b.storeSessions(name)...)
 	b.tenant("")
 	b.inhabit()
@@ -182,6 +197,41 @@ func (b *bench) storeQueues(name func(string) string) {
 	c.Settle(queue.Accept, hub.Range{From: first.Tag, To: first.Tag})
 	c.SettleAnnotated(queue.Fail, hub.Range{From: second.Tag, To: second.Tag}, []byte("failed"))
 	c.Close()
+}
+
+// storeWork leaves messages of a work queue in each state, one in its sub-queue, and the state of a group.
+func (b *bench) storeWork(name func(string) string) {
+	b.Helper()
+	const long = 240 * time.Hour
+	arguments := workArguments(object.Arguments{object.DuplicateWindow: (100 * time.Hour).Milliseconds(), object.DelayedRetryMin: long.Milliseconds()})
+	work := b.queue(name("work"), object.QueueSpec{Durable: true, Arguments: arguments}).Work()
+	p := b.publisher(message.AMQP091)
+	for _, body := range []string{"done", "dead", "deferred", "failed", "ready", "done", dueIn(long, "later")} {
+		p.send("", name("work"), amqpMessage(body))
+	}
+	p.settle()
+	tokens := b.takeLocked(name("work"), 4)
+	var changes []hub.LockChange
+	for i, o := range []queue.Outcome{queue.Accept, queue.Reject, queue.Defer, queue.Fail} {
+		changes = append(changes, hub.LockChange{Token: tokens[i], Outcome: o})
+	}
+	_, err := work.Settle(changes)
+	check(b.T, err)
+	grouped := b.queue(name("grouped"), object.QueueSpec{Durable: true, Arguments: object.Arguments{object.ExclusiveGroups: true}})
+	check(b.T, grouped.Work().SetGroupState("a", 0, []byte(name("state"))))
+}
+
+// storeServices stores a document, a link and a rule.
+func (b *bench) storeServices(name func(string) string) {
+	b.Helper()
+	b.count(name("owner"), 10)
+	b.count("shared", 10)
+	b.want(object.KindLink, "/", name("link"), object.LinkSpec{
+		User: b.access.User(), Source: object.LinkEnd{Queue: name("plain")}, Target: object.LinkEnd{Queue: name("values")}, Paused: true,
+	})
+	b.want(object.KindRule, "/", name("rule"), object.RuleSpec{
+		User: b.access.User(), SQL: `SELECT * FROM "ruled/#"`, Actions: []object.RuleAction{{Queue: &object.RuleEnqueue{Name: name("plain")}}},
+	})
 }
 
 // storeTransactions commits a transaction, and leaves two open: one is decided. These have delayed messages alone, so that

@@ -27,6 +27,8 @@ type releasedDirectory struct {
 	Made     int64    `json:"made"`               // in seconds since 1970
 	User     string   `json:"user,omitempty"`     // of the clients; empty if there is no text with the contents
 	Sessions []string `json:"sessions,omitempty"` // clients whose persistent sessions the contents list
+	// Details means that the contents also list work queues, pending dead letters and documents.
+	Details bool `json:"details,omitempty"`
 	// Digests are those of the metadata and of each shard after recovery.
 	Digests map[string]string `json:"digests"`
 }
@@ -117,7 +119,7 @@ func (r *releasedDirectory) checkContents(t *testing.T, fs vfs.FS, want string) 
 	t.Helper()
 	for range 2 {
 		b := openAs(t, r.User, fs)
-		compareLines(t, b.contents(r.Sessions), want)
+		compareLines(t, r.contents(b), want)
 		if err := b.hub.Audit(); err != nil {
 			t.Error(err)
 		}
@@ -145,6 +147,45 @@ func TestReleasedDelays(t *testing.T) {
 	})
 }
 
+// contents returns the text that a directory's broker should match.
+func (r *releasedDirectory) contents(b *bench) string {
+	b.Helper()
+	if r.Details {
+		return b.details() + b.contents(r.Sessions)
+	}
+	return b.contents(r.Sessions)
+}
+
+// details lists pending dead letters, the states of messages and groups in work queues, sub-queues, and the versions of documents.
+func (b *bench) details() string {
+	b.Helper()
+	var text strings.Builder
+	for _, q := range b.host.Queues.AppendWithSubQueues(nil) {
+		if n := q.Metrics().DeadLetters; n > 0 {
+			fmt.Fprintln(&text, "Pending dead letters of", q.Name(), n)
+		}
+		switch {
+		case strings.HasPrefix(q.Name(), "work"):
+			all, err := peekAll(q)
+			check(b.T, err)
+			for _, p := range all {
+				fmt.Fprintln(&text, "Message of", q.Name(), nameOf(p.Message), p.State)
+			}
+		case strings.HasPrefix(q.Name(), "grouped"):
+			state, err := q.Work().GroupState("a", 0)
+			check(b.T, err)
+			fmt.Fprintf(&text, "Group state of %s %q\n", q.Name(), state)
+		}
+	}
+	for owner, err := range b.host.Documents().Owners(b.Context(), counters, "") {
+		check(b.T, err)
+		version, err := versionOf(b.Context(), b.host, owner)
+		check(b.T, err)
+		fmt.Fprintln(&text, "Document of", owner, "version", version)
+	}
+	return text.String()
+}
+
 // contents lists a broker's state: objects, messages of queues, retained messages with their first word, and sessions.
 func (b *bench) contents(sessions []string) string {
 	b.Helper()
@@ -158,7 +199,7 @@ func (b *bench) contents(sessions []string) string {
 		fmt.Fprintln(&text, strings.TrimSpace(fmt.Sprintf("%s %q %q %s", o.Kind, o.VirtualHost, o.Name, spec)))
 	}
 	for _, q := range b.hub.Inspect("/") {
-		if !q.Session {
+		if !q.Session && !strings.HasPrefix(q.Name, "grouped") { // a queue with exclusive groups cannot be browsed
 			fmt.Fprintln(&text, "Messages of", q.Name, b.browse(q.Name))
 		}
 	}
