@@ -14,8 +14,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -79,8 +77,8 @@ func TestKeysOutliveARestart(t *testing.T) {
 	put(object.Updated, object.KindUser, "", "app", object.UserSpec{Description: "keeps its key"})
 	put(object.Created, object.KindPermission, "/", "app", object.PermissionSpec{})
 	stored, _ := h.Catalog().Get(object.Key{Kind: object.KindUser, Name: "app"})
-	if level, _ := catalog.LevelOf(&stored); level != feature.Locks || bytes.Contains(stored.Spec, []byte(key)) {
-		t.Errorf("level %d for %s", level, stored.Spec)
+	if bytes.Contains(stored.Spec, []byte(key)) {
+		t.Errorf("the key is stored in %s", stored.Spec)
 	}
 	// The signature is of the host "host" until the year 2096, with this key.
 	const ruleKey, token = "the-key-of-the-rule", "SharedAccessSignature sr=host&sig=0x79kYrnfq6CT3HSYwmbpLVbda1j1tK%2F417MOdqYiF4%3D&se=4000000000&skn=rule"

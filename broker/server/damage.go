@@ -94,7 +94,6 @@ func (s *Server) guardData() (end func() error, err error) {
 			s.logger.Warn("cannot record that the data directory has a journal", "error", err)
 		}
 	}
-	s.hub.Storage().MarkVersion()
 	failed := false
 	witness := func() {
 		err := s.hub.Storage().RecordEnd(n.ID)

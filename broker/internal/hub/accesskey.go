@@ -7,8 +7,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -50,9 +48,6 @@ func (h keyring) seal(changes []object.Change) ([]object.Change, error) {
 		u, err := object.Decode[object.UserSpec](c.Object)
 		if err != nil || u.PrimaryKey == "" && u.SecondaryKey == "" {
 			continue
-		}
-		if h.node.AwaitsLevel(feature.Locks) {
-			return nil, errcode.Errorf(errcode.Unavailable, "shared access keys need feature level %d: upgrade all members first", feature.Locks)
 		}
 		err = cmp.Or(h.sealKey(c.Name, &u.PrimaryKey, &u.SealedKeys.Primary), h.sealKey(c.Name, &u.SecondaryKey, &u.SealedKeys.Secondary))
 		if err == nil {

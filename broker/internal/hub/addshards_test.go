@@ -13,7 +13,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -38,8 +37,8 @@ func (b *bench) grown(fs vfs.FS, shards int, c config.Config) *bench {
 	_, err := addShards(b.T, fs, shards)
 	check(b.T, err)
 	b = open(b.T, fs, c)
-	if b.shards() != shards || b.hub.Catalog().FeatureLevel() != feature.Replication {
-		b.Fatalf("%d shards at level %d, want %d", b.shards(), b.hub.Catalog().FeatureLevel(), shards)
+	if b.shards() != shards {
+		b.Fatalf("%d shards, want %d", b.shards(), shards)
 	}
 	return b
 }
@@ -315,8 +314,8 @@ func TestAddShardsRefuses(t *testing.T) {
 		if before, err := addShards(t, fs, 4); before != 4 || err != nil {
 			t.Errorf("as many shards as there are: %d before, %v", before, err)
 		}
-		if b := open(t, fs, small()); b.shards() != 4 || b.hub.Catalog().FeatureLevel() != feature.Base {
-			t.Errorf("%d shards at level %d", b.shards(), b.hub.Catalog().FeatureLevel())
+		if b := open(t, fs, small()); b.shards() != 4 {
+			t.Errorf("%d shards", b.shards())
 		}
 	})
 }

@@ -15,8 +15,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // A visitor is an MQTT connection to a member of a cluster, which ends when it is asked to.
@@ -315,35 +313,5 @@ func TestOwnerRepeatsAnExclusiveSubscription(t *testing.T) {
 		check(f.T, err)
 		defer trying.Release()
 		check(f.T, owner.Reserve("t"))
-	})
-}
-
-// TestExpiryBeginsWithTheLevelOfClaims: below it a client may be connected to an older node, and the newer ones refuse it.
-func TestExpiryBeginsWithTheLevelOfClaims(t *testing.T) {
-	defer func() { feature.Readable = feature.Supported }()
-	feature.Readable = feature.Forwarding
-	synctest.Test(t, func(t *testing.T) {
-		f, disk := newCluster(t, 1, func(text string) { t.Error(text) }), vfstest.NewCrash()
-		b := open(t, disk, small())
-		_, _, err := b.host.OpenSession(t.Context(), hub.SessionOptions{ClientID: "c", Expiry: 60, Access: b.access, Sink: newSink()})
-		check(t, err)
-		b.close()
-		f.nodes = []*failoverNode{f.open(0, disk, founds)}
-		f.nodes[0].enter()
-		f.resizeInOrder(3, func() {})
-
-		synctest.Wait()
-		feature.Readable = feature.Supported
-		upgrade := func(n *failoverNode) { f.replace(n, f.powerOff(n)).enter() }
-		upgrade(f.nodes[0])
-		upgrade(f.nodes[1])
-		f.lead(f.nodes[0])
-		time.Sleep(2 * time.Minute)
-		upgrade(f.nodes[2])
-		eventually(t, "the level has risen", f.nodes[0].host.HasClaims)
-		time.Sleep(30 * time.Second)
-		f.expectSessions(1)
-		time.Sleep(time.Minute)
-		f.expectSessions(0)
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -28,10 +30,19 @@ func (c *trio) deadLetterOf(node int) func(*message.Message, hub.Death) hub.Dead
 	}
 }
 
-// logDeaths raises the feature level, and declares the queue "in" whose dead letters go to the queue "out".
+// storeRoster makes a node without a roster a former member, whose queues log their dead letters.
+func (b *bench) storeRoster() {
+	b.Helper()
+	store := b.hub.Catalog().(*metadata.Store)
+	if !store.HasRoster() {
+		check(b.T, store.SetRoster(b.Context(), membership.Found("former", "former").WantLevel(feature.Supported)))
+	}
+}
+
+// logDeaths stores a roster, and declares the queue "in" whose dead letters go to the queue "out".
 func (b *bench) logDeaths(more object.Arguments) {
 	b.Helper()
-	check(b.T, b.hub.Catalog().RaiseFeatureLevel(b.Context(), feature.Forwarding))
+	b.storeRoster()
 	more["x-dead-letter-exchange"], more["x-dead-letter-routing-key"] = "", "out"
 	b.queue("out", object.QueueSpec{Durable: true})
 	b.queue("in", object.QueueSpec{Durable: true, Arguments: more})
@@ -200,7 +211,7 @@ func TestLoggedDeathsFollowTheStrategy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fs := vfs.NewMemory()
 			b := open(t, fs, small())
-			check(t, b.hub.Catalog().RaiseFeatureLevel(t.Context(), feature.Forwarding))
+			b.storeRoster()
 			b.queue("in", letters("", "x-dead-letter-routing-key", "out", "x-dead-letter-strategy", strategy))
 			bodies, consumer := b.hold(2)
 			consumer.Settle(queue.Reject, hub.Range{From: 1, To: 2})

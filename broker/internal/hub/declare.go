@@ -187,12 +187,6 @@ func (qs *Queues) makeInCatalogue(ctx context.Context, record auth.Recorder, d Q
 		return nil, err
 	}
 	r := qs.hub.editor().clientRequest(object.Change{Object: o})
-	if d.Exclusive {
-		r.Origin = d.Origin
-		qs.mu.Lock()
-		qs.owners[d.Origin] = struct{}{}
-		qs.mu.Unlock()
-	}
 	results, err := qs.hub.node.Submit(ctx, r)
 	recordChange(record, object.Change{Object: o}, results, err)
 	switch {

@@ -20,7 +20,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -329,18 +328,6 @@ func TestOnlyTheirOwnLimitRefusesDocuments(t *testing.T) {
 	b.count("a", 6000)
 	b.count("a", 0)
 	b.count("b", 6000)
-}
-
-func TestDocumentsWaitForTheirFeatureLevel(t *testing.T) {
-	feature.Readable = feature.Documents - 1
-	defer func() { feature.Readable = feature.Supported }()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFailover(t, 1, func(text string) { t.Error(text) })
-		if _, err := count(t.Context(), f.anyNode().host, "early", 0); err == nil || !strings.Contains(err.Error(), "upgrade all members") {
-			t.Errorf("a write is answered with %v", err)
-		}
-		f.finish()
-	})
 }
 
 func TestLargeTransactionsTakeTurnsAndHappenOnce(t *testing.T) {

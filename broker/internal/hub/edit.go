@@ -9,7 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -27,19 +26,8 @@ type Edit struct {
 // ErrChanged is the cause of the error of an edit that expects another revision of an object, or refers to an object that is gone.
 var ErrChanged = errors.New("an object has changed")
 
-// CheckEdits returns an error while the leader of the metadata may be a version that cannot make an Edit.
-func (h *Hub) CheckEdits() error {
-	if h.HasWorkQueues() {
-		return nil
-	}
-	return errcode.Errorf(errcode.Unavailable, "the request needs feature level %d: upgrade all members first", feature.Locks)
-}
-
 // Edit makes an edit within the limits of the virtual host. The caller has checked the permissions.
 func (v *VirtualHost) Edit(ctx context.Context, e Edit) error {
-	if err := v.hub.CheckEdits(); err != nil {
-		return err
-	}
 	r, deletions := metadata.Request{Owner: clientOwner, Changes: e.Changes}, metadata.Request{Owner: clientOwner}
 	if e.InPlace {
 		r.Owner = ""

@@ -44,33 +44,33 @@ func (b *bench) closeAndAppend(fs vfs.FS, entry ...byte) {
 	}
 }
 
+// openAsPrevious writes an empty directory as the previous release does when it has a peer listener.
+func openAsPrevious(t *testing.T, fs vfs.FS) *bench {
+	defer func() { feature.Readable = feature.Supported }()
+	feature.Readable = feature.Oldest
+	return open(t, fs, small())
+}
+
 func TestFeatureLevelOnlyRises(t *testing.T) {
 	for _, checkpoint := range []bool{false, true} {
 		t.Run(fmt.Sprint("checkpoint ", checkpoint), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				fs := vfs.NewMemory()
-				open(t, fs, small()).close()
+				openAsPrevious(t, fs).close()
 				before := recoveredDigests(t, fs)
 				b := open(t, fs, small())
-				if level := b.hub.Catalog().FeatureLevel(); level != feature.Base {
-					t.Fatalf("a single node has level %d", level)
-				}
 				if err := b.hub.Catalog().RaiseFeatureLevel(t.Context(), feature.Supported+1); errcode.CodeOf(err) != errcode.Precondition {
 					t.Errorf("a level that is not supported: %v", err)
 				}
-				for _, level := range []feature.Level{feature.Replication, feature.Replication, feature.Base} {
-					if err := b.hub.Catalog().RaiseFeatureLevel(t.Context(), level); err != nil {
-						t.Fatal(err)
-					}
+				check(t, b.hub.Catalog().RaiseFeatureLevel(t.Context(), feature.Oldest))
+				if level := b.hub.Catalog().FeatureLevel(); level != feature.Supported {
+					t.Errorf("a standalone node has level %d", level)
 				}
 				if checkpoint {
 					b.hub.Storage().Checkpoint()
 				}
 				b.close()
 				expectRaised(t, before, recoveredDigests(t, fs))
-				if level := open(t, fs, small()).hub.Catalog().FeatureLevel(); level != feature.Replication {
-					t.Errorf("level %d after a restart", level)
-				}
 			})
 		})
 	}
@@ -79,7 +79,7 @@ func TestFeatureLevelOnlyRises(t *testing.T) {
 func TestShardsFollowTheFeatureLevelAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMemory()
-		open(t, fs, small()).closeAndAppend(fs, 3, byte(feature.Replication))
+		openAsPrevious(t, fs).closeAndAppend(fs, 3, byte(feature.Supported))
 		before := recoveredDigests(t, fs)
 		expectRaised(t, before, recoveredDigests(t, fs))
 	})

@@ -132,7 +132,7 @@ type Hub struct {
 //  1. Scan the journal (node.Open).
 //  2. Replay the metadata, and install its virtual hosts, exchanges, queues and bindings.
 //  3. Restore each shard from its checkpoint and its log, and adopt its sessions and producers.
-//  4. Start the groups, and wait until all take proposals.
+//  4. Start the groups, and wait until all take proposals. Unless they have peers, raise them to the current feature level.
 //  5. Finish the transactions and deletions that a crash left open, and move retained messages to the shards of their slots.
 //  6. Start expiry, dead-lettering, delayed messages and wills.
 //  7. Move messages that an older version left in other shards, and create the virtual host "/" in a new directory.
@@ -221,7 +221,7 @@ func newHub(o Options) (*Hub, error) {
 	h.store = lifecycle.New(n, shard.Options{
 		Keys:            arguments.KeyReaders{Group: o.Formats.Group, Header: o.Formats.Header, ID: o.Formats.ID, Due: o.Formats.Due},
 		CompileSelector: o.compileSelector, Annotate: o.Formats.Annotate,
-		FeatureLevel: h.metadata.FeatureLevel, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues,
+		FeatureLevel: h.metadata.FeatureLevel, HasRoster: h.metadata.HasRoster, SettingsAt: h.settingsAt, DeclaredQueues: h.declaredQueues,
 		Revision: h.metadata.Revision, Leases: h.metadata.Leases, Events: h.events, ReadLeases: h.metadata.ReadLeases,
 		CatchUp:       func() bool { return h.metadata.CatchUpUntil(nil) },
 		AwaitRevision: h.metadata.AwaitRevision, DocumentChanged: h.documentChanged,
@@ -258,6 +258,9 @@ func (h *Hub) start() error {
 		return err
 	}
 	if err := h.store.Start(h.metadata.Leads(), h.node.Connect); err != nil {
+		return err
+	}
+	if err := h.node.RaiseLevel(); err != nil {
 		return err
 	}
 	if err := transaction.Recover(h.store.Store); err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -166,7 +165,7 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 	case c.After == nil && q != nil && q.Identity() == c.Before.ID:
 		qs.remove(q)
 	case c.After != nil && q == nil:
-		qs.discardIfAbandoned(qs.addDeclared(o, spec, c.Lifetime), c.Lifetime)
+		qs.addDeclared(o, spec, c.Lifetime)
 	case c.After != nil && c.Before == nil:
 		return fmt.Errorf("queue %q in vhost %q exists as a transient queue of a client", o.Name, qs.host.Name())
 	case c.After != nil: // its object has changed
@@ -180,8 +179,8 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 
 // addDeclared makes the running queue of an object. In a cluster each lives in a shard, and stays there when the node starts
 // without peers: the log of the shard has its id.
-func (qs *Queues) addDeclared(o *object.Object, spec object.QueueSpec, life *catalog.Lifetime) *Queue {
-	logged := qs.hub.node.Catalogues(spec.Durable) || qs.hub.metadata.FeatureLevel() >= feature.Forwarding
+func (qs *Queues) addDeclared(o *object.Object, spec object.QueueSpec, life *catalog.Lifetime) {
+	logged := qs.hub.node.Catalogues(spec.Durable) || qs.hub.metadata.HasRoster()
 	identity := shard.Identity{Declared: true, ID: o.ID, Durable: logged}
 	if life != nil {
 		identity.Exclusive = life.Origin
@@ -193,7 +192,6 @@ func (qs *Queues) addDeclared(o *object.Object, spec object.QueueSpec, life *cat
 	qs.mu.Unlock()
 	qs.host.router.Post(func(r *routerTable) { r.AddQueue(o.Name, q) })
 	q.Unwrap().Removal().BeginExpiry() // or VirtualHost.serve does
-	return q
 }
 
 func (xs *Exchanges) installBinding(c catalog.Change, o *object.Object) error {

@@ -17,9 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
 // plainTokens is a login source whose tokens are a lifetime in seconds, and the topics that their user may read and write.
@@ -228,23 +226,6 @@ func TestAbsentSessionReadsItsRightsOnce(t *testing.T) {
 			t.Errorf("%v allocations", n)
 		}
 	}
-}
-
-func TestClusterBelowLevelFourRefusesSessionsOfSources(t *testing.T) {
-	defer func() { feature.Readable = feature.Supported }()
-	feature.Readable = feature.Claims
-	synctest.Test(t, func(t *testing.T) {
-		f := newCluster(t, 1, func(text string) { t.Error(text) })
-		f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds)}
-		f.nodes[0].enter()
-		f.resizeInOrder(3, func() {})
-		ann := f.nodes[0].bearing("ann", "60 a")
-		_, _, err := ann.host.OpenSession(t.Context(), hub.SessionOptions{ClientID: "device", Access: ann.access, Sink: newSink()})
-		if err == nil || !strings.Contains(err.Error(), "upgrade them first") {
-			t.Errorf("got %v", err)
-		}
-		f.nodes[0].session("device", true, newSink()) // the client id is free for other users
-	})
 }
 
 func TestEveryNodeFollowsARenewal(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -62,9 +61,6 @@ func (h editor) applyAtomically(ctx context.Context, r metadata.Request) ([]obje
 	}
 	if len(r.Changes) > maxWhole || slices.ContainsFunc(r.Changes, isUnfit) {
 		return nil, errcode.Errorf(errcode.Invalid, "a request with ifRevision may have %d changes of the kinds %v, and no deletion on a condition", maxWhole, atomicKinds)
-	}
-	if h.node.AwaitsLevel(feature.Parameters) { // an older leader would ignore the revisions
-		return nil, errcode.Errorf(errcode.Unavailable, "the request needs feature level %d: upgrade all members first", feature.Parameters)
 	}
 	r.Changes = slices.Clone(r.Changes)
 	for i := range r.Changes {

@@ -25,13 +25,12 @@ type Queues struct {
 	listed    queueList                        // the same queues
 	exclusive map[uint64]map[*Queue]struct{}   // the exclusive ones among them, by their connection
 	watchers  map[*Queue]map[*watcher]struct{} // see OnRemoved; only queues that have any
-	owners    map[uint64]struct{}              // in a cluster: the open connections that have declared an exclusive queue
 	outranked map[string][]*Queue              // proxies whose name another queue has; see proxy.go
 	replies   int                              // number of queues for direct replies
 }
 
 func (qs *Queues) init(v *VirtualHost) {
-	qs.hub, qs.host, qs.byName, qs.owners = v.hub, v, make(map[string]*Queue), make(map[uint64]struct{})
+	qs.hub, qs.host, qs.byName = v.hub, v, make(map[string]*Queue)
 	qs.outranked = make(map[string][]*Queue)
 	qs.exclusive, qs.watchers = make(map[uint64]map[*Queue]struct{}), make(map[*Queue]map[*watcher]struct{})
 }

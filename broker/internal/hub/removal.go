@@ -163,7 +163,6 @@ func (qs *Queues) watchLocked(q *Queue, removed func()) *watcher {
 // connection can declare no more, and before it confirms the end to the client.
 func (qs *Queues) RemoveExclusive(origin uint64) {
 	qs.mu.Lock()
-	delete(qs.owners, origin) // a queue that is installed later is found abandoned
 	mine := slices.Collect(maps.Keys(qs.exclusive[origin]))
 	qs.mu.Unlock()
 	qs.removeTransient(mine...)

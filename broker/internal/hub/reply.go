@@ -5,12 +5,11 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // ReplyTo is the pseudo-queue for a consumer's own reply queue, and the prefix of the names of those queues.
-const ReplyTo = catalog.ReplyTo
+const ReplyTo = "amq.rabbitmq.reply-to"
 
 // ConsumeReplies makes a queue for replies and its only consumer; the queue ends with the consumer. Its name, which
 // cannot be guessed, is the permission to publish to it.

@@ -84,7 +84,7 @@ func (qs *Queues) DeadLetterQueue(q *Queue) string {
 // Schedules reports whether there is a queue of a name in which messages wait for the time that they name.
 func (qs *Queues) Schedules(name string) bool {
 	q := qs.Lookup(name)
-	if q == nil || !q.Durable() || !qs.hub.HasWorkQueues() {
+	if q == nil || !q.Durable() {
 		return false
 	}
 	schedules, _, _ := qs.PoliciesOf(q).Arguments.Bool(object.Scheduling)

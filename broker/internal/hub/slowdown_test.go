@@ -7,7 +7,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -65,16 +64,6 @@ func TestSlowClusterExtendsItsLeases(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if _, lost := f.nodes[0].hub.Node().LostLeases(); lost != 1 {
 			f.Errorf("%d leases count as lost, want 1", lost)
-		}
-	})
-}
-
-func TestLeasesAreNotExtendedForAnOlderVersion(t *testing.T) {
-	defer func() { feature.Readable = feature.Supported }()
-	feature.Readable = feature.Claims
-	withMembers(t, 3, func(f *failover) {
-		if f.servesWithoutMessages() {
-			f.Error("the leases are extended below their feature level")
 		}
 	})
 }

@@ -42,10 +42,6 @@ func (s Storage) Image() (*raftgroup.Image, error) { return s.store.Image() }
 // RecordEnd is journal.Journal.RecordEnd.
 func (s Storage) RecordEnd(owner string) error { return s.store.Journal().RecordEnd(owner) }
 
-// MarkVersion gives the metadata a checkpoint of the present format, unless it has one. Version 0.1.0 reads that file first and
-// refuses it for its format. Otherwise it would take the records and checkpoints of shards for damage.
-func (s Storage) MarkVersion() { s.store.UpgradeMetadataCheckpoint() }
-
 // Checkpoint makes a checkpoint of every group.
 func (s Storage) Checkpoint() { s.store.Checkpoint() }
 

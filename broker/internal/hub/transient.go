@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -18,19 +17,6 @@ import (
 
 // discardInterval is the time between two attempts to delete the queues of a client that has left.
 const discardInterval = time.Second
-
-// discardIfAbandoned deletes a new exclusive queue of this process whose connection has ended: its declaration took effect late.
-func (qs *Queues) discardIfAbandoned(q *Queue, life *catalog.Lifetime) {
-	if life == nil || life.Origin == 0 || !qs.hub.node.IsOwn(life) {
-		return
-	}
-	qs.mu.RLock()
-	_, connected := qs.owners[life.Origin]
-	qs.mu.RUnlock()
-	if !connected {
-		qs.hub.editor().discard(q)
-	}
-}
 
 // discard deletes queues of the catalogue in the background, and closes the channel when they are gone or the broker stops.
 func (h editor) discard(queues ...*Queue) <-chan struct{} {

@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -18,14 +17,8 @@ const MaxGroupState = shard.MaxGroupState
 // Lapses reports whether the node is a member of a cluster that has no valid lease just now, so that looking up an object would wait.
 func (h *Hub) Lapses() bool { return h.node.Lapses() }
 
-// HasWorkQueues reports whether all members of the cluster know work queues. Until then their settings have no effect.
-func (h *Hub) HasWorkQueues() bool { return !h.node.AwaitsLevel(feature.Locks) }
-
 // addWorkSettings adds the settings of a work queue from its arguments. Those that need the log have no effect on a transient queue.
 func (qs *Queues) addWorkSettings(s *shard.Settings, q *Queue, a object.Arguments) {
-	if !qs.hub.HasWorkQueues() && !s.Exclusive { // such a queue is from that level, and cannot get its groups later
-		return
-	}
 	if q.Durable() {
 		s.Schedules, _, _ = a.Bool(object.Scheduling)
 		s.DuplicateWindow, _, _ = a.Int(object.DuplicateWindow)
@@ -55,7 +48,7 @@ func (qs *Queues) SubQueue(parent *Queue) *Queue {
 	if parent == nil || !parent.Durable() {
 		return nil
 	}
-	if has, _, _ := qs.PoliciesOf(parent).Arguments.Bool(object.DeadLetterQueue); has && qs.hub.HasWorkQueues() || usedSubQueue(parent) != nil {
+	if has, _, _ := qs.PoliciesOf(parent).Arguments.Bool(object.DeadLetterQueue); has || usedSubQueue(parent) != nil {
 		return parent.SubQueue()
 	}
 	return nil

@@ -47,7 +47,6 @@ type workers struct {
 
 func newWorkers(f *failover) *workers {
 	n := f.leaderOf(0)
-	n.raiseToLocks()
 	for name, more := range map[string]object.Arguments{
 		lockQueue: {}, groupQueue: {object.ExclusiveGroups: true}, forwardingQueue: {object.ForwardExchange: "", object.ForwardRoutingKey: lockQueue},
 	} {

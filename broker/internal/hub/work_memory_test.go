@@ -41,7 +41,6 @@ func TestStatesLeaveRoomForMessages(t *testing.T) {
 		fs, c := vfs.NewMemory(), small()
 		c.Limits.MemoryBudgetBytes, c.Limits.MemoryBytes = 4<<20, 2<<20
 		b := open(t, fs, c)
-		b.raiseToLocks()
 		plain := b.queue("plain", object.QueueSpec{Durable: true})
 		b.queue("window", object.QueueSpec{Durable: true, Arguments: object.Arguments{object.DuplicateWindow: time.Hour.Milliseconds()}})
 		b.sendAll("window", "first")
@@ -97,7 +96,6 @@ func TestReadsReserveTheirMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 300_000
 		b := open(t, vfs.NewMemory(), small())
-		b.raiseToLocks()
 		work := b.queue("q", object.QueueSpec{Durable: true, Arguments: workArguments(nil)}).Work()
 		b.sendAll("q", strings.Repeat("x", size))
 		token := b.takeLocked("q", 1)[0]

@@ -14,7 +14,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -50,12 +49,6 @@ func workArguments(more object.Arguments) object.Arguments {
 		a[name] = v
 	}
 	return a
-}
-
-func (b *bench) raiseToLocks() {
-	b.Helper()
-	check(b.T, b.hub.Catalog().RaiseFeatureLevel(b.Context(), feature.Locks))
-	time.Sleep(time.Second) // the shards follow lazily
 }
 
 func (b *bench) sendAll(name string, bodies ...string) {
@@ -113,7 +106,6 @@ func TestWorkQueueSurvivesRestarts(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var fs vfs.FS = vfs.NewMemory()
 				b := open(t, fs, small())
-				b.raiseToLocks()
 				work := b.queue("q", object.QueueSpec{Durable: true, Arguments: workArguments(nil)}).Work()
 				b.sendAll("q", "done", "dead", "deferred", "failed", "locked", "done", dueIn(time.Hour, "cancelled"), dueIn(2*time.Minute, "later"))
 				tokens := b.takeLocked("q", 5)
@@ -165,7 +157,6 @@ func TestLockedGroupHasOneOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMemory()
 		b := open(t, fs, small())
-		b.raiseToLocks()
 		work := b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{object.ExclusiveGroups: true, object.LockDuration: testLock.Milliseconds()}}).Work()
 		b.sendAll("q", "a:1", "b:1", "a:2")
 		first, err := work.LockGroup("a")

@@ -110,9 +110,6 @@ func (r *request) serve() error {
 	if err := r.logIn(); err != nil {
 		return err
 	}
-	if err := r.ns.Hub.CheckEdits(); err != nil {
-		return err
-	}
 	type route struct {
 		method string
 		level  level

@@ -180,9 +180,6 @@ func hasName(names []string, name string) bool {
 // Apply creates the missing entities, and updates those that differ. It deletes no entity. Several nodes may call it at once, and each may
 // call it again after a failure.
 func (c *Config) Apply(ctx context.Context, ns namespace.Namespace) error {
-	if err := ns.Hub.CheckEdits(); err != nil {
-		return err
-	}
 	// All entities exist before the first one forwards.
 	for _, step := range []func(context.Context, namespace.Namespace, configured) error{c.create, c.update} {
 		for _, e := range c.entities {

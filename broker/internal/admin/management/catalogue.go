@@ -15,7 +15,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -287,9 +286,6 @@ func Import(ctx context.Context, h *hub.Hub, by audit.Actor, imported *definitio
 		v, err := h.VirtualHost(vhost)
 		return err == nil && v.Unused()
 	})
-	if h.Node().AwaitsLevel(feature.Parameters) {
-		imported.OmitLabels()
-	}
 	return definitions.Apply(imported, o.DryRun, func(changes []object.Change) ([]object.Result, error) {
 		return ApplyAs(ctx, h, by, AnyOwner, changes, o)
 	})

@@ -102,7 +102,7 @@ func (cl *Cluster) obstacle(v *membership.View, p membership.Progress) string {
 func (cl *Cluster) absence(v *membership.View, voterSlot membership.VoterSlot) string {
 	if i := slices.IndexFunc(v.JoiningNodes, func(a membership.JoiningNode) bool { return a.Address == voterSlot.Address }); i >= 0 {
 		switch {
-		case v.JoiningNodes[i].Supports < v.Roster.Level:
+		case v.JoiningNodes[i].Supports < v.Roster.LeastSupport():
 			return "its version is too old for this cluster: upgrade it"
 		case !v.QuorumWithout(voterSlot.Member):
 			return "it has no data, and can join when the other members have a quorum"

@@ -104,7 +104,7 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 		out.Policy, out.OperatorPolicy = applied.Policy, applied.Operator
 		out.Definition, out.Effective = v.Policies().Definition(applied), applied.Arguments
 		out.Owner = s.hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: v.Name(), Name: q.Name()})
-		if buries, _, _ := applied.Arguments.Bool(object.DeadLetterQueue); buries && q.Durable() && s.hub.HasWorkQueues() || out.SubQueueMessages > 0 {
+		if buries, _, _ := applied.Arguments.Bool(object.DeadLetterQueue); buries && q.Durable() || out.SubQueueMessages > 0 {
 			out.SubQueue = q.Name() + object.DeadLetterSuffix
 		}
 	}

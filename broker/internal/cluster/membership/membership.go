@@ -59,7 +59,7 @@ func Found(name, address string) Roster {
 	return Roster{
 		Members: []Member{{Number: First, Name: name, Address: address}}, Next: First + 1,
 		Wanted: []VoterSlot{{Name: name, Address: address, Member: First}},
-		Level:  feature.Replication, WantedLevel: feature.Replication,
+		Level:  feature.Oldest, WantedLevel: feature.Oldest,
 	}
 }
 
@@ -127,6 +127,9 @@ func (r Roster) WantLevel(level feature.Level) Roster {
 	n.WantedLevel = max(n.WantedLevel, level)
 	return n
 }
+
+// LeastSupport returns the feature level that a node must read to be a member.
+func (r Roster) LeastSupport() feature.Level { return max(r.Level, feature.Oldest) }
 
 // Follows reports whether the roster was made from another one. Only then does it replace that.
 func (r Roster) Follows(old Roster) bool { return r.Revision == old.Revision+1 }

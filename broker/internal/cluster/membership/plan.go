@@ -3,6 +3,7 @@ package membership
 import (
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -46,7 +47,7 @@ func (v *View) fillVoterSlot() (Roster, bool) {
 func (v *View) joiningNode(slot VoterSlot) (JoiningNode, bool) {
 	for _, a := range v.JoiningNodes {
 		numbered := slices.ContainsFunc(v.Roster.Members, func(m Member) bool { return m.Process == a.Process })
-		if a.Address == slot.Address && !numbered && a.Supports >= v.Roster.Level {
+		if a.Address == slot.Address && !numbered && a.Supports >= v.Roster.LeastSupport() {
 			return a, true
 		}
 	}
@@ -74,8 +75,14 @@ func (v *View) isOut(member uint64) bool {
 	return true
 }
 
-// raiseLevel raises the feature level when every member has said that it supports the wanted one.
+// raiseLevel raises the feature level when every member has said that it supports the wanted one. The rise to feature.Oldest waits
+// for no member: those that lack it are refused anyway, so the majority that commits the roster has it.
 func (v *View) raiseLevel() (Roster, bool) {
+	if v.Roster.Revision > 0 && v.Roster.Level < feature.Oldest {
+		r := v.Roster.WantLevel(feature.Oldest)
+		r.Level = feature.Oldest
+		return r, true
+	}
 	lacks := func(m Member) bool {
 		r := v.report(m.Number)
 		return r == nil || r.Supports < v.Roster.WantedLevel

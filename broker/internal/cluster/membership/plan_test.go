@@ -87,7 +87,7 @@ func TestJoiningNodeGetsANewNumber(t *testing.T) {
 		{"it has a number", func(v *view) { v.silence(3); v.Roster.Members[2].Process = 77 }, false},
 	} {
 		v := newView(3, voters(1, 2, 3), 1, 2, 3)
-		v.JoiningNodes = []membership.JoiningNode{{Address: "a3", Process: 77, Supports: feature.Replication}}
+		v.JoiningNodes = []membership.JoiningNode{{Address: "a3", Process: 77, Supports: feature.Oldest}}
 		c.change(v)
 		r, ok := v.NextRoster()
 		if m, _ := r.Member(4); ok != c.want || ok && (m.Process != 77 || r.Wanted[2].Member != 4 || r.Next != 5) {
@@ -96,8 +96,18 @@ func TestJoiningNodeGetsANewNumber(t *testing.T) {
 	}
 }
 
+func TestLevelRisesToTheOldestWithoutALostMember(t *testing.T) {
+	v := newView(3, voters(1, 2, 3), 1, 2, 3)
+	v.Reports = v.Reports[:2]
+	v.Roster.Level, v.Roster.WantedLevel = feature.Claims, feature.Supported
+	r, _ := v.NextRoster()
+	if r.Level != feature.Oldest || r.WantedLevel != feature.Supported {
+		t.Errorf("level %d, and %d is wanted", r.Level, r.WantedLevel)
+	}
+}
+
 func TestLevelRisesWhenAllMembersSupportIt(t *testing.T) {
-	const next = feature.Replication + 1
+	const next = feature.Oldest + 1
 	v := newView(3, voters(1, 2, 3), 1, 2, 3)
 	v.Roster = v.Roster.WantLevel(next)
 	for _, report := range v.Reports {

@@ -17,11 +17,11 @@ type view struct{ membership.View }
 // newView returns a view of the members from 1 to n. Member 1 leads all groups, which have the same members.
 func newView(n uint64, now raftgroup.Members, wanted ...uint64) *view {
 	v := &view{membership.View{Groups: groups, Roster: membership.Roster{Revision: 1, Next: n + 1}}}
-	v.Roster.Level, v.Roster.WantedLevel = feature.Replication, feature.Replication
+	v.Roster.Level, v.Roster.WantedLevel = feature.Oldest, feature.Oldest
 	for m := uint64(1); m <= n; m++ {
 		s := slot(m)
 		v.Roster.Members = append(v.Roster.Members, membership.Member{Number: m, Name: s.Name, Address: s.Address})
-		v.Reports = append(v.Reports, &membership.Report{Member: m, Revision: 1, Supports: feature.Replication, Replicas: make([]membership.Replica, groups)})
+		v.Reports = append(v.Reports, &membership.Report{Member: m, Revision: 1, Supports: feature.Oldest, Replicas: make([]membership.Replica, groups)})
 		if s.Member = m; slices.Contains(wanted, m) {
 			v.Roster.Wanted = append(v.Roster.Wanted, s)
 		}

@@ -82,7 +82,7 @@ func (n *Node) check(process uint64, h *Heartbeat) Reason {
 		return OtherCluster
 	case roster.Removed(member):
 		return Removed
-	case h.Supports < roster.Level:
+	case h.Supports < roster.LeastSupport():
 		return OldVersion
 	case process != known.Process && h.StartEnd.Compare(known.End) < 0 && !bugs.AcceptOldDisks:
 		return OldDisk

@@ -20,6 +20,9 @@ func TestRefusals(t *testing.T) {
 		{"restart", func(*node, *vfstest.Crash) {}, 0, false},
 		{"other cluster", func(n *node, _ *vfstest.Crash) { n.cluster = "other" }, replication.OtherCluster, false},
 		{"old version", func(n *node, _ *vfstest.Crash) { n.supports = feature.Base }, replication.OldVersion, false},
+		{"old version in a cluster of its level", func(n *node, _ *vfstest.Crash) {
+			n.supports, n.s.roster.Level = feature.Claims, feature.Claims
+		}, replication.OldVersion, false},
 		{"old disk", func(n *node, old *vfstest.Crash) { n.disk = old }, replication.OldDisk, true},
 		{"removed", func(n *node, _ *vfstest.Crash) { n.s.roster.Members = n.s.roster.Members[:2] }, replication.Removed, true},
 	} {

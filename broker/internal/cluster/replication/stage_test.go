@@ -36,12 +36,12 @@ type letter struct {
 // newStage returns a cluster in which each member leads one group.
 func newStage(t *testing.T) *stage {
 	t.Helper()
-	s := &stage{T: t, roster: membership.Roster{Revision: 1, Next: 4, Level: feature.Replication}}
+	s := &stage{T: t, roster: membership.Roster{Revision: 1, Next: 4, Level: feature.Oldest}}
 	for member := uint64(1); member <= 3; member++ {
 		address := fmt.Sprint("n", member)
 		s.roster.Members = append(s.roster.Members, membership.Member{Number: member, Name: address, Address: address})
 		s.roster.Wanted = append(s.roster.Wanted, membership.VoterSlot{Name: address, Address: address, Member: member})
-		n := &node{s: s, address: address, member: member, cluster: "c", supports: feature.Replication}
+		n := &node{s: s, address: address, member: member, cluster: "c", supports: feature.Oldest}
 		n.start(vfstest.NewCrash())
 		s.nodes = append(s.nodes, n)
 	}

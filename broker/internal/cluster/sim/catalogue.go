@@ -8,7 +8,7 @@ import (
 
 // Nodes run one of two versions. The newer one has further record kinds.
 const (
-	oldVersion = feature.Replication
+	oldVersion = feature.Oldest
 	newVersion = oldVersion + 1
 )
 

@@ -13,7 +13,7 @@ type Lease struct {
 	Process
 	Number uint64 // the index of the entry that began it; zero in that entry
 	State  State
-	// Extension is the longest that a new grant may have. It is zero below feature.Parameters.
+	// Extension is the longest that a new grant may have.
 	Extension Extension
 }
 

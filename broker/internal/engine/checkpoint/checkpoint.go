@@ -28,8 +28,6 @@ type State struct {
 	Retries     []record.SetAside // of the items in Queues, in the order of their IDs
 	GroupStates []record.GroupState
 	Seen        []record.Seen
-	// HasWork means that the state may have something of feature.Locks. It is written with that level's sections, which older versions refuse.
-	HasWork bool
 
 	Watermarks sequence.Watermarks
 	Claims     []record.Claim
@@ -140,14 +138,7 @@ type PartMessages struct {
 // Write writes a captured state. It sorts the state's lists, so that the bytes do not depend on the order of maps.
 func (s *State) Write(w *raftgroup.CheckpointWriter) {
 	c := &coder{w: w}
-	level := s.Level
-	if s.HasWork || len(s.Seen) > 0 {
-		level = max(level, feature.Locks)
-	}
-	if len(s.Documents) > 0 {
-		level = max(level, feature.Documents)
-	}
-	for _, code := range s.sections()[:sectionsAt[level]] {
+	for _, code := range s.sections()[:sectionsAt[max(s.Level, feature.Oldest)]] {
 		code(c)
 	}
 }

@@ -18,8 +18,8 @@ const requiredSections = 7
 
 // sectionsAt has the number of sections at each feature level. A version refuses a file with more than its own level has.
 var sectionsAt = [feature.Supported + 1]int{
-	feature.Base: 18, feature.Replication: 20, feature.Forwarding: 22, feature.Claims: 24, feature.Parameters: 24, feature.Locks: 27, feature.Documents: 28,
-	feature.Rules: 28,
+	feature.Oldest: 28,
+	feature.Fates:  28,
 }
 
 // sections returns the sections in the order of the file, each with its elements, their fields and their order. A new

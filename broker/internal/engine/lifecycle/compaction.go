@@ -40,11 +40,6 @@ func (st *Store) checkpointInterval() time.Duration {
 // Checkpoint makes a checkpoint of every group, even while entries are on their way to the log.
 func (st *Store) Checkpoint() { st.compactor.CheckpointAll() }
 
-// UpgradeMetadataCheckpoint makes a checkpoint of the metadata of a node without peers, unless it has one of the present format.
-func (st *Store) UpgradeMetadataCheckpoint() {
-	st.compactor.CheckpointIf(st.metadata, func(g *raftgroup.Group) bool { return !g.HasPeers() && !g.Checkpoints.HasCurrentFormat() })
-}
-
 // expireRetained has the shards remove expired retained messages, which subscribers no longer see.
 func (st *Store) expireRetained() {
 	const atOnce = 10_000

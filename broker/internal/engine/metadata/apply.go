@@ -20,8 +20,7 @@ type Request struct {
 	Changes []object.Change `json:"changes"`
 	DryRun  bool            `json:"dryRun,omitempty"` // plan, and change nothing
 	// Client means that the changes are those of a client in a cluster, and may concern transient objects.
-	Client bool   `json:"client,omitempty"`
-	Origin uint64 `json:"origin,omitempty"` // the client's connection, if the queue that it declares is exclusive
+	Client bool `json:"client,omitempty"`
 	// Lease, unless it is zero, is the only lease of the caller's node under which the request may be made.
 	Lease uint64 `json:"-"`
 }
@@ -221,7 +220,6 @@ func (s *Store) ApplyHeld(changes []object.Change) error {
 type plan struct {
 	results [][]object.Result // by application
 	command []byte            // nil if nothing changes
-	level   feature.Level     // that its objects need
 }
 
 // planTogether plans applications on top of one another; kept are the remaining changes of each.
@@ -239,6 +237,7 @@ func (s writer) planTogether(all []*applyRequest, kept [][]object.Change) (p pla
 		Now:    time.Now,
 		Verify: func(hash, password string) bool { return step().verify(hash, password) },
 	})
+	d.Allow(max(s.FeatureLevel(), feature.Oldest))
 	d.Strict(s.o.Strictness())
 	d.Admit(s.runtime.Admission())
 	d.Reserve(func(k object.Key) bool {
@@ -251,14 +250,12 @@ func (s writer) planTogether(all []*applyRequest, kept [][]object.Change) (p pla
 	for i, a := range all {
 		own = a.passwords
 		d.For(s.clientOf(a))
-		d.Allow(s.allowedLevel(a))
 		r, err := d.Plan(a.Owner, kept[i])
 		if err != nil {
 			return plan{}, err
 		}
 		p.results = append(p.results, r)
 	}
-	p.level = d.Level()
 	p.command, err = d.Command()
 	return p, err
 }

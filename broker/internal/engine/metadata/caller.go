@@ -84,10 +84,7 @@ func (s writer) clientOf(a *applyRequest) *catalog.Client {
 	if !a.Client {
 		return nil
 	}
-	c := &catalog.Client{Origin: a.Origin}
-	if a.caller != nil {
-		c.Process, c.Lease = a.caller.ID, a.caller.Lease
-	}
+	c := new(catalog.Client)
 	for _, l := range s.Leases() {
 		c.Running = append(c.Running, l.ID)
 	}
@@ -96,9 +93,6 @@ func (s writer) clientOf(a *applyRequest) *catalog.Client {
 
 // entryFor returns the entry with a command and the receipts of its callers.
 func (s writer) entryFor(all []*applyRequest, p plan) []byte {
-	if p.level > s.FeatureLevel() { // only a single node allows that, and it has no callers
-		return markedEntry(p.level, p.command)
-	}
 	var receipts []Receipt
 	for i, a := range all {
 		if a.caller != nil {

@@ -5,43 +5,33 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
 // A checkpoint is a block with the catalogue, followed by a block for each further section of the state. A section has the
-// form of the entry that sets it: its kind, then its data. Above feature.Base the feature level is the first one. The
-// mark of a single node is the last.
+// form of the entry that sets it: its kind, then its data. The feature level is the first one.
 
 // sections returns the state beside the catalogue; mu is held.
 func (m machine) sections() (all [][]byte) {
-	if level := m.FeatureLevel(); level > feature.Base {
-		all = append(all, featureLevelEntry(level))
-	}
+	all = append(all, featureLevelEntry(m.FeatureLevel()))
 	if m.slots != nil {
 		all = append(all, slotsEntry(m.slots))
 	}
 	if r := m.roster.Load(); r != nil {
 		all = append(all, rosterEntry(*r))
 	}
-	if m.FeatureLevel() >= feature.Forwarding {
-		all = append(all, m.Leases().Append([]byte{kindLeases}))
-	}
-	return all
+	return append(all, m.Leases().Append([]byte{kindLeases}))
 }
 
 // Capture captures the whole state.
 func (m machine) Capture() func(*raftgroup.CheckpointWriter) error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	objects, sections, level := m.state.View(""), m.sections(), m.FeatureLevel()
+	objects, sections := m.state.View(""), m.sections()
 	return func(w *raftgroup.CheckpointWriter) error {
 		w.Block(objects.Snapshot())
 		for _, section := range sections {
 			w.Block(section)
-		}
-		if needed := objects.Level(); needed > level {
-			w.Block(markedEntry(needed, nil))
 		}
 		return nil
 	}

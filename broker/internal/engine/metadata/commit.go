@@ -3,7 +3,6 @@ package metadata
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -33,7 +32,6 @@ func (s writer) commit(ctx context.Context, entry []byte) error {
 }
 
 func (s writer) commitProposal(ctx context.Context, p *proposal) ([]catalog.Change, error) {
-	s.checkLevel(p.entry[0])
 	p.tenure, p.done = s.plannedIn, make(chan error, 1)
 	if !s.loop.Do(func(g *raftgroup.Group) { s.propose(g, p) }) {
 		return nil, errcode.ErrClosed
@@ -83,11 +81,4 @@ func (p *proposal) refusal(err error) error {
 		return errcode.Errorf(errcode.Unavailable, "change of %d bytes does not fit into a segment of the log: send fewer objects at a time, or raise storage.segmentBytes", len(p.entry))
 	}
 	return errcode.Errorf(errcode.Unavailable, "change could not be stored: %v", err)
-}
-
-// checkLevel panics if entries of a kind are above the feature level, other than the entry that raises it.
-func (s writer) checkLevel(kind byte) {
-	if needed, known := levels[kind]; !known || needed > s.FeatureLevel() && kind != kindFeatureLevel {
-		panic(fmt.Sprintf("metadata entry of kind %d at feature level %d", kind, s.FeatureLevel()))
-	}
 }

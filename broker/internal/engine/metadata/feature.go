@@ -55,19 +55,3 @@ func (m machine) applyFeatureLevel(data []byte) error {
 	}
 	return err
 }
-
-// A single node does not raise its feature level for an object that needs a higher one: the levels in between would have its shards
-// work as in a cluster, and log transient messages. It marks the command with the level instead, and each checkpoint while such an
-// object exists. Older versions refuse the mark as written by a newer one.
-
-// allowedLevel returns the highest feature level that the objects of a request may need.
-func (s writer) allowedLevel(a *applyRequest) feature.Level {
-	if a.caller == nil {
-		return feature.Readable
-	}
-	return s.FeatureLevel()
-}
-
-func markedEntry(level feature.Level, command []byte) []byte {
-	return append(binary.AppendUvarint([]byte{kindMarked}, uint64(level)), command...)
-}

@@ -18,19 +18,8 @@ const (
 	kindLease        byte = 6 // the record of a visibility.Lease
 	kindLeases       byte = 7 // all visibility.Leases; only a section of checkpoints
 	kindCalls        byte = 8 // length uvarint, a JSON list of Receipt, a command
-	kindMarked       byte = 9 // level uvarint, a command; as a section of checkpoints only the level. See feature.go
+	kindMarked       byte = 9 // level uvarint, a command; as a section of checkpoints only the level. It is only read
 )
-
-// levels has the feature level that introduced each kind of entry.
-var levels = map[byte]feature.Level{
-	kindCommand:      feature.Base,
-	kindRoster:       feature.Replication,
-	kindFeatureLevel: feature.Replication,
-	kindSlots:        feature.Replication,
-	kindCalls:        feature.Forwarding,
-	kindLease:        feature.Forwarding,
-	kindMarked:       feature.Base, // it stands in for the level
-}
 
 func commandEntry(command []byte) []byte { return append([]byte{kindCommand}, command...) }
 

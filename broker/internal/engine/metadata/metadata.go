@@ -52,7 +52,6 @@ type Store struct {
 	hostDeleted uint64                            // no virtual host was deleted after this revision
 	revision    atomic.Uint64                     // of state
 	leases      atomic.Pointer[visibility.Leases] // replaced, never changed; stored after the revision that precedes them
-	endedLeases sync.Map                          // an endedLease for each member; stored before the leases that show its end
 	skipped     atomic.Uint64                     // see Skipped
 	level       atomic.Uint32                     // a feature.Level
 	roster      atomic.Pointer[membership.Roster] // nil until peers are wanted

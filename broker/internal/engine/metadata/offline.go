@@ -13,7 +13,7 @@ func (s *Store) Salvage(added []object.Object, member uint64) (deleted []object.
 	r := s.Roster()
 	if _, listed := r.Member(member); member != 0 && !listed {
 		r.Members, r.Wanted = []membership.Member{{Number: member, Name: "salvaged"}}, []membership.VoterSlot{{Name: "salvaged", Member: member}}
-		r.Revision, r.Next, r.Level = r.Revision+1, max(r.Next, member+1), max(r.Level, feature.Replication)
+		r.Revision, r.Next, r.Level = r.Revision+1, max(r.Next, member+1), max(r.Level, feature.Oldest)
 		if err := (machine{s}).applyRoster(r.Encode(), true); err != nil {
 			return nil, err
 		}

@@ -19,6 +19,9 @@ func (s *Store) Roster() membership.Roster {
 	return membership.Roster{}
 }
 
+// HasRoster reports whether the node is or was a member of a cluster. It takes no lock.
+func (s *Store) HasRoster() bool { return s.roster.Load() != nil }
+
 // ProposeRoster proposes a roster without waiting for it; Roster shows whether it has taken effect.
 func (s *Store) ProposeRoster(r membership.Roster) {
 	s.loop.Do(func(g *raftgroup.Group) {
@@ -26,7 +29,7 @@ func (s *Store) ProposeRoster(r membership.Roster) {
 	})
 }
 
-// SetRoster stores a roster that was made from the present one. The feature level is feature.Replication at least.
+// SetRoster stores a roster that was made from the present one.
 func (s *Store) SetRoster(ctx context.Context, r membership.Roster) error {
 	return s.writer().whileLeading(ctx, func() error { return s.writer().commitRoster(ctx, r) })
 }

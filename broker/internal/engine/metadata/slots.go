@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // Slots returns the slot tables; nil while the data directory has its first shards.
@@ -14,14 +13,11 @@ func (s *Store) Slots() *slot.Layout {
 	return s.slots
 }
 
-// AddShards stores the slot table for a higher number of shards, and raises the feature level for it. Current is the layout
+// AddShards stores the slot table for a higher number of shards. Current is the layout
 // that is in force. No shard may run, and no other change be made: the table takes effect at the next start.
 func (s *Store) AddShards(ctx context.Context, current *slot.Layout, shards int) error {
 	next, err := current.Grow(shards, s.Revision())
 	if err != nil {
-		return err
-	}
-	if err := s.RaiseFeatureLevel(ctx, feature.Replication); err != nil {
 		return err
 	}
 	return s.writer().whileLeading(ctx, func() error { return s.writer().commit(ctx, slotsEntry(next)) })

@@ -7,66 +7,65 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
-// kinds describes each kind of record. A released level gets no further kinds. The kinds above feature.Base are written by
+// kinds describes each kind of record. A released level gets no further kinds. The kinds above feature.Oldest are written by
 // Append alone, whose caller compares LevelOf with the level of its log.
 // A new record needs a type, a number in record.go, a line here, and a case in a file of package shard/state.
 var kinds = [math.MaxUint8 + 1]*struct {
-	level feature.Level // that introduced the kind
+	level feature.Level // from which the kind may be written
 	// empty returns an empty record at an offset of its entry. It is nil for a kind that has a case in Reader.read.
 	empty func(at uint32) coded
 }{
-	kindEnqueue1:        {feature.Base, nil},
-	kindSettle:          {feature.Base, nil},
-	kindSession:         {feature.Base, empty[Session]},
-	kindEndSession:      {feature.Base, empty[EndSession]},
-	kindRetain1:         {feature.Base, func(at uint32) coded { return &Retain{Offset: at, Undecided: true} }},
-	kindPrepare:         {feature.Base, nil},
-	kindDecide:          {feature.Base, empty[Decide]},
-	kindResolve:         {feature.Base, empty[Resolve]},
-	kindForget:          {feature.Base, empty[Forget]},
-	kindReturn:          {feature.Base, nil},
-	kindReceive:         {feature.Base, nil},
-	kindDedupPacket:     {feature.Base, nil},
-	kindCompletePackets: {feature.Base, nil},
-	kindDelay:           {feature.Base, nil},
-	kindDue:             {feature.Base, nil},
-	kindWill:            {feature.Base, func(at uint32) coded { return &KeepWill{Offset: at} }},
-	kindResolveWill:     {feature.Base, empty[ResolveWill]},
-	kindChangeSession:   {feature.Base, empty[ChangeSession]},
-	kindProducer:        {feature.Base, empty[Producer]},
-	kindEndProducer:     {feature.Base, empty[EndProducer]},
-	kindDedupTag:        {feature.Base, nil},
-	kindCompleteTags:    {feature.Base, nil},
-	kindDropVirtualHost: {feature.Base, empty[DropVirtualHost]},
-	kindAnnotate:        {feature.Base, nil},
-	kindDeleteQueue:     {feature.Base, nil},
-	kindEnqueue:         {feature.Base, nil},
-	kindRetain:          {feature.Base, func(at uint32) coded { return &Retain{Offset: at} }},
-	kindOwner:           {feature.Base, empty[Owner]},
-	kindDead:            {feature.Base, nil},
-	kindDedupShare:      {feature.Base, empty[DedupShare]},
+	kindEnqueue1:        {feature.Oldest, nil},
+	kindSettle:          {feature.Oldest, nil},
+	kindSession:         {feature.Oldest, empty[Session]},
+	kindEndSession:      {feature.Oldest, empty[EndSession]},
+	kindRetain1:         {feature.Oldest, func(at uint32) coded { return &Retain{Offset: at, Undecided: true} }},
+	kindPrepare:         {feature.Oldest, nil},
+	kindDecide:          {feature.Oldest, empty[Decide]},
+	kindResolve:         {feature.Oldest, empty[Resolve]},
+	kindForget:          {feature.Oldest, empty[Forget]},
+	kindReturn:          {feature.Oldest, nil},
+	kindReceive:         {feature.Oldest, nil},
+	kindDedupPacket:     {feature.Oldest, nil},
+	kindCompletePackets: {feature.Oldest, nil},
+	kindDelay:           {feature.Oldest, nil},
+	kindDue:             {feature.Oldest, nil},
+	kindWill:            {feature.Oldest, func(at uint32) coded { return &KeepWill{Offset: at} }},
+	kindResolveWill:     {feature.Oldest, empty[ResolveWill]},
+	kindChangeSession:   {feature.Oldest, empty[ChangeSession]},
+	kindProducer:        {feature.Oldest, empty[Producer]},
+	kindEndProducer:     {feature.Oldest, empty[EndProducer]},
+	kindDedupTag:        {feature.Oldest, nil},
+	kindCompleteTags:    {feature.Oldest, nil},
+	kindDropVirtualHost: {feature.Oldest, empty[DropVirtualHost]},
+	kindAnnotate:        {feature.Oldest, nil},
+	kindDeleteQueue:     {feature.Oldest, nil},
+	kindEnqueue:         {feature.Oldest, nil},
+	kindRetain:          {feature.Oldest, func(at uint32) coded { return &Retain{Offset: at} }},
+	kindOwner:           {feature.Oldest, empty[Owner]},
+	kindDead:            {feature.Oldest, nil},
+	kindDedupShare:      {feature.Oldest, empty[DedupShare]},
 
-	kindAbort:        {feature.Replication, empty[Abort]},
-	kindFeatureLevel: {feature.Replication, empty[FeatureLevel]},
+	kindAbort:        {feature.Oldest, empty[Abort]},
+	kindFeatureLevel: {feature.Oldest, empty[FeatureLevel]},
 
-	kindWatermark:      {feature.Forwarding, nil},
-	kindFence:          {feature.Forwarding, nil},
-	kindInUse:          {feature.Forwarding, empty[InUse]},
-	kindMaybeDelivered: {feature.Forwarding, nil},
+	kindWatermark:      {feature.Oldest, nil},
+	kindFence:          {feature.Oldest, nil},
+	kindInUse:          {feature.Oldest, empty[InUse]},
+	kindMaybeDelivered: {feature.Oldest, nil},
 
-	kindClaim:   {feature.Claims, empty[Claim]},
-	kindRelease: {feature.Claims, empty[Release]},
-	kindReject:  {feature.Claims, nil},
+	kindClaim:   {feature.Oldest, empty[Claim]},
+	kindRelease: {feature.Oldest, empty[Release]},
+	kindReject:  {feature.Oldest, nil},
 
-	// A node without peers writes these at any level, since it stays at feature.Base. Older versions refuse them as unknown.
-	kindSchedule:   {feature.Locks, nil},
-	kindSetAside:   {feature.Locks, empty[SetAside]},
-	kindBury:       {feature.Locks, nil},
-	kindGroupState: {feature.Locks, empty[GroupState]},
-	kindSeen:       {feature.Locks, empty[Seen]},
-	kindForgetSeen: {feature.Locks, empty[ForgetSeen]},
+	kindSchedule:   {feature.Oldest, nil},
+	kindSetAside:   {feature.Oldest, empty[SetAside]},
+	kindBury:       {feature.Oldest, nil},
+	kindGroupState: {feature.Oldest, empty[GroupState]},
+	kindSeen:       {feature.Oldest, empty[Seen]},
+	kindForgetSeen: {feature.Oldest, empty[ForgetSeen]},
 
-	kindDocument: {feature.Documents, func(at uint32) coded { return &Document{Offset: at} }},
+	kindDocument: {feature.Oldest, func(at uint32) coded { return &Document{Offset: at} }},
 }
 
 func empty[T any, P interface {

@@ -18,11 +18,10 @@ func TestEveryKindHasALevel(t *testing.T) {
 	}
 }
 
-// TestBaseIsClosed lists the kinds that versions without feature levels read.
-func TestBaseIsClosed(t *testing.T) {
+// TestOldestIsClosed lists the kinds that the previous release reads.
+func TestOldestIsClosed(t *testing.T) {
 	for kind, k := range kinds {
-		old := kind <= 24 || kind == 26 || kind == 27 || kind == 33 || kind == 34 || kind == 37 || kind == 38
-		if k != nil && old != (k.level == feature.Base) {
+		if k != nil && (kind <= int(kindDocument)) != (k.level == feature.Oldest) {
 			t.Errorf("kind %d is listed as %v", kind, k)
 		}
 	}

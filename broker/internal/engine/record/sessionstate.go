@@ -20,7 +20,7 @@ type SessionState struct {
 	// Expiry is for how many seconds the session outlives its connection; Never is for ever.
 	Expiry        uint32
 	Subscriptions map[string]router.Options
-	// FormerShares are shared subscriptions that have ended, and whose messages the queue may have. They need feature.Claims.
+	// FormerShares are shared subscriptions that have ended, and whose messages the queue may have.
 	FormerShares []string
 }
 

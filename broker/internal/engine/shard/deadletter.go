@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 )
 
@@ -19,7 +18,7 @@ type DeadLetters struct{ *Queue }
 func (q *Queue) DeadLetters() DeadLetters { return DeadLetters{q} }
 
 // logged reports whether the entry of the step in which an item dies makes it a pending dead letter.
-func (q DeadLetters) logged() bool { return q.shard != nil && q.shard.Level() >= feature.Forwarding }
+func (q DeadLetters) logged() bool { return q.shard != nil && q.shard.store.Options.HasRoster() }
 
 // write records dead items as pending dead letters, and sends them to the exchange when the log has that. The items of a leader
 // that is deposed before are still in their queue, and must not be in the exchange's queues too.
@@ -49,7 +48,7 @@ func (a *deadAction) Fail(s *Shard, err error) {
 	switch {
 	case commit.Repeats(err): // Refused has written the records again
 		s.OnCommit(a)
-	case !IsDeposed(err): // the log has the items in their queue until they are settled, as at a lower level
+	case !IsDeposed(err): // the log has the items in their queue until they are settled, as on a standalone node
 		a.to.Publish(a.letters)
 	}
 }

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
@@ -21,6 +22,33 @@ func (st *Store) FollowFeatureLevel() {
 	}
 }
 
+// RaiseLevel returns when all shards have the feature level of the metadata. It is for a node without peers, before Serve.
+func (st *Store) RaiseLevel() error {
+	level := st.FeatureLevel()
+	outcomes := make(chan error, len(st.shards))
+	for _, s := range st.shards {
+		s.Post(&RecordOp{
+			Records: []record.Record{&record.FeatureLevel{Level: level}},
+			Admit: func() error {
+				if s.Level() >= level {
+					return errHasLevel
+				}
+				return nil
+			},
+			Done: func(err error) { outcomes <- err },
+		})
+	}
+	var failures []error
+	for range st.shards {
+		if err := <-outcomes; !errors.Is(err, errHasLevel) {
+			failures = append(failures, err)
+		}
+	}
+	return errors.Join(failures...)
+}
+
+var errHasLevel = errors.New("the shard has the feature level already")
+
 // followFeatureLevel writes the feature level of the metadata if the shard has a lower one. Every leader calls it when it
 // begins to serve: the one before may have ended between the two logs.
 func (s *Shard) followFeatureLevel(now int64) {
@@ -31,14 +59,11 @@ func (s *Shard) followFeatureLevel(now int64) {
 	}
 }
 
-// checkLevel panics if a record that is being written is above the shard's feature level: an older replica, or an older
-// version after a downgrade, could not read the log.
+// checkLevel panics if a record that is being written is above the shard's feature level: a replica of the previous release could
+// not read the log.
 func (s *Shard) checkLevel(rec record.Record, encoded []byte) {
-	allowed := s.Level()
-	if _, raises := rec.(*record.FeatureLevel); raises {
-		allowed = s.store.Options.FeatureLevel()
-	}
-	if needed := record.LevelOf(encoded); needed > allowed && (needed < feature.Locks || needed > feature.Supported) { // the hub decides about those; see record.kinds
+	needed, allowed := record.LevelOf(encoded), max(s.Level(), feature.Oldest)
+	if needed > allowed {
 		panic(fmt.Sprintf("shard %d: %T needs feature level %d, and the level is %d", s.Number(), rec, needed, allowed))
 	}
 }

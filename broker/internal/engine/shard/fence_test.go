@@ -5,10 +5,11 @@ import (
 	"reflect"
 	"testing"
 	"testing/synctest"
-	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
@@ -19,15 +20,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// forwarding runs a test on a node at feature.Forwarding.
+// forwarding runs a test on a node that has a roster, like a member.
 func forwarding(t *testing.T, test func(*bench)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bench{T: t, fs: vfs.NewMemory()}
 		b.open()
-		if err := b.hub.Catalog().RaiseFeatureLevel(t.Context(), feature.Forwarding); err != nil {
+		roster := membership.Found("a", "a").WantLevel(feature.Supported)
+		if err := b.hub.Catalog().(*metadata.Store).SetRoster(t.Context(), roster); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // the shards follow lazily
 		test(b)
 	})
 }

@@ -4,11 +4,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -32,10 +30,6 @@ func TestRebuildServesTheGroup(t *testing.T) {
 func TestRebuildOfAWorkQueueHasSteps(t *testing.T) {
 	forwarding(t, func(b *bench) {
 		const count, maxStep = 3000, 512
-		if err := b.hub.Catalog().RaiseFeatureLevel(b.Context(), feature.Locks); err != nil {
-			b.Fatal(err)
-		}
-		time.Sleep(time.Second) // the shards follow lazily
 		spec := object.QueueSpec{Durable: true, Arguments: object.Arguments{object.ExclusiveGroups: true}}
 		q, err := b.host.Queues.Declare(b.Context(), b.access, hub.QueueDeclaration{Name: "q", Spec: spec})
 		if err != nil {

@@ -10,8 +10,6 @@ type Service interface {
 	// Begin is called when the service has become the shard's, and End when the shard is deposed.
 	Begin(now int64)
 	End()
-	// LevelRaised reports that the shard has a higher feature level.
-	LevelRaised()
 	// Proposing, Refused and Flush follow the methods of commit.State.
 	Proposing(now int64)
 	Refused(err error)
@@ -33,10 +31,7 @@ func (s *Shard) Service() Service { return s.service }
 
 // beginService has a leader serve the clients of all nodes, as soon as its feature level allows.
 func (s *Shard) beginService(now int64) {
-	switch {
-	case s.service != nil:
-		s.service.LevelRaised()
-	case s.Level() >= feature.Forwarding && s.serving && s.IsLeader():
+	if s.service == nil && s.Level() >= feature.Oldest && s.serving && s.IsLeader() {
 		if s.service = s.store.member.NewService(s); s.service != nil {
 			s.service.Begin(now)
 		}

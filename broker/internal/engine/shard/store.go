@@ -64,6 +64,8 @@ type Options struct {
 	DeclaredQueues func() map[uint64]bool
 	// FeatureLevel returns the feature level of the metadata.
 	FeatureLevel func() feature.Level
+	// HasRoster reports whether the node is or was a member of a cluster. It takes no lock.
+	HasRoster func() bool
 	// Events has the version of the node's client events, which the release of a claim carries to the other nodes.
 	Events interface {
 		Version() uint64

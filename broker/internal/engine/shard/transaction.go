@@ -10,7 +10,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -339,17 +338,14 @@ var ErrAborted = errcode.Errorf(errcode.Unavailable, "transaction took too long 
 // AdmitDecision checks that no abort precedes a decide that is written now. An abort is forgotten some time after the shard's own part
 // was rolled back.
 func (s *Shard) AdmitDecision(id record.TransactionID) error {
-	if p := s.Replica.Transactions.Prepared[id]; s.Level() >= feature.Replication && (p == nil || s.Replica.Transactions.IsAborted(id)) && !bugs.DecideAfterAbort {
+	if p := s.Replica.Transactions.Prepared[id]; (p == nil || s.Replica.Transactions.IsAborted(id)) && !bugs.DecideAfterAbort {
 		return ErrAborted
 	}
 	return nil
 }
 
-// AdmitAbort lets an abort be written, and has it precede any later decision.
+// AdmitAbort has an abort that is about to be written precede any later decision. It is a RecordOp.Admit that refuses nothing.
 func (s *Shard) AdmitAbort(id record.TransactionID) error {
-	if s.Level() < feature.Replication {
-		return errcode.Errorf(errcode.Unavailable, "shard %d is below feature level %d", s.Number(), feature.Replication)
-	}
 	s.Replica.Transactions.Aborting[id] = true
 	return nil
 }

@@ -6,6 +6,7 @@ package member
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
@@ -86,6 +87,22 @@ func (n *Node) Connect() error {
 	return n.store.Connect(n.metadata, owners, n.store.Slots())
 }
 
+// RaiseLevel brings the metadata and all shards of a node without other members to the current feature level. If it is interrupted, the
+// next start continues. With other members the level rises by the roster; see membership.View.NextRoster.
+func (n *Node) RaiseLevel() error {
+	if n.store.StartedWithPeers() || !n.Alone() {
+		return nil
+	}
+	err := n.metadata.RaiseFeatureLevel(context.Background(), feature.Readable)
+	if err == nil {
+		err = n.store.RaiseLevel()
+	}
+	if err != nil {
+		return fmt.Errorf("raise the data directory to feature level %d: %w", feature.Readable, err)
+	}
+	return nil
+}
+
 // Start begins to keep a lease. The sole member of a cluster has a lease afterwards; other members do not wait for their peers.
 // A standalone node deletes the transient objects that a cluster has left in its catalogue instead.
 func (n *Node) Start() error {
@@ -122,10 +139,7 @@ func (n *Node) found() error {
 	if len(roster.Members) != 1 { // with more members the level rises when all support it
 		return nil
 	}
-	if err := n.metadata.RaiseFeatureLevel(ctx, level); err != nil {
-		return err
-	}
-	if roster.Level < level {
+	if roster.Revision == 0 || roster.Level < level {
 		roster = roster.WantLevel(level)
 		roster.Level = level
 		if err := n.metadata.SetRoster(ctx, roster); err != nil {

@@ -3,13 +3,11 @@ package member
 import (
 	"cmp"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
@@ -48,12 +46,6 @@ func (n *Node) MaxClockAhead() int64 {
 		return r.MaxClockAhead()
 	}
 	return 0
-}
-
-// IsOwn reports whether the life of a transient object depends on this process.
-func (n *Node) IsOwn(life *catalog.Lifetime) bool {
-	r := n.store.Replication()
-	return r != nil && slices.Contains(life.Processes, r.Self().ID)
 }
 
 // Slowdown is replication.Node.Slowdown. It is for members.

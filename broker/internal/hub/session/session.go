@@ -113,9 +113,6 @@ func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present
 		return nil, false, err
 	case held == nil:
 		return r.open(ctx, o, nil)
-	case o.Access.LoginSource() != "" && r.o.Host.Store().Ephemerals() == nil: // an older member would take the owner for a deleted user
-		held.Release()
-		return nil, false, errcode.Errorf(errcode.Unavailable, "MQTT clients of login sources need a newer version on every member: upgrade them first")
 	}
 	if s, present, err = r.openInCluster(ctx, o, held); err != nil {
 		held.Release()

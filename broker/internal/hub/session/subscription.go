@@ -407,7 +407,7 @@ func isShared(filter string) bool {
 }
 
 // rememberShare records a shared subscription that has ended: the queue may still have its messages. It adds to FormerShares, which
-// knows none below feature.Claims.
+// knows only those in the log.
 func (c *Client) rememberShare(filter string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
@@ -61,8 +60,6 @@ const (
 	hurriedInterval = 100 * time.Millisecond
 	hurryTimeout    = 5 * time.Second
 
-	// unknownNodeTimeout replaces prepareTimeout while the ids of transactions may not name their nodes.
-	unknownNodeTimeout = 5 * time.Second
 	// forgetTimeout is for how long an abort is kept at least. No node decides a transaction that is so old.
 	forgetTimeout = 2 * prepareTimeout
 )
@@ -75,7 +72,7 @@ func RunResolver(store *client.Store) {
 	r := resolver{store: store, shards: store.Shards()}
 	for interval := resolveInterval; syncs.Sleep(interval, store.Done()); {
 		interval = resolveInterval
-		if store.FeatureLevel() >= feature.Replication && r.round() {
+		if r.round() {
 			interval = hurriedInterval
 		}
 	}
@@ -134,18 +131,10 @@ func (r *resolver) advance(id record.TransactionID, age time.Duration, part, coo
 		if all[part].Current {
 			r.shards[part].ResolveAbandoned(id, decided)
 		}
-	case all[coordinator].Current && (r.store.IsOrphaned(id) || age >= r.timeout()):
+	case all[coordinator].Current && (r.store.IsOrphaned(id) || age >= prepareTimeout):
 		r.store.Logger().Info("aborting a transaction that stays undecided", "shard", part, "coordinator", coordinator)
 		r.shards[coordinator].Abort(id)
 	}
-}
-
-// timeout returns for how long a transaction may stay undecided.
-func (r *resolver) timeout() time.Duration {
-	if r.store.FeatureLevel() < feature.Claims {
-		return unknownNodeTimeout
-	}
-	return prepareTimeout
 }
 
 // forgetAborts removes old aborts of transactions without parts. A part that this node does not see yet is aborted again.

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -26,9 +25,6 @@ func TestRoomForBans(t *testing.T) {
 	expect("b", byHand, object.Created)
 	expect("c", byHand, object.Refused)
 	expect("a", byHand, object.Updated)
-	d.bans = 0
-	d.Allow(feature.Claims)
-	expect("c", byHand, object.Refused)
 }
 
 // Each node that counts a flapping client asks for its ban, so a request can arrive after an administrator has changed that ban.

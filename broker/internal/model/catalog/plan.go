@@ -46,7 +46,6 @@ type Draft struct {
 	traces    int           // count
 	users     int           // count
 	allowed   feature.Level // see Allow
-	needed    feature.Level // see Level
 	steps     []step
 	revision  uint64
 	explain   bool // results have the differences, field by field
@@ -176,7 +175,7 @@ func (d *Draft) get(k object.Key) *object.Object {
 // want plans an object as requested.
 func (d *Draft) want(c object.Change) (object.Result, error) {
 	o := c.Object
-	if reason, err := checkKey(o.Key, d.owner); err != nil && !d.isReplyQueue(o.Key) {
+	if reason, err := checkKey(o.Key, d.owner); err != nil {
 		return refused(o.Key, reason, "%v", err), nil
 	}
 	if len(d.owner) > longestName || len(o.Ref) > longestRef {
@@ -409,8 +408,6 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	if n := d.countOf(o.Kind); n != nil && d.get(o.Key) == nil {
 		*n++
 	}
-	level, _ := LevelOf(&o)
-	d.needed = max(d.needed, level)
 	if d.changed[o.Key] = &o; life != nil {
 		d.lifetimes[o.Key] = life
 	} else {

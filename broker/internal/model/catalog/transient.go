@@ -2,34 +2,28 @@ package catalog
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// In a cluster the catalogue also has the transient objects of clients: queues that are exclusive or not durable, exchanges that are
+// In a cluster the catalogue also has the transient objects of clients: queues and exchanges that are
 // not durable, and their bindings. Only the plans of clients, and View.All, see them. For everything else they are names that are taken,
 // as on a single node, whose catalogue does not have them. So their names are unique in the cluster, and they need no second path
 // between the nodes.
-
-// ReplyTo is the prefix of the names of queues for direct replies, without its final dot.
-const ReplyTo = "amq.rabbitmq.reply-to"
 
 // A Lifetime is what a transient object depends on. It is immutable.
 type Lifetime struct {
 	// Processes are those that ran at the declaration; of an exclusive queue, that of its connection. The object ends when none is
 	// left. A binding without any ends with its transient queue or exchange.
 	Processes []uint64 `json:"processes,omitempty"`
-	// An exclusive queue has the number of its connection, and ends with a lease.
+	// An exclusive queue, which only earlier versions stored here, has the number of its connection, and ends with a lease.
 	Origin uint64 `json:"origin,omitempty"`
 	Lease  uint64 `json:"lease,omitempty"`
 }
 
 // A Client is a connection to a member of a cluster, which may declare transient objects.
 type Client struct {
-	Origin         uint64   // for an exclusive queue; zero for other objects
-	Process, Lease uint64   // of its node
-	Running        []uint64 // the processes that have a lease
+	Running []uint64 // the processes that have a lease
 }
 
 // For sets the client whose changes the next Plan gets; nil for changes that are not a client's.
@@ -63,8 +57,6 @@ func (d *Draft) newLifetime(o *object.Object) *Lifetime {
 		return nil
 	}
 	switch up := parents(o); {
-	case o.Kind == object.KindQueue && c.Origin != 0:
-		return &Lifetime{Processes: []uint64{c.Process}, Origin: c.Origin, Lease: c.Lease}
 	case slices.ContainsFunc(up, func(p object.Key) bool { return d.lifetime(p) != nil }):
 		return &Lifetime{}
 	case !durable(o) || slices.ContainsFunc(up, func(p object.Key) bool { return !durable(d.get(p)) }):
@@ -82,11 +74,6 @@ func durable(o *object.Object) bool {
 		return Stored[object.ExchangeSpec](o).Durable
 	}
 	return true
-}
-
-// isReplyQueue reports whether a client declares its queue for direct replies, whose name is reserved otherwise.
-func (d *Draft) isReplyQueue(k object.Key) bool {
-	return d.client != nil && d.client.Origin != 0 && k.Kind == object.KindQueue && strings.HasPrefix(k.Name, ReplyTo+".")
 }
 
 func taken(k object.Key) object.Result {

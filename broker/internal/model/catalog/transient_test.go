@@ -34,8 +34,8 @@ func applyFor(t *testing.T, s *State, c *Client, kind object.Kind, vhost, name s
 func TestLifetimes(t *testing.T) {
 	s := New()
 	applyFor(t, s, nil, object.KindVirtualHost, "", "/", object.VirtualHostSpec{})
-	client, owner := &Client{Process: 1, Lease: 7, Running: []uint64{1, 2}}, &Client{Origin: 5, Process: 1, Lease: 7}
-	shared, exclusive := &Lifetime{Processes: client.Running}, &Lifetime{Processes: []uint64{1}, Origin: 5, Lease: 7}
+	client := &Client{Running: []uint64{1, 2}}
+	shared := &Lifetime{Processes: client.Running}
 	to := func(queue string) object.BindingSpec {
 		return object.BindingSpec{Source: "amq.direct", DestinationType: object.DestinationQueue, Destination: queue}
 	}
@@ -48,12 +48,10 @@ func TestLifetimes(t *testing.T) {
 	}{
 		{client, object.KindQueue, "durable", object.QueueSpec{Durable: true}, nil},
 		{client, object.KindQueue, "transient", object.QueueSpec{}, shared},
-		{owner, object.KindQueue, "exclusive", object.QueueSpec{Durable: true}, exclusive},
-		{owner, object.KindQueue, ReplyTo + ".a", object.QueueSpec{}, exclusive},
 		{nil, object.KindQueue, "applied", object.QueueSpec{}, nil},
 		{client, object.KindExchange, "x", object.ExchangeSpec{Type: object.ExchangeFanout}, shared},
 		{client, object.KindBinding, "", to("durable"), nil},
-		{client, object.KindBinding, "", to("exclusive"), &Lifetime{}},
+		{client, object.KindBinding, "", to("transient"), &Lifetime{}},
 		{client, object.KindBinding, "", to("applied"), shared},
 		{nil, object.KindBinding, "", to("applied"), nil},
 	} {
@@ -65,8 +63,8 @@ func TestLifetimes(t *testing.T) {
 			t.Errorf("object %d is found: %t", i, found)
 		}
 	}
-	if r, _ := applyFor(t, s, client, object.KindQueue, "/", ReplyTo+".b", object.QueueSpec{}); r.Reason != object.ReasonProtected {
-		t.Errorf("a reply queue that is not exclusive: %+v", r)
+	if r, _ := applyFor(t, s, client, object.KindQueue, "/", "amq.rabbitmq.reply-to.b", object.QueueSpec{}); r.Reason != object.ReasonProtected {
+		t.Errorf("a reply queue: %+v", r)
 	}
 
 	restored := New()
@@ -79,7 +77,7 @@ func TestLifetimes(t *testing.T) {
 			transient++
 		}
 	}
-	if ended := s.Ended(func(*Lifetime) bool { return true }); len(ended) != 5 || transient != 5 {
-		t.Errorf("%d objects can end, and the difference has %d transient ones; want 5", len(ended), transient)
+	if ended := s.Ended(func(*Lifetime) bool { return true }); len(ended) != 3 || transient != 3 {
+		t.Errorf("%d objects can end, and the difference has %d transient ones; want 3", len(ended), transient)
 	}
 }

@@ -1,5 +1,5 @@
-// Package feature numbers the generations of stored formats. A cluster writes the record kinds of a level only after all its
-// members can read them, so that an upgrade can proceed node by node, and can be undone until the level is raised.
+// Package feature numbers the generations of stored formats. A data directory rises to the current level when it opens. A cluster writes
+// the record kinds of that level only after all its members can read them, so that an upgrade can proceed node by node.
 package feature
 
 import (
@@ -10,32 +10,28 @@ import (
 // A Level is a set of record kinds. Each level includes the lower ones. The values are on disk.
 type Level uint32
 
+// Only replay, checkpoints and the rise meet a level below Oldest. They name those at which the meaning of a record has changed.
 const (
-	// Base has the kinds of a broker that never had peers or further shards.
+	// Base is the level of a new directory before its rise. Earlier versions left a standalone node there.
 	Base Level = 0
-	// Replication adds members, the slot table, and the kinds that several nodes need.
-	Replication Level = 1
-	// Forwarding adds the kinds for clients on all nodes: watermarks, fences, leases and transient objects.
-	Forwarding Level = 2
-	// Claims adds the claims by which any node serves MQTT sessions and producers.
+	// Claims is the level from which a session keeps its former shared subscriptions.
 	Claims Level = 3
-	// Parameters adds global parameters, bans, links, and the fields of other objects that catalog.LevelOf lists. From this level on, a
-	// cluster counts only the bodies of messages in a queue's size, and extends leases while it is slowed down.
+	// Parameters is the level from which a cluster counts only the bodies of messages in a queue's size.
 	Parameters Level = 4
-	// Locks adds the records and requests of work queues: locks, retries, deferral, schedules, the states of groups, duplicate detection
-	// and sub-queues. It also adds bindings with filters, and shared access keys.
-	Locks Level = 5
-	// Documents adds the record and the request for documents, in which devices and their jobs are kept too.
-	Documents Level = 6
-	// Rules adds rules and traces, and the stamps in the messages that they see.
-	Rules Level = 7
+)
+
+const (
+	// Oldest is the level of the previous release. Every peer reads it, and no client is served below it.
+	Oldest Level = 7
+	// Fates adds the records by which queues count the fates of messages and set messages aside, and all other new records of this release.
+	Fates Level = 8
 
 	// Supported is the highest level that this program reads.
-	Supported = Rules
+	Supported = Fates
 )
 
 // Readable is the highest level that this process opens and reports to its peers. Only a build with the tag faults lowers it,
-// to act as an older version.
+// to act as the previous release.
 var Readable = Supported
 
 // ErrNewer is the error of data that are intact, and that this version cannot read. It is never reported as damage.

@@ -66,9 +66,6 @@ func (c *connection) awaitsToken() bool { return c.dialect != nil && c.Host == n
 
 // enterNamespace connects to the virtual host of a grant.
 func (c *connection) enterNamespace(access *auth.Access) error {
-	if !c.endpoint.Hub.HasWorkQueues() {
-		return fault.Connection(frame.ConnectionForced, "the cluster is being upgraded: Service Bus needs all members at the new version")
-	}
 	c.Access = access
 	if err := c.enterLate(access.VirtualHost()); err != nil {
 		return err

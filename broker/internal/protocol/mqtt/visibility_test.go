@@ -60,7 +60,7 @@ func withTrio(t *testing.T, test func(*trio)) {
 		}
 		joining.Wait()
 		time.Sleep(10 * time.Second) // for votes, leases and the balance of leaderships
-		if level := c.nodes[2].hub.Catalog().FeatureLevel(); level < feature.Claims {
+		if level := c.nodes[2].hub.Catalog().FeatureLevel(); level < feature.Supported {
 			t.Fatalf("the cluster has level %d", level)
 		}
 		c.network.SetLatency(linkLatency)

@@ -92,10 +92,9 @@ func (s *Store) checkpointName(group uint32, c Checkpoint) string {
 
 // Checkpoints writes, reads and replaces the checkpoints of a group.
 type Checkpoints struct {
-	g             *Group
-	capturing     *raftpb.ConfState // of the checkpoint that is being written; nil for none
-	currentFormat bool              // see HasCurrentFormat
-	rewrite       bool              // the file of the checkpoint is damaged
+	g         *Group
+	capturing *raftpb.ConfState // of the checkpoint that is being written; nil for none
+	rewrite   bool              // the file of the checkpoint is damaged
 }
 
 // Capture begins a checkpoint of the current state; it returns nil when one is under way already, or there is nothing new.
@@ -137,7 +136,7 @@ func (cs *Checkpoints) Captured(c Checkpoint, err error) {
 	if c.Index != cs.g.log.checkpoint.Index { // otherwise it has replaced a damaged file of the same name
 		cs.drop()
 	}
-	cs.g.log.checkpoint, cs.g.log.savedConf, cs.currentFormat, cs.rewrite = c, conf, true, false
+	cs.g.log.checkpoint, cs.g.log.savedConf, cs.rewrite = c, conf, false
 	cs.g.retention.compact()
 }
 
@@ -151,9 +150,6 @@ func (cs *Checkpoints) drop() {
 
 // Newest returns the newest durable checkpoint.
 func (cs *Checkpoints) Newest() Checkpoint { return cs.g.log.checkpoint }
-
-// HasCurrentFormat reports whether the checkpoint has a file of the format that this version writes.
-func (cs *Checkpoints) HasCurrentFormat() bool { return cs.currentFormat }
 
 // Needed reports whether a snapshot for a peer, or a repair, waits for a new checkpoint.
 func (cs *Checkpoints) Needed() bool {
@@ -247,7 +243,6 @@ func (cs *Checkpoints) read(c Checkpoint, restore func(*CheckpointReader) error)
 		return err
 	}
 	if err = r.header(cs.g.id, c); err == nil {
-		cs.currentFormat = r.version == checkpointVersion
 		err = restore(r)
 	}
 	if err == nil {

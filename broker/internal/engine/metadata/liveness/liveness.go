@@ -220,7 +220,7 @@ type obstacle string
 const (
 	noMajority    obstacle = "it hears no majority of the members; they are down, cut off or overloaded"
 	silentLeader  obstacle = "no leader of the metadata reports, although a majority of the members responds; wait, or see their logs"
-	lowLevel      obstacle = "some members run an older version; upgrade them"
+	lowLevel      obstacle = "its data has yet to rise to the present format; upgrade a majority of the members"
 	unfenced      obstacle = "its last lease is not fenced in every shard yet; each shard needs a leader"
 	behind        obstacle = "its copy of the catalogue is behind; wait, or see its log"
 	shardBehind   obstacle = "its copy of a shard is behind, the shard has no leader, or a member has not sent its clients yet; wait, or see its log"

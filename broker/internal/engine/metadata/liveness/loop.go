@@ -118,8 +118,18 @@ func (l *loop) tick() {
 	if l.office != nil {
 		l.office.tick()
 	}
-	if r := l.o.Metadata.Roster(); l.own.term != 0 && r.Revision > 0 && r.WantedLevel < feature.Readable {
-		l.o.Metadata.ProposeRoster(r.WantLevel(feature.Readable))
+	l.wantLevel()
+}
+
+// wantLevel has the leader ask for the next feature level. It asks for feature.Oldest first: a later leader of the previous release
+// would not stop there on its way to a level that it lacks.
+func (l *loop) wantLevel() {
+	r, level := l.o.Metadata.Roster(), feature.Readable
+	if r.Level < feature.Oldest {
+		level = feature.Oldest
+	}
+	if l.own.term != 0 && r.Revision > 0 && r.WantedLevel < level {
+		l.o.Metadata.ProposeRoster(r.WantLevel(level))
 	}
 }
 
@@ -190,7 +200,7 @@ func (l *loop) followTerm(term uint64) {
 	if l.office != nil && l.office.term != term {
 		l.office = nil
 	}
-	if l.office == nil && term != 0 && l.o.Metadata.FeatureLevel() >= feature.Forwarding {
+	if l.office == nil && term != 0 && l.o.Metadata.FeatureLevel() >= feature.Oldest {
 		l.office = newOffice(l, term)
 	}
 }
@@ -289,7 +299,7 @@ func (l *loop) obstacle() obstacle {
 		return noMajority
 	case l.own.installed < l.own.applied || leader != nil && l.own.installed < leader.report.applied:
 		return behind
-	case l.o.Metadata.FeatureLevel() < feature.Forwarding:
+	case l.o.Metadata.FeatureLevel() < feature.Oldest:
 		return lowLevel
 	case l.needsCatchUp() || len(l.o.Shards.Owed()) > 0:
 		return shardBehind

@@ -49,5 +49,5 @@ func (l *loop) reportLoss(lease visibility.Lease) {
 	member, _ := l.o.Metadata.Roster().Member(lease.Member)
 	loss := l.o.Shards.LossOf(lease)
 	l.o.Logger.Warn(text, "member", member.Name, "lease", lease.Number,
-		"clientsDisconnected", loss.Clients, "wills", loss.Wills, "exclusiveQueuesDeleted", loss.Queues+l.o.Metadata.ExclusiveQueuesOf(lease))
+		"clientsDisconnected", loss.Clients, "wills", loss.Wills, "exclusiveQueuesDeleted", loss.Queues)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -130,9 +129,7 @@ func (o *office) allowForSlowdown(p visibility.Process) {
 		times = 1
 	}
 	o.grantor.SetPatience(p, times, l.leases, l.now())
-	if l.o.Metadata.FeatureLevel() >= feature.Parameters {
-		o.grantor.Extend(p, visibility.ExtensionFor(times), l.leases, l.now())
-	}
+	o.grantor.Extend(p, visibility.ExtensionFor(times), l.leases, l.now())
 }
 
 // tick proposes the refused records again: the grantor returns each only once.

@@ -33,7 +33,7 @@ func (st *Store) Owed() visibility.Positions { return st.cluster.barrier.Owed() 
 
 // AwaitVisible waits until every node with a lease has applied the entries of the shard that this node has applied, and has the
 // outcomes of the retained messages that it routed before. After shardrpc.Timeout it fails with errcode.Unavailable. It returns at once on a
-// standalone node. A cluster must have feature.Claims: older nodes do not answer.
+// standalone node.
 func (s *Shard) AwaitVisible(ctx context.Context) error {
 	return s.store.awaitBarrier(ctx, s.Number(), s.applied.begun.Load())
 }

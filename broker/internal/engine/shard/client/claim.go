@@ -13,7 +13,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -33,15 +32,13 @@ var (
 	ErrUnyielding = claim.ErrUnyielding
 )
 
-var errNoClaims = errcode.Errorf(errcode.Unavailable, "the cluster serves such clients only when all members run this version: finish the upgrade")
-
 // IsOutage reports whether a request has failed for lack of a leader, a lease or an answer, and not for what it asks. It may have taken effect.
 func (h *Host) IsOutage(err error) bool {
 	return h.store.cluster != nil && errcode.CodeOf(err) == errcode.Unavailable && !errors.Is(err, journal.ErrFull) && !errors.Is(err, journal.ErrTooLarge)
 }
 
-// HasClaims reports whether the node is a member of a cluster whose feature level has claims.
-func (st *Store) HasClaims() bool { return st.cluster != nil && st.FeatureLevel() >= feature.Claims }
+// HasClaims reports whether the node is a member of a cluster.
+func (st *Store) HasClaims() bool { return st.cluster != nil }
 
 // Claim acquires the claim of a name, such as an MQTT client id, within shardrpc.Timeout. On a standalone node it returns nil.
 func (h *Host) Claim(ctx context.Context, name string, o ClaimOptions) (*Claim, error) {
@@ -58,11 +55,8 @@ func (h *Host) Claim(ctx context.Context, name string, o ClaimOptions) (*Claim, 
 
 // EnterClaim is the first half of Claim; see claim.Keeper.Enter.
 func (h *Host) EnterClaim(ctx context.Context, name string, o ClaimOptions) (*Claim, error) {
-	switch st := h.store; {
-	case st.cluster == nil:
+	if h.store.cluster == nil {
 		return nil, nil
-	case !st.HasClaims():
-		return nil, errNoClaims
 	}
 	return h.store.cluster.claims.Enter(ctx, claimLog{h.claimShard(name)}, h.claimName(name), o)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
@@ -21,15 +20,14 @@ import (
 // cluster is the state of a store whose node is a member of a cluster. It implements shard.Member.
 type cluster struct {
 	*service.Server
-	node          *replication.Node
-	barrier       *barrier.Barrier
-	claims        *claim.Keeper
-	ephemerals    *ephemeral.Node
-	hasEphemerals atomic.Bool // the feature level has them
-	retained      retainedWrites
-	subscribers   subscribers
-	losses        losses
-	probes        chan struct{} // see Store.ProbeForwarding
+	node        *replication.Node
+	barrier     *barrier.Barrier
+	claims      *claim.Keeper
+	ephemerals  *ephemeral.Node
+	retained    retainedWrites
+	subscribers subscribers
+	losses      losses
+	probes      chan struct{} // see Store.ProbeForwarding
 }
 
 // connect makes the node a member.

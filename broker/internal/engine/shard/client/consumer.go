@@ -120,9 +120,6 @@ func (q *Queue) newConsumer(o ConsumerOptions) (*Consumer, shard.ConsumerOptions
 
 // Join adds a consumer, paused.
 func (q *Queue) Join(o ConsumerOptions) (*Consumer, error) {
-	if err := q.checkLevel(); err != nil && (o.Locks || o.Group != 0) {
-		return nil, err
-	}
 	c, options := q.newConsumer(o)
 	switch there, err := q.Shard().transport().join(q, c, options); {
 	case err != nil:

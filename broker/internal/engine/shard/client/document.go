@@ -7,7 +7,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -94,9 +93,6 @@ const maxWaitingNotices = 4096
 // with errcode.Unavailable the edit may still take effect.
 func (d Documents) Edit(ctx context.Context, e *shardrpc.Edit) error {
 	st := d.host.store
-	if st.Forwards() && st.FeatureLevel() < feature.Documents {
-		return errcode.Errorf(errcode.Unavailable, "devices and documents need feature level %d: upgrade all members first", feature.Documents)
-	}
 	if len(e.Notices) > 0 && (d.host.Delayed() > maxWaitingNotices || e.IsLarge()) {
 		if some, _ := d.HasNotices(); some {
 			st.transport().awaitDue(ctx, d.Shard)

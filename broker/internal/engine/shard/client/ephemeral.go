@@ -6,7 +6,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // newEphemerals returns the member's side of package ephemeral.
@@ -37,10 +36,9 @@ func (st *Store) ObserveEphemerals(o ephemeral.Observer) {
 	}
 }
 
-// Ephemerals returns the node's side of the cluster's ephemeral objects. It returns nil on a standalone node, and in a cluster with older
-// members, which logs its clean sessions and exclusive queues.
+// Ephemerals returns the node's side of the cluster's ephemeral objects. It returns nil on a standalone node.
 func (st *Store) Ephemerals() *ephemeral.Node {
-	if st.cluster == nil || !st.cluster.hasEphemerals.Load() {
+	if st.cluster == nil {
 		return nil
 	}
 	return st.cluster.ephemerals
@@ -48,10 +46,7 @@ func (st *Store) Ephemerals() *ephemeral.Node {
 
 // followEphemerals opens and closes the streams to other nodes. It does not block.
 func (st *Store) followEphemerals() {
-	if c := st.cluster; st.FeatureLevel() >= feature.Parameters {
-		c.ephemerals.Follow(st.Options.Leases, st.Fenced)
-		c.hasEphemerals.Store(true)
-	}
+	st.cluster.ephemerals.Follow(st.Options.Leases, st.Fenced)
 }
 
 // countTicks is after how many ticks the proxies get the counts that have changed.

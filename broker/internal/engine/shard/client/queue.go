@@ -50,8 +50,7 @@ func (q *Queue) Overflowed() (int, error) {
 	return r.Removed, err
 }
 
-// NextID returns the ID that the queue gives to its next item, after everything that this node has sent to it. A cluster needs
-// feature.Claims for that.
+// NextID returns the ID that the queue gives to its next item, after everything that this node has sent to it.
 func (q *Queue) NextID() (uint64, error) {
 	r, err := q.call(shardrpc.Call{Operation: shardrpc.Count})
 	return r.Before, err

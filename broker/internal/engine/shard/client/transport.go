@@ -85,7 +85,7 @@ func (st *Store) clientTransport() transport {
 	return local{}
 }
 
-// hasClaims reports whether the shard's requests are forwarded in a cluster whose members all know claims. It is false for nil.
+// hasClaims reports whether the shard's requests are forwarded in a cluster. It is false for nil.
 func (s *Shard) hasClaims() bool {
 	return s != nil && s.store.Forwards() && s.store.HasClaims()
 }

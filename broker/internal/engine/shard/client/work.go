@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // Work has the requests about the messages of a queue that need no consumer. They work on any node. After a change of the queue's leader
@@ -39,21 +38,9 @@ type GroupLock struct {
 	queue.Lock
 }
 
-// checkLevel returns an error while the cluster may have a member that does not know work queues.
-func (q *Queue) checkLevel() error {
-	if s := q.Shard(); s != nil && s.store.Forwards() && s.store.FeatureLevel() < feature.Locks {
-		return errcode.Errorf(errcode.Unavailable, "the request needs feature level %d: upgrade all members first", feature.Locks)
-	}
-	return nil
-}
-
 // start sends a call. The rules of a Sink apply to done, whose result is never nil.
 func (w Work) start(op shardrpc.Operation, args *shardrpc.Work, done func(*shardrpc.WorkResult, error)) {
 	q := w.queue
-	if err := q.checkLevel(); err != nil {
-		done(new(shardrpc.WorkResult), err)
-		return
-	}
 	q.Shard().transport().startWork(q, shardrpc.Call{Operation: op, Work: args}, func(r *shardrpc.Result) {
 		err := r.Err()
 		if r.Gone {

@@ -11,7 +11,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -131,7 +130,7 @@ func (a *agent) part(now int64, r *shardrpc.Part) {
 		}
 	}
 	release, err := a.locate(r, o)
-	if err == nil && (r.Coordinator < 0 || r.Coordinator >= len(s.Store().Shards()) || len(r.Reject) > 0 && s.Level() < feature.Claims) {
+	if err == nil && (r.Coordinator < 0 || r.Coordinator >= len(s.Store().Shards())) {
 		err = shard.ErrAborted
 	}
 	if err == nil {

@@ -3,7 +3,6 @@ package service
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // totals are the counters of a queue.
@@ -26,7 +25,7 @@ func (v *service) NoteCounts(q *shard.Queue) {
 func (v *service) countsOf(q *shard.Queue, before totals) shardrpc.Counts {
 	now := q.Metrics()
 	return shardrpc.Counts{
-		Queue: q.Identity(), Unacked: now.Unacked, Consumers: now.Consumers, Backlog: q.IsSession() && v.shard.Level() >= feature.Claims && now.Ready > 0,
+		Queue: q.Identity(), Unacked: now.Unacked, Consumers: now.Consumers, Backlog: q.IsSession() && now.Ready > 0,
 		Published: since(before.published, now.Published), Delivered: since(before.delivered, now.Delivered), Settled: since(before.settled, now.Settled),
 	}
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
@@ -75,9 +74,8 @@ type agent struct {
 	dropped   bool               // a request came that the shard could not take yet
 }
 
-func (v *service) LevelRaised() { v.askAgain() } // for the requests that needed a higher level
-func (v *service) End()         { v.mailbox.waits.Store(false) }
-func (v *service) ended() bool  { return v.shard.Service() != shard.Service(v) }
+func (v *service) End()        { v.mailbox.waits.Store(false) }
+func (v *service) ended() bool { return v.shard.Service() != shard.Service(v) }
 
 func (v *service) newOutlet(member uint64) *shardrpc.Outlet {
 	s := v.shard
@@ -150,10 +148,6 @@ func (a *agent) admit(now int64, e *shardrpc.Envelope) {
 	if revision := v.lacks(e.Request); revision != 0 {
 		a.dropped = true
 		v.awaitRevision(revision)
-		return
-	}
-	if _, leased := e.Request.(*shardrpc.Leased); leased && v.shard.Level() < feature.Claims {
-		a.dropped = true // the record of the level is on its way
 		return
 	}
 	alone := needsOwnEntry(e.Request)
@@ -352,10 +346,7 @@ func (v *service) Flush() {
 	s := v.shard
 	for _, a := range v.agents {
 		if a.responds {
-			e := shardrpc.Event{Kind: shardrpc.Done, Watermark: s.Replica.Members.Watermarks.Of(a.watermark.Origin)}
-			if s.Level() >= feature.Claims {
-				e.Kind, e.Index = shardrpc.Applied, s.Group().Applied()
-			}
+			e := shardrpc.Event{Kind: shardrpc.Applied, Index: s.Group().Applied(), Watermark: s.Replica.Members.Watermarks.Of(a.watermark.Origin)}
 			a.responds, e.Watermark.Last = false, a.done
 			a.outlet.Send(&e)
 		}

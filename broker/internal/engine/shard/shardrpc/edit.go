@@ -5,7 +5,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// An Edit changes documents and publishes messages, as a whole and in one entry, if all its conditions hold. It needs feature.Documents.
+// An Edit changes documents and publishes messages, as a whole and in one entry, if all its conditions hold.
 type Edit struct {
 	Host       Host
 	Conditions []Condition // they include every key of Writes

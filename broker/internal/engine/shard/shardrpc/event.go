@@ -40,7 +40,7 @@ type Counts struct {
 	Queue                         uint64
 	Unacked, Consumers            int
 	Published, Delivered, Settled uint64 // since the last ones
-	Backlog                       bool   // messages wait; from feature.Claims on
+	Backlog                       bool   // messages wait
 }
 
 // An EventKind is the kind of an Event. The values are on the wire.
@@ -55,7 +55,7 @@ const (
 	Cancelled                      // the consumer's queue is gone, or in exclusive use
 	Answered                       // a call
 	Counted                        // queues have changed
-	Applied                        // Done with an index, from feature.Claims on
+	Applied                        // Done with an index
 	Permitted                      // a shortcut to a consumer
 )
 

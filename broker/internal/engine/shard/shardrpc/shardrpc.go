@@ -64,7 +64,7 @@ type Item struct {
 	Share   uint32
 	Dedup   *dedup.Message
 	Delay   *Delay
-	// Again means that the message may have reached a consumer by a shortcut; from feature.Parameters on.
+	// Again means that the message may have reached a consumer by a shortcut.
 	Again bool
 }
 
@@ -85,7 +85,7 @@ type Retain struct {
 type Part struct {
 	Enqueue
 	Settle, Reject       []Settlement
-	Unlock               []LockedItems // it accepts them; from feature.Locks on
+	Unlock               []LockedItems // it accepts them
 	IsMove, IgnoreLimits bool
 
 	Prepares    bool // otherwise it is the whole transaction
@@ -209,7 +209,7 @@ type Options struct {
 	Selector                                      []byte
 	Lease                                         uint64 // of the claim of a session; see Leased. Zero for none
 
-	// From feature.Locks on; see queue.ConsumerOptions. With Locks the node holds no deliveries: they are settled by their tokens.
+	// See queue.ConsumerOptions. With Locks the node holds no deliveries: they are settled by their tokens.
 	Locks bool
 	Group uint64
 }
@@ -249,10 +249,10 @@ const (
 	Unlock
 	DiscardWhenEmpty
 	AwaitWills
-	OpenShortcut // from feature.Parameters on, like the next; see shortcut.go
+	OpenShortcut // like the next, see shortcut.go
 	CountPassed
 
-	// From feature.Locks on, with these fields of Work. They are named after methods of client.Work.
+	// These have fields of Work, and are named after methods of client.Work.
 	Peek            // View; Group if Named
 	TakeDeferred    // IDs, Locked, Secret
 	SettleLocks     // Locks

@@ -153,7 +153,7 @@ func (cs *Clients) changeSession(e entry, rec *record.ChangeSession) {
 		return
 	}
 	cs.sessions[s] = rec.State.Expiry
-	if cs.replica.Members.Level >= feature.Claims {
+	if cs.replica.Members.Level >= feature.Claims { // the replay of a lower level has none
 		s.noteFormerShares(rec.State.Subscriptions, rec.Removed)
 	}
 	s.Remember(rec.State.Subscriptions, rec.Removed)

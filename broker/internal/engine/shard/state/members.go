@@ -38,7 +38,7 @@ func (m *Members) publishFences() { m.fences.Store(new(m.Watermarks.Clone())) }
 func (m *Members) apply(_ entry, rec record.Record) bool {
 	switch rec := rec.(type) {
 	case *record.FeatureLevel:
-		m.raise(rec.Level)
+		m.Level = max(m.Level, rec.Level)
 	case *record.Watermark:
 		m.Watermarks.Advance(rec.Watermark)
 	case *record.Fence:
@@ -55,14 +55,6 @@ func (m *Members) apply(_ entry, rec record.Record) bool {
 		return false
 	}
 	return true
-}
-
-// raise applies a feature level. With feature.Claims every expiry begins anew: until then no log has said which clients are connected.
-func (m *Members) raise(level feature.Level) {
-	bringsClaims := m.Level < feature.Claims && level >= feature.Claims
-	if m.Level = max(m.Level, level); bringsClaims && !m.replica.recovering {
-		m.ReportAllClaims()
-	}
 }
 
 func (m *Members) fence(f sequence.Fence) {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -72,7 +71,6 @@ func (q *Queue) eachRef(first, last uint64, fn func(queue.Ref)) {
 }
 
 func (q *Queue) capture(c *checkpoint.State) {
-	c.HasWork = c.HasWork || q.Items.HasWork() || record.IsSubQueueID(q.ID)
 	items := q.Items.Snapshot(slices.Concat(q.Settling.Items(), q.Items.Effects.Departed(), q.Dead.FirstAttempts(), q.Unreadable))
 	c.Queues = append(c.Queues, checkpoint.Queue{ID: q.ID, Next: max(items.Next(), q.LastID+1), Items: items})
 	if q.Used {

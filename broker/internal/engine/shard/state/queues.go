@@ -176,8 +176,7 @@ func (qs *Queues) putReplayed(now int64, q *Queue, it queue.Item) {
 	}
 }
 
-// adaptHead has the whole message count against the queue's limit while the cluster may have older replicas. Those count all of it,
-// and as the next leader would drop what seems over the limit.
+// adaptHead has the whole message count against the queue's limit in the replay of the levels at which it did.
 func (qs *Queues) adaptHead(it *queue.Item) {
 	if level := qs.replica.Members.Level; level > feature.Base && level < feature.Parameters {
 		it.Head = 0

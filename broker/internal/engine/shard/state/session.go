@@ -204,8 +204,7 @@ func (s *Session) capture(c *checkpoint.State, expiry uint32) {
 const maxFormerShares = 1024
 
 // FormerShares returns the shared subscriptions that have ended, the oldest first. The session's queue may still have their messages,
-// which go to the other members when the session ends. The state has them from feature.Claims on: the node that ends the session may
-// have restarted.
+// which go to the other members when the session ends. They are stored, since the node that ends the session may have restarted.
 func (s *Session) FormerShares() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

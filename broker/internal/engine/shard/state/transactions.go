@@ -287,7 +287,6 @@ func (p *Part) capture(c *checkpoint.State) {
 		if e.Item.Durable && !e.Queue.Closed {
 			items := part.Items(e.Queue.ID)
 			items.Enqueued = append(items.Enqueued, e.Item)
-			c.HasWork = c.HasWork || e.Item.Has(queue.Scheduled)
 		}
 	}
 	for _, s := range p.Settled {
