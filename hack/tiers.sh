@@ -5,7 +5,7 @@
 # cluster tests judge real time, so no other step runs beside them. docs/development/test-suites.md has the budgets.
 
 product=github.com/turnstone-mq/turnstone
-released=(96c2281 cd1b7cc)   # the commits whose programs and data later ones must work with
+released=(96c2281 cd1b7cc 82005d6c)   # the commits whose programs and data later ones must work with
 tools=${TURNSTONE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/turnstone}/bin
 
 # Tiers

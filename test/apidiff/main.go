@@ -1,6 +1,6 @@
 // Command apidiff reports the changes of the promised Go API that would break a program written for an earlier commit.
 //
-//	go run -C test ./apidiff cd1b7cc
+//	go run -C test ./apidiff 82005d6c
 //
 // It compares the working tree with that commit, so it needs a clone with history.
 package main
@@ -24,6 +24,11 @@ var promised = []string{
 	"api/v1alpha1",
 	"broker/admin/client", "broker/backup", "broker/config", "broker/definitions", "broker/object", "broker/server",
 	"broker/amqp091/frame", "broker/amqp10/frame", "broker/mqtt/packet",
+}
+
+// announced are the breaking changes since the last release for which the changelog has an upgrade step.
+var announced = []string{
+	"github.com/turnstone-mq/turnstone/broker/definitions: (*Imported).OmitLabels: removed",
 }
 
 func main() {
@@ -54,6 +59,7 @@ func run(commit string) error {
 	if err != nil {
 		return err
 	}
+	changes = slices.DeleteFunc(changes, func(c string) bool { return slices.Contains(announced, c) })
 	if len(changes) > 0 {
 		return fmt.Errorf("these changes break programs written for %s; add the new and keep the old as a deprecated alias:\n\t%s",
 			commit, strings.Join(changes, "\n\t"))

@@ -123,10 +123,10 @@ func (r *round) begin() error {
 	for _, n := range r.cluster.Nodes {
 		n.Install(*r.old)
 	}
-	return steps(found, start)
+	return steps(found, start, r.startMQTT)
 }
 
-// startMQTT starts the clients that an older feature level does not serve, and the churn.
+// startMQTT starts the MQTT clients, the churn, and the clients of jobs, rules, the fleet and series.
 func (r *round) startMQTT() error {
 	err := r.clients.StartMQTT(r.ctx)
 	if r.churnFrom = r.history.Now(); err != nil || r.injectedBug != "" { // more clients would delay the finding of an injected bug

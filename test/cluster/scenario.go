@@ -15,7 +15,7 @@ import (
 )
 
 // previousLevel is the highest feature level of the version before this one.
-const previousLevel = 2
+const previousLevel = 7
 
 // A scenario is a fixed schedule, with the clients and checks of every round.
 type scenario struct {
@@ -188,7 +188,7 @@ func (r *round) rollingRestart() error {
 }
 
 // rollingUpgrade upgrades one member after the other, and takes back the first upgrade once. With the last one the cluster
-// raises its feature level, and serves MQTT through the loss of a node.
+// raises its feature level, and serves through the loss of a node.
 func (r *round) rollingUpgrade() error {
 	nodes := r.some(3)
 	install := func(n *brokers.Node, v brokers.Version) func() error {
@@ -202,7 +202,6 @@ func (r *round) rollingUpgrade() error {
 	return steps(
 		install(nodes[0], present), install(nodes[0], *r.old),
 		install(nodes[0], present), install(nodes[1], present), install(nodes[2], present),
-		r.startMQTT,
 		func() error { return r.sleep(2 * time.Second) },
 		func() error { return r.takeDown("kill", r.some(1), (*brokers.Node).Kill) },
 	)

@@ -39,7 +39,7 @@ const (
 	duplicateWindow = time.Hour
 )
 
-// Declare declares the queues. A cluster refuses them below feature level 5.
+// Declare declares the queues.
 func Declare(ctx context.Context, c *admin.Client) error {
 	for name, arguments := range map[string]object.Arguments{lockQueue: {object.Scheduling: true}, sessionQueue: {object.ExclusiveGroups: true}} {
 		maps.Copy(arguments, object.Arguments{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -34,6 +35,14 @@ func (h *Hub) Groups() []raftgroup.Status {
 		s.Ask(func(s *shard.Shard) { all[i+1] = s.Group().Status() })
 	}
 	return all
+}
+
+// ShardLevels returns the feature level of each shard.
+func (h *Hub) ShardLevels() (levels []feature.Level) {
+	for _, s := range h.store.Shards() {
+		s.Ask(func(s *shard.Shard) { levels = append(levels, s.Level()) })
+	}
+	return levels
 }
 
 // Process returns the number that the node's messages have as their sender.

@@ -17,7 +17,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
@@ -50,6 +52,17 @@ func unpackReleased(t *testing.T, name string) (r releasedDirectory, fs vfs.FS) 
 	check(t, json.Unmarshal(readReleased(t, name, ".json"), &r))
 	time.Sleep(time.Until(time.Unix(r.Made, 0).Add(time.Hour)))
 	return r, unpack(t, name)
+}
+
+// releasedDisk returns a disk that has the journal of a released archive.
+func releasedDisk(t *testing.T, name string) *vfstest.Crash {
+	t.Helper()
+	disk := vfstest.NewCrash()
+	for file, content := range fileContents(t, unpack(t, name)) {
+		check(t, write(disk, "data/"+file, strings.NewReader(content)))
+	}
+	check(t, disk.SyncDir("data"))
+	return disk
 }
 
 // recoveredDigests starts and stops a broker, and returns the digests of its metadata and of each shard after recovery.
@@ -119,6 +132,7 @@ func (r *releasedDirectory) checkContents(t *testing.T, fs vfs.FS, want string) 
 	t.Helper()
 	for range 2 {
 		b := openAs(t, r.User, fs)
+		b.expectLevel(feature.Supported)
 		compareLines(t, r.contents(b), want)
 		if err := b.hub.Audit(); err != nil {
 			t.Error(err)

@@ -10,8 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/fleet"
 )
 
-// StartFleet waits until the cluster has the feature level of documents, and starts a client of package fleet on each member, and the
-// observer. It follows Start.
+// StartFleet starts a client of package fleet on each member, and the observer. It follows Start.
 func (w *Workload) StartFleet(ctx context.Context) error {
 	ledger, err := fleet.NewLedger(fleet.Options{Calm: w.history.CalmFor, OnFault: func(text string) {
 		w.history.Violate(history.WrongFleet, fmt.Sprintf("%s (seen at %v)", text, w.history.Now()))
@@ -19,7 +18,7 @@ func (w *Workload) StartFleet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range w.cluster.Members() { // each must know the key and the level
+	for _, n := range w.cluster.Members() { // each must know the key
 		err := brokers.Await(ctx, "prepare the fleet on "+n.Name, func(ctx context.Context) error {
 			if err := fleet.AddKey(ctx, n.Admin); err != nil {
 				return err

@@ -10,8 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/jobs"
 )
 
-// StartJobs waits until the cluster has the feature level of work queues, and starts a client of package jobs on each member.
-// It follows Start.
+// StartJobs starts a client of package jobs on each member. It follows Start.
 func (w *Workload) StartJobs(ctx context.Context) error {
 	for _, n := range w.cluster.Members() {
 		if err := brokers.Await(ctx, "declare work queues on "+n.Name, func(ctx context.Context) error { return jobs.Declare(ctx, n.Admin) }); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/rules"
 )
 
-// StartRules waits until the cluster has the feature level of rules, and starts a client of package rules on each member. It follows Start.
+// StartRules starts a client of package rules on each member. It follows Start.
 func (w *Workload) StartRules(ctx context.Context) error {
 	ledger := rules.NewLedger(brokers.User, func(text string) {
 		w.history.Violate(history.WrongRule, fmt.Sprintf("%s (seen at %v)", text, w.history.Now()))

@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/series"
 )
 
-// StartSeries starts a client of package series on each member. It follows StartFleet, which waits for the feature level of documents.
+// StartSeries starts a client of package series on each member. It follows StartFleet.
 func (w *Workload) StartSeries(ctx context.Context) {
 	w.series = series.NewLedger(func(text string) {
 		w.history.Violate(history.WrongSeries, fmt.Sprintf("%s (seen at %v)", text, w.history.Now()))

@@ -77,7 +77,7 @@ func (w *Workload) StartMQTT(ctx context.Context) error {
 	return nil
 }
 
-// awaitMQTT waits until each member accepts MQTT clients, which it does not before it has the feature level for them.
+// awaitMQTT waits until each member accepts MQTT clients.
 func (w *Workload) awaitMQTT(ctx context.Context) error {
 	for _, n := range w.cluster.Members() {
 		err := brokers.Await(ctx, "connect to "+n.Name+" by MQTT", func(ctx context.Context) (refused error) {
