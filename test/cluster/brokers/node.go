@@ -76,13 +76,11 @@ func newNode(c *Cluster, name string, host *network.Host) (*Node, error) {
 	return n, err
 }
 
-// configure writes the configuration for the node's version. The program of an earlier release may not know Service Bus and fleets.
+// configure writes the node's configuration.
 func (n *Node) configure() error {
-	c, listener, settings := n.cluster, "", "auth:\n"
-	if n.version.Binary == "" {
-		listener, settings = fmt.Sprintf(`, "sb://127.0.0.1:%d", "iot://127.0.0.1:%d"`, ServiceBusPort, FleetPort), "serviceBus: {emulatorKey: loopback}\n"+c.fleet
-	}
-	settings += "  anonymous: always\n"
+	c := n.cluster
+	listener := fmt.Sprintf(`, "sb://127.0.0.1:%d", "iot://127.0.0.1:%d"`, ServiceBusPort, FleetPort)
+	settings := "serviceBus: {emulatorKey: loopback}\n" + c.fleet + "  anonymous: always\n"
 	text := fmt.Appendf(nil, configuration, n.dataDir(), n.peerAddress(), AMQPPort, MQTTPort, adminPort, listener, n.Name, c.path("certificates"), c.options.Shards)
 	return os.WriteFile(n.configPath(), append(text, settings...), 0o600)
 }
