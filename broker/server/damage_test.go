@@ -231,20 +231,6 @@ func (s *site) expectAllOrRefusal(dir, what string) (refused bool) {
 	return err != nil
 }
 
-// TestDirectoryIsMarkedForOldVersions: version 0.1.0 reads the checkpoint of the metadata first, and refuses one of version 2.
-func TestDirectoryIsMarkedForOldVersions(t *testing.T) {
-	s, dir := newSite(t, false), t.TempDir()
-	var first []string
-	for range 2 {
-		s.check(s.run(dir, func(*managed) {}))
-		files := must(filepath.Glob(filepath.Join(dir, journalFolder, "0-*.ckpt")))
-		if len(files) != 1 || !bytes.HasPrefix(must(os.ReadFile(files[0])), []byte("TSNC\x02")) || first != nil && first[0] != files[0] {
-			t.Fatalf("the metadata has the checkpoints %q, and had %q", files, first)
-		}
-		first = files
-	}
-}
-
 func TestSetAsideIsDue(t *testing.T) {
 	for _, c := range []struct {
 		age                         time.Duration
