@@ -24,15 +24,6 @@ func want(t *testing.T, h *hub.Hub, o object.Object) (refusal string) {
 	return results[0].Message
 }
 
-func wantAll(t *testing.T, h *hub.Hub, objects ...object.Object) {
-	t.Helper()
-	for _, o := range objects {
-		if refusal := want(t, h, o); refusal != "" {
-			t.Fatal(refusal)
-		}
-	}
-}
-
 func TestGlobalParametersAreBoundedAndCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most, size = 256, 1000
