@@ -228,7 +228,7 @@ type Limits struct {
 	// +kubebuilder:validation:Maximum=32767
 	// +optional
 	InFlight *int64 `json:"inFlight,omitempty"`
-	// SessionQueueMessages that wait for one MQTT session; the oldest goes first.
+	// SessionQueueMessages of one MQTT session; the oldest goes first. Default: no limit.
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	SessionQueueMessages *int64 `json:"sessionQueueMessages,omitempty"`

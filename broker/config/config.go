@@ -285,8 +285,8 @@ type Limits struct {
 	TopicLevels           int   `json:"topicLevels,omitempty"`           // levels of a topic, and words of a routing key
 	TopicAliases          int   `json:"topicAliases,omitempty"`          // topic aliases of an MQTT connection, in each direction
 	InFlight              int   `json:"inFlight,omitempty"`              // unacknowledged messages of an MQTT session, in each direction
-	SessionQueueMessages  int   `json:"sessionQueueMessages,omitempty"`  // messages that wait for an MQTT session. The oldest is dropped first
-	SessionQueueBytes     int64 `json:"sessionQueueBytes,omitempty"`     // size of the messages that wait for an MQTT session
+	SessionQueueMessages  int   `json:"sessionQueueMessages,omitempty"`  // messages that may wait for an MQTT session, beyond which the oldest is dropped. Zero is no limit
+	SessionQueueBytes     int64 `json:"sessionQueueBytes,omitempty"`     // size of the messages that may wait for an MQTT session, beyond which the oldest is dropped. Zero is no limit
 	Channels              int   `json:"channels,omitempty"`              // channels of an AMQP connection
 	ConsumersPerChannel   int   `json:"consumersPerChannel,omitempty"`   // consumers of an AMQP channel
 	UnackedPerChannel     int   `json:"unackedPerChannel,omitempty"`     // unacknowledged deliveries of an AMQP channel
@@ -397,8 +397,6 @@ func Default() Config {
 			TopicLevels:           topicLevels,
 			TopicAliases:          64,
 			InFlight:              1_000,
-			SessionQueueMessages:  100_000,
-			SessionQueueBytes:     64 << 20,
 			Channels:              2047,
 			ConsumersPerChannel:   10_000,
 			UnackedPerChannel:     1_000_000,

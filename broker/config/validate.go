@@ -145,13 +145,16 @@ func (c Config) Validate() error {
 	errs.check("limits.rates.user.", c.Limits.Rates.User.Check())
 	oneOf("limits.rates.onExcess", string(c.Limits.Rates.OnExcess), string(object.SlowDown), string(object.Drop), string(object.Disconnect))
 	for _, l := range appendLeaves(nil, reflect.ValueOf(c.Limits), "limits.", false) {
-		mayBeUnset := l.Name == "limits.memoryBudgetBytes" || l.Name == "limits.documentBytes"
+		mayBeUnset := slices.Contains(optionalLimits, l.Name)
 		if l.value.CanInt() && (l.value.Int() < 0 || l.value.Int() == 0 && !mayBeUnset) {
 			wrong("%s: must be greater than 0", l.Name)
 		}
 	}
 	return errors.Join(slices.Concat(errs, c.validateLoginSources(), c.validateCluster())...)
 }
+
+// optionalLimits are the limits that may be zero.
+var optionalLimits = []string{"limits.memoryBudgetBytes", "limits.documentBytes", "limits.sessionQueueMessages", "limits.sessionQueueBytes"}
 
 // problems are the errors in a configuration.
 type problems []error

@@ -98,10 +98,13 @@ func (i Identity) terms() (source string, expires int64, rights string, ok bool)
 	return source, expires, rights, true
 }
 
-// Expires returns when the login of an owner expires; zero for never.
-func (i Identity) Expires() time.Time {
-	_, expires, _, _ := i.terms()
-	return timeOf(expires)
+// WithoutExpiry returns an owner whose login does not expire.
+func (i Identity) WithoutExpiry() Identity {
+	source, expires, rights, _ := i.terms()
+	if expires == 0 {
+		return i
+	}
+	return Identity(strings.Join([]string{string(i.Peer()), source, "0", rights}, termsSeparator))
 }
 
 // MemoryBytes estimates the memory of the terms of an owner.

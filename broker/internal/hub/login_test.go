@@ -73,7 +73,7 @@ func (f *failover) takeTokens() {
 	time.Sleep(time.Second)
 }
 
-func TestAbsentSessionLosesItsRightsWithItsToken(t *testing.T) {
+func TestAbsentSessionCollectsWhileItsTokenIsRenewed(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.takeTokens()
 		s, _ := f.nodes[1].bearing("ann", "10 t").session("device", false, newSink())
@@ -84,13 +84,22 @@ func TestAbsentSessionLosesItsRightsWithItsToken(t *testing.T) {
 		}
 		time.Sleep(10*time.Second + time.Millisecond)
 		for _, n := range f.nodes {
-			n.tell("t", " too late")
+			n.tell("t", " expired")
 		}
 		got := newSink()
 		s, present := f.nodes[2].bearing("ann", "10 t").session("device", false, got)
 		f.nodes[0].tell("t", " again")
-		if want := []string{"t in time", "t in time", "t in time", "t again"}; !present || !slices.Equal(got.all(), want) {
+		if want := []string{"t in time", "t in time", "t in time", "t expired", "t expired", "t expired", "t again"}; !present || !slices.Equal(got.all(), want) {
 			f.Errorf("present: %t; got %q", present, got.all())
+		}
+		check(f.T, leave(s))
+		time.Sleep(time.Minute)
+		f.nodes[0].tell("t", " forbidden")
+		got = newSink()
+		s, _ = f.nodes[1].bearing("ann", "10 other").session("device", false, got)
+		time.Sleep(time.Second)
+		if len(got.all()) > 0 {
+			f.Errorf("a token without the topic has got %q", got.all())
 		}
 		check(f.T, leave(s))
 		time.Sleep(time.Minute)

@@ -39,8 +39,6 @@ data:
         user:
           connectsPerSecond: 10
       retainedMessages: 1000000
-      sessionQueueBytes: 67108864
-      sessionQueueMessages: 100000
       shardInboxBytes: 16777216
       subscriptions: 10000
       suspendedLinks: 10000

@@ -35,8 +35,6 @@ data:
       rates:
         onExcess: slow-down
       retainedMessages: 1000000
-      sessionQueueBytes: 67108864
-      sessionQueueMessages: 100000
       shardInboxBytes: 16777216
       subscriptions: 10000
       suspendedLinks: 10000

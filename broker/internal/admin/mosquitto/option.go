@@ -83,10 +83,10 @@ func (i *importer) limit(d directive) bool {
 	case "max_inflight_messages":
 		c.Limits.InFlight = limit(math.MaxInt16)
 	case "max_queued_messages":
-		c.Limits.SessionQueueMessages = limit(math.MaxInt32)
+		c.Limits.SessionQueueMessages = i.number(d, 0, math.MaxInt)
 		i.noteOverflow(d, "")
 	case "max_queued_bytes":
-		c.Limits.SessionQueueBytes = int64(limit(math.MaxInt))
+		c.Limits.SessionQueueBytes = int64(i.number(d, 0, math.MaxInt))
 		i.noteOverflow(d, "; topics and properties count too")
 	case "max_packet_size":
 		const minimum, maximum = 1024, 268_435_460

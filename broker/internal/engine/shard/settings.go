@@ -115,13 +115,13 @@ func (h *Host) newQueue(name string) *Queue {
 	return q
 }
 
-// newBareQueue makes a queue to which no policy applies. The queue of a session is bounded, and drops its oldest message when full.
+// newBareQueue makes a queue to which no policy applies. A session's queue drops messages only if the configuration limits it.
 func (h *Host) newBareQueue(s *state.Session) *Queue {
 	q, o := h.newQueue(""), state.QueueOptions(s)
 	if s != nil {
 		limits := h.store.Limits()
-		o.MaxLength, o.HasMaxLength = int64(limits.SessionQueueMessages), true
-		o.MaxBytes, o.HasMaxBytes = limits.SessionQueueBytes, true
+		o.MaxLength, o.HasMaxLength = int64(limits.SessionQueueMessages), limits.SessionQueueMessages > 0
+		o.MaxBytes, o.HasMaxBytes = limits.SessionQueueBytes, limits.SessionQueueBytes > 0
 		q.log.Session, q.name, q.durability = s, "mqtt-subscription-"+s.ClientID(), h.store.Durability()
 		if s.Expiry() == 0 { // it ends with this node
 			q.durability = journal.None

@@ -17,7 +17,6 @@ func (s *Session) SetExpiry(ctx context.Context, seconds uint32) error {
 // awaitEnd starts the timer that ends a session without a connection. After a restart, the time begins anew.
 // [MQTT5-3.1.2-23], [MQTT5-4.1.0-2]
 func (c *Client) awaitEnd() {
-	c.host.lapses.watch(c)
 	expiry := c.Expiry()
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -52,7 +52,7 @@ func (c *Client) absentAccess() *auth.Access {
 	identity, generation := c.Identity(), authority.Generation()
 	known := c.absent.Load()
 	if known == nil || known.identity != identity || known.generation != generation {
-		known = &absentOwner{identity, generation, authority.AccessOf(identity, c.host.o.Host.Name(), c.ClientID())}
+		known = &absentOwner{identity, generation, authority.AccessOf(identity.WithoutExpiry(), c.host.o.Host.Name(), c.ClientID())}
 		c.absent.Store(known)
 	}
 	return known.access

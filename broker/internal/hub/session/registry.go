@@ -48,7 +48,6 @@ type Registry struct {
 	// Members of shared subscriptions have a sweeper of their own: their end waits while other members cannot take their messages.
 	sweeper, memberSweeper sweeper
 	stopped                atomic.Bool // no expiry begins
-	lapses                 lapses
 }
 
 // Options of New.
@@ -145,7 +144,6 @@ func (r *Registry) Stop() {
 	r.stopped.Store(true)
 	r.sweeper.stop()
 	r.memberSweeper.stop()
-	r.lapses.stop()
 	for _, s := range r.list() {
 		s.mu.Lock()
 		s.stopEndLocked()

@@ -476,7 +476,6 @@ func (r *Registry) remove(s *Client) {
 	}
 	r.mu.Unlock()
 	s.countMemory()
-	r.lapses.forget(s)
 	r.unrouteAll(s.Queue())
 	r.o.Unbound()
 }

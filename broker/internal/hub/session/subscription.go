@@ -182,9 +182,9 @@ func (c *Client) reviewLocked(access *auth.Access) (changed bool, denied error) 
 	return true, denied
 }
 
-// ownerAccess returns the access of the session's user; nil if there is no such user.
+// ownerAccess returns the access by which the session collects messages; nil if its user does not exist.
 func (c *Client) ownerAccess() *auth.Access {
-	return c.host.o.Authority.AccessOf(c.Identity(), c.host.o.Host.Name(), c.ClientID())
+	return c.host.o.Authority.AccessOf(c.Identity().WithoutExpiry(), c.host.o.Host.Name(), c.ClientID())
 }
 
 // install updates the router for subscriptions that the log has added, changed or removed.
