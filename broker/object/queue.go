@@ -19,6 +19,8 @@ const (
 	DeadLetterQueue = "x-dead-letter-queue"
 	// DeadLetterExpired set to false drops expired messages, which are otherwise dead letters.
 	DeadLetterExpired = "x-dead-letter-expired"
+	// DeadLetterStrategy says what happens to a message that the broker cannot pass on: AtMostOnce or AtLeastOnce. Without it the message is kept.
+	DeadLetterStrategy = "x-dead-letter-strategy"
 	// ForwardExchange has the queue pass its messages on to an exchange, with ForwardRoutingKey or else with their own keys.
 	ForwardExchange   = "x-forward-exchange"
 	ForwardRoutingKey = "x-forward-routing-key"
@@ -40,3 +42,14 @@ const (
 
 // DelayedRetryTypes lists them.
 var DelayedRetryTypes = []string{RetryDisabled, RetryAll, RetryFailed, RetryReturned}
+
+// The values of DeadLetterStrategy.
+const (
+	// AtMostOnce deletes a dead letter that no queue takes, a due message for which the queue has no room, and a message on which a filter fails.
+	AtMostOnce = "at-most-once"
+	// AtLeastOnce keeps them, as a queue does by default, and counts pending dead letters against the queue's limits.
+	AtLeastOnce = "at-least-once"
+)
+
+// UnroutedQueue is the queue whose sub-queue has the delayed messages that found no queue when they were due. The broker makes it for the first one.
+const UnroutedQueue = "turnstone.unrouted"

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -33,7 +34,7 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_messages_delivered_total", "Messages delivered to consumers, MQTT QoS 0 included.", stats.Delivered.Load)
 	m.Counter("turnstone_messages_refused_total", "Messages that a full queue refused.", stats.Refused.Load)
 	m.Counter("turnstone_messages_dropped_total", "MQTT QoS 0 messages dropped for lack of buffer space or of a connection.", stats.Dropped.Load)
-	m.Counter("turnstone_messages_overflowed_total", "Messages discarded because a queue, or the queue of an MQTT session, was full.", stats.Overflowed.Load)
+	m.Counter("turnstone_messages_overflowed_total", "Messages discarded because a queue, or the queue of an MQTT session, was full.", stats.Fates[fate.Overflowed].Load)
 	m.Counter("turnstone_messages_dead_lettered_total", "Messages sent to a dead-letter exchange or a sub-queue.", stats.DeadLettered.Load)
 	m.Counter("turnstone_messages_forwarded_total", "Messages that queues have passed on to their forward exchanges.", stats.Forwarded.Load)
 	m.Counter("turnstone_messages_duplicate_total", "Messages that queues have dropped within their duplicate windows.", stats.Duplicates.Load)

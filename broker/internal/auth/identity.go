@@ -3,7 +3,6 @@ package auth
 import (
 	"strconv"
 	"strings"
-	"time"
 )
 
 // An Identity is the stored form of a Principal: the owner of something that outlives a connection, such as an MQTT session.

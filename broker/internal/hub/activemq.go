@@ -1,11 +1,9 @@
 package hub
 
 import (
-	"context"
 	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -26,15 +24,6 @@ func (qs *Queues) withHostDefaults(q *Queue, defaults object.Arguments) object.A
 	all := maps.Clone(groupDefaults)
 	maps.Copy(all, defaults)
 	return all
-}
-
-// createDeadLetterQueue creates publish.DeadLetterQueue unless it exists.
-func (qs *Queues) createDeadLetterQueue() error {
-	if qs.Lookup(publish.DeadLetterQueue) != nil {
-		return nil
-	}
-	_, err := qs.make(context.Background(), nil, QueueDeclaration{Name: publish.DeadLetterQueue, Spec: object.QueueSpec{Durable: true}})
-	return err
 }
 
 // MaySendTo returns why a client may not send messages to a queue by its name; nil when it may.

@@ -119,6 +119,15 @@ func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDecl
 	}
 }
 
+// declareOwn returns a queue that the broker itself needs, and makes it as a durable one if there is none.
+func (qs *Queues) declareOwn(name string) (*Queue, error) {
+	if q := qs.Lookup(name); q != nil {
+		return q, nil
+	}
+	_, err := qs.make(context.Background(), nil, QueueDeclaration{Name: name, Spec: object.QueueSpec{Durable: true}})
+	return qs.Lookup(name), err
+}
+
 // make makes a queue unless there is one of its name. If it returns neither a queue nor an error, the caller looks for it.
 func (qs *Queues) make(ctx context.Context, record auth.Recorder, d QueueDeclaration) (*Queue, error) {
 	durable := d.Spec.Durable && !d.Exclusive

@@ -68,13 +68,13 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
 		DeadLetter: h.formats.DeadLetter, Attributes: h.formats.Attributes, ReadFields: h.formats.ReadFields, Change: h.formats.Change,
 		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect, Traces: &v.Traces, Payload: h.formats.Payload,
-		ActiveMQ: h.Configuration().IsActiveMQ(name), CreateDeadLetterQueue: v.Queues.createDeadLetterQueue,
+		ActiveMQ: h.Configuration().IsActiveMQ(name), DeclareQueue: v.Queues.declareOwn,
 	}
 	v.documents = document.NewStore(v.publishers, &h.documentTotals)
 	v.producers = producer.NewRegistry(v.state, h.logger)
 	v.sessions = session.New(session.Options{
 		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger, Traces: &v.Traces,
-		Running: h.running, Done: h.store.Done(), Unbound: v.Exchanges.unbound, Forward: v.publishers.Forward,
+		Running: h.running, Done: h.store.Done(), Unbound: v.Exchanges.unbound, Forward: v.publishers.Forward, HandOver: v.publishers.HandOver,
 		Created: created, AwaitLease: h.node.AwaitLease, OnLost: v.publishLost, ReportsLost: func() bool { return v.EventEnabled(object.EventDisconnected) },
 	})
 	v.state.Declare(v.sessions, v.producers)

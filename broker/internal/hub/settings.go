@@ -32,6 +32,8 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 	if !q.Spec().Durable { // a cluster logs it, and a cluster of one ends it with the process
 		s.Durability = journal.None
 	}
+	strategy, _, _ := a.Text(object.DeadLetterStrategy)
+	s.PersistsAll, s.AtMostOnce = arguments.IsQuorum(a), strategy == object.AtMostOnce
 	qs.addWorkSettings(&s, q, a)
 	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, a, &s)
 	if ms, ok, _ := a.Int("x-consumer-timeout"); ok {

@@ -35,11 +35,11 @@ func (qs *Queues) addWorkSettings(s *shard.Settings, q *Queue, a object.Argument
 // subQueueSettings returns the settings of a queue's sub-queue. Its messages have locks like the parent's, and stay until they are consumed.
 func (qs *Queues) subQueueSettings(parent *Queue) shard.Settings {
 	of := qs.settings(parent)
-	w := &queue.WorkOptions{FixedCounts: true}
+	w := &queue.WorkOptions{IsSubQueue: true}
 	if of.Work != nil {
 		w.LockMillis = of.Work.LockMillis
 	}
-	return shard.Settings{Options: queue.Options{NoDeadLetter: true, Work: w}, Durability: of.Durability, Timeout: of.Timeout}
+	return shard.Settings{Options: queue.Options{NoDeadLetter: true, Work: w}, Durability: of.Durability, PersistsAll: true, Timeout: of.Timeout}
 }
 
 // SubQueue returns the sub-queue of a queue, which may be nil. It returns nil unless the queue has the setting, or has left messages in

@@ -11,8 +11,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// QuorumDeliveryLimit is the default delivery limit of quorum queues, as in RabbitMQ 4.
+// QuorumDeliveryLimit is the default delivery limit of quorum queues, as in RabbitMQ 4. Messages beyond it are set aside.
 const QuorumDeliveryLimit = 20
+
+// IsQuorum reports whether the arguments are those of a quorum queue.
+func IsQuorum(a object.Arguments) bool {
+	kind, _, _ := a.Text("x-queue-type")
+	return kind == "quorum"
+}
 
 // QueueOptions returns the options of the queue's state machine from its arguments; the catalogue has validated them.
 func QueueOptions(a object.Arguments) queue.Options {
@@ -20,11 +26,10 @@ func QueueOptions(a object.Arguments) queue.Options {
 	o.MaxLength, o.HasMaxLength, _ = a.Int("x-max-length")
 	o.MaxBytes, o.HasMaxBytes, _ = a.Int("x-max-length-bytes")
 	o.TTL, o.HasTTL, _ = a.Int("x-message-ttl")
-	kind, _, _ := a.Text("x-queue-type")
-	o.CountReturns = kind == "quorum"
+	o.CountReturns = IsQuorum(a)
 	limit, limited, _ := a.Int("x-delivery-limit")
 	if o.CountReturns && !limited {
-		limit, limited = QuorumDeliveryLimit, true
+		limit, limited, o.ImplicitLimit = QuorumDeliveryLimit, true, true
 	}
 	if limited && limit >= 0 { // a negative limit is none
 		o.DeliveryLimit, o.HasDeliveryLimit = uint32(min(limit, math.MaxUint32)), true

@@ -23,7 +23,8 @@ type State struct {
 	Queues      []Queue
 	DeadLetters []Queue // pending ones, without Next; the priority of an item is the reason of its death
 	Annotations []Annotations
-	InUse       []uint64 // ids of auto-delete queues that have had a consumer
+	InUse       []uint64       // ids of auto-delete queues that have had a consumer
+	Counts      []record.Count // one for each queue and fate that has messages
 
 	Retries     []record.SetAside // of the items in Queues, in the order of their IDs
 	GroupStates []record.GroupState
@@ -52,6 +53,13 @@ type State struct {
 	DueInParts     []PartMessages // delayed messages that parts remove
 	DelayedInParts []PartMessages // delayed messages that parts add
 	Rejections     []Rejection
+	CountsInParts  []PartCount
+}
+
+// A PartCount is a count that takes effect with a part.
+type PartCount struct {
+	ID record.TransactionID
+	record.Count
 }
 
 // A Rejection marks an item that a part settles as rejected.

@@ -16,6 +16,7 @@ var partNames = map[byte]string{
 	digestOwner: "owner", digestDead: "dead letter", digestLevel: "feature level", digestAborted: "aborted",
 	digestWatermarks: "watermarks", digestInUse: "in use", digestClaim: "claim", digestRejection: "rejected in part",
 	digestRetry: "retry", digestGroupState: "group state", digestSeen: "seen", digestDocument: "document",
+	digestCount: "count", digestCountInPart: "count in part",
 }
 
 // Len returns how many parts the digest of a captured state has, and how many queues.
@@ -74,12 +75,13 @@ func (s *State) eachQueue(fn func(*Queue)) {
 }
 
 // AddItems adds the items of another captured state, with their annotations, whose IDs are wanted: the function reports
-// whether one from first to last is. It also adds which of the queues are in use, the states of their groups, and the IDs that they have seen.
+// whether one from first to last is. It also adds which of the queues are in use, their counts, the states of their groups, and the IDs that they have seen.
 func (s *State) AddItems(from *State, wanted func(first, last uint64) bool) {
 	for _, q := range from.Queues {
 		s.Queues = append(s.Queues, Queue{ID: q.ID, Next: q.Next, Items: q.Items.Select(wanted)})
 	}
 	s.InUse, s.GroupStates, s.Seen = append(s.InUse, from.InUse...), append(s.GroupStates, from.GroupStates...), append(s.Seen, from.Seen...)
+	s.Counts = append(s.Counts, from.Counts...)
 	for _, r := range from.Retries {
 		r.Items = slices.DeleteFunc(r.Items, func(it queue.Aside) bool { return !wanted(it.ID, it.ID) })
 		s.Retries = append(s.Retries, r)

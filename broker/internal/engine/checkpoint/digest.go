@@ -42,6 +42,8 @@ const (
 	digestGroupState
 	digestSeen
 	digestDocument
+	digestCount
+	digestCountInPart
 )
 
 // A digester encodes parts. A part is a chain of calls from begin to end, item or delayed.
@@ -172,6 +174,12 @@ func (s *State) eachPart(fn func(part []byte)) {
 	}
 	for i := range s.Claims {
 		d.record(digestClaim, &s.Claims[i])
+	}
+	for i := range s.Counts {
+		d.record(digestCount, &s.Counts[i])
+	}
+	for _, c := range s.CountsInParts {
+		d.begin(digestCountInPart, c.Queue, uint64(c.Fate), c.Messages).text(string(c.ID[:])).end()
 	}
 	d.work(s)
 	for _, v := range s.Documents {

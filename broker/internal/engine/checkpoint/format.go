@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/keyindex"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
@@ -19,7 +20,7 @@ const requiredSections = 7
 // sectionsAt has the number of sections at each feature level. A version refuses a file with more than its own level has.
 var sectionsAt = [feature.Supported + 1]int{
 	feature.Oldest: 28,
-	feature.Fates:  28,
+	feature.Fates:  30,
 }
 
 // sections returns the sections in the order of the file, each with its elements, their fields and their order. A new
@@ -60,7 +61,28 @@ func (s *State) sections() []section {
 		sorted(&s.Seen, (*coder).seen, func(a, b record.Seen) int { return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Item, b.Item)) }),
 
 		sorted(&s.Documents, (*coder).documents, func(a, b Documents) int { return cmp.Compare(a.VirtualHost, b.VirtualHost) }),
+
+		sorted(&s.Counts, (*coder).count, compareCounts),
+		sorted(&s.CountsInParts, (*coder).partCount, func(a, b PartCount) int { return cmp.Or(a.ID.Compare(b.ID), compareCounts(a.Count, b.Count)) }),
 	}
+}
+
+func (c *coder) count(v *record.Count) {
+	number(c, &v.Queue)
+	number(c, &v.Fate)
+	number(c, &v.Messages)
+	if v.Fate >= fate.Number {
+		c.invalid = cmp.Or(c.invalid, feature.ErrNewer)
+	}
+}
+
+func (c *coder) partCount(v *PartCount) {
+	c.transaction(&v.ID)
+	c.count(&v.Count)
+}
+
+func compareCounts(a, b record.Count) int {
+	return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Fate, b.Fate), cmp.Compare(a.Messages, b.Messages))
 }
 
 func (c *coder) session(v *Session) {

@@ -123,6 +123,7 @@ func (st *Store) Start(leads <-chan struct{}, connect func() error) error {
 // before ends those that do not watch Done.
 func (st *Store) Close(before func()) error {
 	st.PublishDue()
+	st.StoreTransient()
 	err := st.Shutdown(func() {
 		st.Disconnect()
 		for _, s := range st.Shards() {

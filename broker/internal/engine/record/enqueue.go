@@ -37,6 +37,22 @@ const (
 	itemFlags     = deliveryFlags | flagKey | flagCloses | flagScheduled | flagExpiry
 )
 
+// Where the flags of a delivery to a sub-queue have the reason of its burial.
+const (
+	reasonShift = 2
+	reasonFlags = 7 << reasonShift
+)
+
+// Burial returns the QoS and flags of a delivery to a sub-queue. The reason is at most queue.FilterFailed.
+func Burial(qos uint8, why queue.DeathReason) (delivery uint8) {
+	return qos&^itemFlags | uint8(why)<<reasonShift
+}
+
+// ReasonOf is the reverse of Burial.
+func ReasonOf(delivery uint8) queue.DeathReason {
+	return queue.DeathReason(delivery & reasonFlags >> reasonShift)
+}
+
 // NewItem returns an item of a message. Delivery is its QoS, with the flags of a delivery or without.
 func NewItem(m *message.Message, delivery uint8) (it queue.Item) {
 	InitItem(&it, m, delivery)
@@ -73,7 +89,11 @@ func AppendItem(dst []byte, q uint64, it *queue.Item, m *message.Message) []byte
 	if it.Expiry != m.Expiry {
 		qos |= flagExpiry
 	}
-	if it.Key != 0 {
+	key := it.Key
+	if IsSubQueueID(q) {
+		key = uint64(it.Priority)
+	}
+	if key != 0 {
 		qos |= flagKey
 	}
 	dst = append(dst, qos)
@@ -81,7 +101,7 @@ func AppendItem(dst []byte, q uint64, it *queue.Item, m *message.Message) []byte
 		dst = binary.AppendVarint(dst, it.Expiry)
 	}
 	if qos&flagKey != 0 {
-		dst = binary.LittleEndian.AppendUint64(dst, it.Key)
+		dst = binary.LittleEndian.AppendUint64(dst, key)
 	}
 	return dst
 }
@@ -115,6 +135,10 @@ func (e *Enqueue) read(d *codec.Reader, m *message.Message, at uint32, undecided
 			it.Expiry = expiry
 		}
 		it.Flags |= queue.Flags(qos & (flagCloses | flagScheduled))
+		if IsSubQueueID(e.Items[i].Queue) {
+			d.Require(it.Key <= uint64(queue.Failed))
+			it.Priority, it.Key = uint8(it.Key), 0
+		}
 	}
 	return e
 }

@@ -66,6 +66,8 @@ var kinds = [math.MaxUint8 + 1]*struct {
 	kindForgetSeen: {feature.Oldest, empty[ForgetSeen]},
 
 	kindDocument: {feature.Oldest, func(at uint32) coded { return &Document{Offset: at} }},
+
+	kindCount: {feature.Fates, nil},
 }
 
 func empty[T any, P interface {

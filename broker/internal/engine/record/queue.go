@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
@@ -104,7 +105,7 @@ func (s *Settle) read(d *codec.Reader) *Settle {
 
 func readDead(d *codec.Reader) *Dead {
 	r := &Dead{Reason: queue.DeathReason(d.Byte())}
-	d.Require(r.Reason <= queue.Looped)
+	d.Require(r.Reason <= queue.Failed)
 	r.read(d)
 	return r
 }
@@ -158,4 +159,21 @@ func readAnnotate(d *codec.Reader) *Annotate {
 		r.Items = append(r.Items, d.Uvarint())
 	}
 	return r
+}
+
+// Count adds to the messages that have left a queue with a fate.
+type Count struct {
+	Queue    uint64
+	Fate     fate.Fate
+	Messages uint64
+}
+
+// AppendCount writes a Count.
+func AppendCount(dst []byte, c Count) []byte {
+	return codec.AppendNumbers(append(dst, kindCount), c.Queue, uint64(c.Fate), c.Messages)
+}
+
+func (c *Count) read(d *codec.Reader) *Count {
+	c.Queue, c.Fate, c.Messages = d.Uvarint(), fate.Fate(d.AtMost(fate.Number-1)), d.Uvarint()
+	return c
 }

@@ -32,7 +32,7 @@
 //	watermark       25 | as in package sequence
 //	delete queue    26 | queue uvarint: it is gone, with its messages
 //	enqueue         27 | count uvarint | count × (queue uvarint | item uvarint | qos and flags u8 | expiry varint, if flagged
-//	                     | key u64, if flagged) | message
+//	                     | key u64, if flagged; in a sub-queue it is the reason of a burial) | message
 //	abort           28 | transaction: a later decide is void
 //	fence           29 | as in package sequence
 //	in use          30 | queue uvarint | 1 it has had a consumer, 0 it counts as new
@@ -48,11 +48,12 @@
 //	reject          39 | as settle, in a transaction: the items become pending dead letters
 //	schedule        40 | as enqueue, with items that are scheduled: their expiry is when they are due
 //	set aside       41 | queue uvarint | count uvarint | count × (item uvarint | when it is ready uvarint: 0 now, the largest number never)
-//	bury            42 | as dead, also with the reasons 4 forwarded and 5 looped: the items move to the sub-queue
+//	bury            42 | as dead, also with the reasons 4 forwarded, 5 looped and 8 failed: the items move to the sub-queue
 //	group state     43 | queue uvarint | when uvarint | name text | 1 and the state as text, or 0 for none
 //	seen            44 | queue uvarint | item uvarint | hash of the message's ID, 16 bytes | until when uvarint
 //	forget seen     45 | queue uvarint | before when uvarint
 //	document        46 | vhost text | key text | when it expires uvarint (s since 1970; 0 never) | value text (empty removes the key)
+//	count           47 | queue uvarint | fate uvarint | messages uvarint: so many of those that the entry settles or buries have the fate
 package record
 
 import (
@@ -113,6 +114,7 @@ const (
 	kindSeen
 	kindForgetSeen
 	kindDocument
+	kindCount
 )
 
 // A Record is a pointer to one of the types of this package that a Reader returns.
@@ -176,6 +178,8 @@ func Append(dst []byte, rec Record) []byte {
 		r.code(begin(c, kindForgetSeen))
 	case *Document:
 		r.code(begin(c, kindDocument))
+	case *Count:
+		return AppendCount(dst, *r)
 	case *Delay:
 		return AppendDelay(dst, r.VirtualHost, r.Due, r.ExtraKeys, r.Message)
 	case *Dedup:
@@ -215,6 +219,7 @@ type Reader struct {
 	message   message.Message // of enqueue
 	settle    Settle
 	returned  Return
+	count     Count
 	watermark Watermark
 
 	codec codec.Codec // of the record that is being read
@@ -309,6 +314,8 @@ func (r *Reader) read(at uint32, src []byte) (rec Record, rest []byte, err error
 		rec = (*Bury)(readDead(d))
 	case kindReturn:
 		rec = r.returned.read(d)
+	case kindCount:
+		rec = r.count.read(d)
 	case kindAnnotate:
 		rec = readAnnotate(d)
 	case kindDeleteQueue:

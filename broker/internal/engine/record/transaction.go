@@ -64,5 +64,6 @@ func (r *Resolve) code(c *codec.Codec) {
 
 // inTransactions reports whether a part of a transaction can have records of a kind.
 func inTransactions(kind byte) bool {
-	return kind == kindEnqueue || kind == kindEnqueue1 || kind == kindSchedule || kind == kindSettle || kind == kindReject || kind == kindDue || kind == kindDelay
+	return kind == kindEnqueue || kind == kindEnqueue1 || kind == kindSchedule || kind == kindSettle || kind == kindReject || kind == kindDue ||
+		kind == kindDelay || kind == kindCount
 }

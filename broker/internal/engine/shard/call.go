@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -16,7 +17,7 @@ func (q *Queue) Answer(c *shardrpc.Call, r *shardrpc.Result) {
 	switch c.Operation {
 	case shardrpc.Count:
 		r.Ready, r.Unacked, r.Consumers, r.Before = items.Ready(), items.Unacked(), items.Consumers.Active(), items.NextID()
-		r.Removed = int(items.Effects.DroppedCount())
+		r.Removed = int(q.log.Fates.Load()[fate.Overflowed])
 	case shardrpc.Purge: // it is repeated with the Before of the last result, so that messages that come meanwhile stay
 		if r.Before = c.Before; r.Before == 0 {
 			r.Before, r.Unreadable = items.NextID(), q.forgetUnreadable()
@@ -93,7 +94,7 @@ func (c *call) send(q *Queue) (Result, error) {
 		}
 		*r = Result{}
 		return c.send(q)
-	case r.Removed > 0 && q.shard != nil:
+	case r.Removed > 0 && q.shard != nil && c.Operation != shardrpc.Count:
 		c.err = <-q.shard.flush(c.term)
 	case c.Operation == shardrpc.DiscardWhenEmpty && !r.OK:
 		q.Removal().removeIfDrained()

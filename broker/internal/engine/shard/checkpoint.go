@@ -77,7 +77,9 @@ func (s *Shard) GroupOptions() raftgroup.GroupOptions {
 	o := s.store.GroupOptions(uint32(s.Number()+1), s)
 	o.Leading, o.LazyCommit = leadership{s}.leading, true
 	o.Bodies = raftgroup.Bodies{Length: record.Length, Repaired: s.repaired, Each: func(first, last uint64, fn func(index uint64, at uint32, bytes int64)) {
-		s.Replica.EachRef(first, last, func(ref queue.Ref) { fn(ref.Index, ref.At, int64(ref.Share)) })
+		report := func(ref queue.Ref) { fn(ref.Index, ref.At, int64(ref.Share)) }
+		s.Replica.EachRef(first, last, report)
+		s.lastLetters.eachRef(first, last, report)
 	}}
 	o.Bodies.Unordered = s.Replica.Documents.Len
 	return o
@@ -86,5 +88,6 @@ func (s *Shard) GroupOptions() raftgroup.GroupOptions {
 // replace replaces the state of a follower. The new state may have bodies that the cached entries lack.
 func (s *Shard) replace(c *checkpoint.State) error {
 	s.bodies.Reset()
+	clear(s.lastLetters)
 	return s.Replica.Replace(c)
 }

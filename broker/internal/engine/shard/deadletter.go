@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
@@ -56,6 +57,9 @@ func (a *deadAction) Fail(s *Shard, err error) {
 // Sent handles the outcome of an attempt: it settles the dead letters that are done with and keeps the others as pending.
 func (q DeadLetters) Sent(batch []deadletter.Letter) {
 	q.later(func(_ *Queue, now int64) { q.finish(now, batch) })
+	if q.shard != nil && q.Ended() {
+		q.shard.Later(func(s *Shard, _ int64) { s.lastLetters.release(s, q.Queue, batch) })
+	}
 }
 
 func (q DeadLetters) finish(now int64, batch []deadletter.Letter) {
@@ -70,8 +74,9 @@ func (q DeadLetters) finish(now int64, batch []deadletter.Letter) {
 		}
 		store.Logger().Warn("cannot publish dead letters, retrying", "vhost", q.host.Name(), "queue", q.name, "exchange", exchange, "reason", reason)
 	}
-	if len(r.Settled) > 0 {
-		q.writeSettled(r.Settled, r.Died)
+	q.writeGone(r.Settled, r.Fates, r.Died)
+	for f, n := range r.Unlogged {
+		q.CountUnlogged(fate.Fate(f), int(n))
 	}
 	if len(r.Pending) > 0 { // no caller waits for the record
 		entry, _ := q.shard.Write(store.Now(), q.durability)
@@ -127,10 +132,11 @@ func (s *Shard) restoreReceipts() {
 func (q DeadLetters) try(now bool) {
 	switch {
 	case !q.log.Dead.CanRetry():
-	case q.exchange() == nil && q.buries():
-		q.buryAllPending()
-	case q.exchange() == nil: // the queue has no dead-letter exchange any more
-		q.drop()
+	case q.exchange() == nil && q.shard == nil: // they wait for a request, or for another exchange
+	case q.exchange() == nil:
+		if q.burySomePending(); q.log.Dead.CanRetry() {
+			q.later(func(*Queue, int64) { q.try(true) })
+		}
 	case now:
 		q.sendPending(deadletter.MaxBatch)
 	default:
@@ -139,32 +145,13 @@ func (q DeadLetters) try(now bool) {
 }
 
 func (q DeadLetters) sendPending(n int) {
-	if q.exchange() != nil && q.log.Dead.CanRetry() {
+	if q.exchange() != nil && q.log.Dead.CanRetry() && !q.host.store.stopping.Load() {
 		q.exchange().Publish(q.log.Dead.Retry(n, q.Items()))
 	}
 }
 
-// drop settles the pending dead letters, MaxPurged at a time.
-func (q DeadLetters) drop() {
-	q.shard.removeReceipts(q.log.ID, q.log.Dead.TakeReceipts())
-	for left := true; left; {
-		var items []queue.Item
-		if items, left = q.log.Dead.Drop(MaxPurged); len(items) == 0 {
-			continue
-		}
-		if items = q.buryForwarded(items); len(items) == 0 {
-			continue
-		}
-		q.writeSettled(items, 0)
-		if left {
-			q.later(func(*Queue, int64) { q.try(true) })
-			return
-		}
-	}
-}
-
-// Load returns the messages of a batch. One is nil if it cannot be read from the log, and is then pending, or if
-// the queue is gone. A deposed leader gets no durable ones: the next leader sends them.
+// Load returns the messages of a batch, also after the queue has ended. One is nil if it cannot be read from the log, and is then
+// pending. A deposed leader gets no durable ones: the next leader sends them.
 func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
 	bodies := make([]*message.Message, len(batch))
 	if q.shard != nil && q.shard.following.Load() {
@@ -185,7 +172,7 @@ func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
 		return bodies
 	}
 	var unreadable error
-	if !q.do(func(*Queue, int64) { unreadable = q.shard.load(q.Queue, stored) }) {
+	if !q.shard.Ask(func(s *Shard) { unreadable = s.load(q.Queue, stored) }) {
 		return bodies
 	}
 	for i := range batch {
@@ -209,4 +196,42 @@ func (q DeadLetters) InHand() (n int) {
 		}
 	})
 	return n
+}
+
+// lastLetters keeps the bodies of dead letters in the log whose queue has ended while they were on their way. The shard's goroutine owns it.
+type lastLetters map[lastLetter]queue.Ref
+
+type lastLetter struct {
+	queue *Queue
+	item  uint64
+}
+
+// keep is called before a queue is dropped.
+func (ls lastLetters) keep(s *Shard, q *Queue) {
+	q.log.Dead.EachSent(func(it *queue.Item) {
+		if it.Durable && it.Message == nil {
+			ls[lastLetter{q, it.ID}] = it.Ref
+			s.Group().Entries.AddLive(it.Ref.Index, int64(it.Ref.Share))
+		}
+	})
+}
+
+// release follows the attempt of some letters.
+func (ls lastLetters) release(s *Shard, q *Queue, batch []deadletter.Letter) {
+	for i := range batch {
+		key := lastLetter{q, batch[i].ID}
+		if ref, ok := ls[key]; ok {
+			delete(ls, key)
+			s.Replica.RemoveLive(ref)
+		}
+	}
+}
+
+// eachRef is state.Replica.EachRef for the letters.
+func (ls lastLetters) eachRef(first, last uint64, fn func(queue.Ref)) {
+	for _, ref := range ls {
+		if ref.Index >= first && ref.Index <= last {
+			fn(ref)
+		}
+	}
 }

@@ -58,6 +58,7 @@ func (o *decideMoveOp) Run(s *Shard, now int64) {
 		o.queue.finish(now, o.letters)
 		o.queue.Touch()
 	}
+	s.lastLetters.release(s, o.queue.Queue, o.letters)
 	s.Propose(now)
 }
 

@@ -107,7 +107,7 @@ func (s mover) take(now int64) (batch []DueMessage) {
 }
 
 // ErrNotMoving is the error of a move whose messages the caller no longer has: the leader of a shard has changed since it got them.
-var ErrNotMoving = errcode.Errorf(errcode.Unavailable, "delayed messages were taken back")
+var ErrNotMoving = errcode.Errorf(errcode.Unavailable, "the messages to be moved were taken back")
 
 // run moves due messages until none is left or the store stops.
 func (s mover) run() {

@@ -137,7 +137,7 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 	for i := range items {
 		it := &items[i]
 		q := it.Queue
-		if q == nil || !q.log.TakesMessages() {
+		if q == nil || !q.takesMessages() {
 			if it.QoS&record.FlagShared != 0 { // another member can get the message
 				a.reply.Refuse(q, it.Token, ErrMemberLeft)
 			}
@@ -150,14 +150,27 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 			a.refuse(*it)
 			continue
 		}
-		if m.Durable { // a transient message is logged only for the sake of other nodes
+		if m.Durable || q.persistsAll { // a transient message is logged only for the sake of other nodes
 			d = min(d, q.durability)
 		}
 		a.items = beginEnqueue(a.items, now, it)
 	}
-	if s.store.Logs(m.Durable) && len(a.items) > first {
+	if len(a.items) > first && s.logs(items) {
 		s.writeEnqueue(now, d, m, a.items[first:])
 	}
+}
+
+// logs reports whether the log gets the message of some items.
+func (s *Shard) logs(items []Enqueue) bool {
+	if s.store.Logs(items[0].Message.Durable) {
+		return true
+	}
+	for i := range items {
+		if q := items[i].Queue; q != nil && q.persistsAll {
+			return true
+		}
+	}
+	return false
 }
 
 // ErrMemberLeft refuses a message of a shared subscription for a session that has ended.
@@ -171,6 +184,9 @@ func beginEnqueue(items []state.ProposedItem, now int64, e *Enqueue) []state.Pro
 	q, it := e.Queue, &p.Item
 	q.initItem(it, now, e.Message, e.QoS)
 	q.log.LastID = q.nextID()
+	if q.IsSubQueue() {
+		q.initBuried(it, e.QoS)
+	}
 	it.ID = q.log.LastID
 	q.limits().addInFlight(it.Key, it.BodySize())
 	return items

@@ -17,9 +17,12 @@ type limits struct{ *Queue }
 
 func (q *Queue) limits() limits { return limits{q} }
 
-// overflows reports whether the queue has no room. Messages on their way count, and so do pending dead letters.
+// overflows reports whether the queue has no room. Messages on their way count, and with CountsPending so do pending dead letters.
 func (q limits) overflows() bool {
-	n, bytes := q.log.Dead.Waiting()
+	n, bytes := 0, int64(0)
+	if q.work != nil && q.work.CountsPending {
+		n, bytes = q.log.Dead.Waiting()
+	}
 	if q.Items().OnHold {
 		if v := q.service(); v != nil {
 			delivered := v.Unregistered(q.Queue)
@@ -50,10 +53,15 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 // the error for its publisher.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
 	q.host.store.Stats().Refused.Add(1)
-	if !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.exchange() != nil && q.exchange().Takes(queue.MaxLen) {
+	if q.deadLettersRefused() {
 		q.exchange().Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}}})
 	}
 	return queue.ErrNoRoom(q.name, q.sealed)
+}
+
+// deadLettersRefused reports whether the messages that the queue refuses go to its dead-letter exchange.
+func (q limits) deadLettersRefused() bool {
+	return !q.sealed && q.Items().Options().Overflow == queue.RejectPublishDeadLetter && q.DeadLetters().exchangeTakes(queue.MaxLen)
 }
 
 // addInFlight counts a message that is on its way, so that the check of the next message includes it.

@@ -62,6 +62,9 @@ func (q queueOwner) EndEnqueue(it *queue.Item) { q.limits().removeInFlight(it.Ke
 
 func (q queueOwner) Enqueue(now int64, it *queue.Item) {
 	q.Touch()
+	if q.IsSubQueue() {
+		q.Parent().DeadLetters().noteSetAside(queue.DeathReason(it.Priority), 1)
+	}
 	pooled := it.Message != nil && !it.Message.Owned
 	switch {
 	case pooled && it.Durable && q.holdsWithoutBodies() && q.Items().PassOnStored(it):
@@ -105,6 +108,7 @@ func (q queueOwner) Inherited() { q.limits().setMemory(0, 0, 0) }
 func (q queueOwner) Replaced() { q.publishState() }
 
 func (q queueOwner) Dropped() {
+	q.countEnded()
 	q.Removal().Unlock()
 	q.limits().setMemory(0, 0, 0)
 	if q.timer != nil {

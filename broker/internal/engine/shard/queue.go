@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -43,6 +44,7 @@ type Queue struct {
 	discardWhenEmpty  bool          // see shardrpc.DiscardWhenEmpty
 	removalPostponed  bool          // it is unused, and its removal could not be stored: it remains until the next attempt
 	unconfigured      bool          // its settings have changed while its shard followed
+	persistsAll       bool          // see Settings
 	sealed            bool          // it is locked for a deletion that needs it empty, and refuses messages
 	inFlight          int32         // how many items are in flightSize
 	deleting          chan struct{} // the queue is locked for deletion; closed when that ends; nil otherwise
@@ -87,7 +89,7 @@ func (q *Queue) effects() afterUnlock {
 	for round, more := 1, true; more; round, more = round+1, !yields && q.Items().DeliverMore(q.host.store.Now()) {
 		gone, dead := q.Items().Effects.Take(q.deliver)
 		if q.shard != nil && len(gone) > 0 {
-			q.writeSettled(gone, q.Items().Deaths.TakeCount())
+			q.writeGone(gone, q.Items().Effects.TakeFates(), q.Items().Deaths.TakeCount())
 		}
 		if q.shard != nil {
 			q.writeReturned()
@@ -95,7 +97,7 @@ func (q *Queue) effects() afterUnlock {
 		if q.Items().HasWork() {
 			q.workEffects()
 		}
-		if len(dead) > 0 && q.DeadLetters().buries() {
+		if len(dead) > 0 {
 			dead = q.DeadLetters().buryUntaken(dead)
 		}
 		if len(dead) > 0 && q.DeadLetters().logged() {
@@ -105,6 +107,7 @@ func (q *Queue) effects() afterUnlock {
 		}
 		yields = round >= maxRounds && q.shard != nil && q.Items().Yield()
 	}
+	q.Items().Effects.TakeUnlogged(q.CountUnlogged)
 	q.Items().Effects.Release()
 	if !yields { // a drain is not over yet
 		q.Items().ReportCredit(reportCredit)
@@ -155,9 +158,6 @@ func (q *Queue) publishState() {
 	}
 	stats := q.shownStats()
 	q.host.store.bodies.Add(-q.Items().Effects.TakeFreedBytes())
-	if n := q.Items().Effects.TakeDroppedCount(); n > 0 {
-		q.host.store.Stats().Overflowed.Add(uint64(n))
-	}
 	q.host.store.Stats().Messages.Acknowledged.AddAny(uint64(q.Items().Effects.TakeAcceptedCount()))
 	if q.log.Dead.Pending() != nil {
 		q.host.store.bodies.Add(-q.log.Dead.Pending().Effects.TakeFreedBytes())
@@ -217,11 +217,11 @@ func (a afterUnlock) run(q *Queue) {
 	}
 }
 
-// forgetUnreadable settles the messages that were set aside, and returns how many there were.
+// forgetUnreadable settles the messages that cannot be read, and returns how many there were.
 func (q *Queue) forgetUnreadable() int {
 	n := len(q.log.Unreadable)
 	if n > 0 {
-		q.writeSettled(q.log.Unreadable, 0)
+		q.writeSettled(q.log.Unreadable, fate.Purged, 0)
 		q.log.Unreadable = nil
 	}
 	return n

@@ -126,6 +126,7 @@ func (q Removal) Close() {
 			*entry = record.AppendDeleteQueue(*entry, q.log.ID)
 			q.shard.removeReceipts(q.log.ID, q.log.Dead.TakeReceipts())
 		}
+		q.shard.lastLetters.keep(q.shard, q.Queue)
 		q.shard.Replica.Queues.Drop(&q.log)
 	}
 }

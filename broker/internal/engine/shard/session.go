@@ -41,27 +41,31 @@ func (q SessionQueue) RecheckAndWait() { q.send(localStep(markForRecheck), wait)
 
 func markForRecheck(q *Queue, _ int64) { q.recheckBelow.Store(max(q.log.LastID+1, q.Items().NextID())) }
 
-// ListShared returns the messages from an ID on that came by shared subscriptions and can go to another client, and the lowest ID that
-// a further message can have. A prepared transaction can add a message before some of the listed ones.
-func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint64) {
+// ListShared returns the first messages from an ID on that came by shared subscriptions and can go to another client, oldest first, and the
+// lowest ID that a further message can have. More reports whether another call may find some at once.
+func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint64, more bool) {
 	q.send(localStep(func(q *Queue, _ int64) {
-		next = q.Items().NextID()
-		q.Items().Each(func(it *queue.Item) {
-			if it.ID >= from && it.IsTransferable() {
-				left = append(left, queue.Delivery{Item: *it})
+		var items []queue.Item
+		items, next = q.Items().Transferable(from)
+		more = next < q.Items().NextID()
+		if q.shard != nil {
+			if id := q.shard.Replica.Transactions.FirstPrepared(&q.log); id != 0 && id <= next { // its transaction has no outcome yet
+				next, more = id, false
 			}
-		})
+		}
+		for _, it := range items {
+			if it.ID < next {
+				left = append(left, queue.Delivery{Item: it})
+			}
+		}
 		if q.shard == nil {
 			return
-		}
-		if id := q.shard.Replica.Transactions.FirstPrepared(&q.log); id != 0 {
-			next = min(next, id)
 		}
 		if err := q.shard.load(q, left); err != nil {
 			q.shard.damaged(err)
 		}
 	}), wait)
-	return left, max(next, 1)
+	return left, max(next, 1), more
 }
 
 // Seal makes the queue of an ending session take no more messages. It reports whether messages that it has taken are still on their way:
@@ -69,15 +73,6 @@ func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint6
 func (q SessionQueue) Seal() (arriving bool) {
 	seal := localStep(func(q *Queue, _ int64) { q.log.Ending, arriving = true, q.inFlight > 0 })
 	return q.send(seal, wait) && arriving && q.send(seal, waitInOrder) && arriving
-}
-
-// SettleForwarded settles those messages of ListShared that still wait, if this node leads the queue.
-func (q SessionQueue) SettleForwarded(listed []queue.Delivery) {
-	q.do(func(q *Queue, _ int64) {
-		for i := range listed {
-			q.Items().Discard(listed[i].ID)
-		}
-	})
 }
 
 // End makes the queue take no more messages, as the end of its session is written. It fails if the queue may have messages of shared

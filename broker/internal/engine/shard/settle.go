@@ -4,20 +4,22 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
-// writeSettled records that durable items are settled, died of them as dead letters. They are in hand until the log
+// writeSettled records that durable items have left with a fate, died of them as dead letters. They are in hand until the log
 // has that: a checkpoint before it holds them.
-func (q *Queue) writeSettled(gone []queue.Item, died int) {
+func (q *Queue) writeSettled(gone []queue.Item, f fate.Fate, died int) {
 	s, d := q.shard, q.durability
 	if s.store.Logs(false) && !slices.ContainsFunc(gone, func(it queue.Item) bool { return it.QoS > 0 }) { // transient messages in the same entry must not wait
 		d = journal.None
 	}
 	entry, _ := s.Write(s.store.Now(), d)
 	*entry = record.AppendSettle(*entry, q.log.ID, gone)
+	left := q.writeDeparture(entry, f, len(gone))
 	for i := range gone {
 		if gone[i].Message != nil {
 			s.store.bodies.Add(-int64(gone[i].Size))
@@ -25,7 +27,7 @@ func (q *Queue) writeSettled(gone []queue.Item, died int) {
 		}
 	}
 	q.log.Settling.Add(gone)
-	s.OnLazyCommit(&settleAction{queue: q, n: len(gone), died: died})
+	s.OnLazyCommit(&settleAction{queue: q, departure: left, died: died})
 }
 
 // maxReturned is how many bytes of annotations of returned items go into an entry.
@@ -49,11 +51,12 @@ func (q *Queue) writeReturned() {
 // settleAction drops items whose settlement is in the log.
 type settleAction struct {
 	queue *Queue
-	n     int
-	died  int // of them; see queue.Deaths.Finish
+	departure
+	died int // of them; see queue.Deaths.Finish
 }
 
 func (a *settleAction) Commit(s *Shard, _ int64, _ uint64) {
+	a.queue.count(a.departure)
 	if a.queue.log.Closed {
 		return
 	}
@@ -81,7 +84,7 @@ func (a *settleAction) Fail(s *Shard, err error) {
 	items := slices.Clone(a.queue.log.Settling.Items()[:a.n])
 	a.queue.log.Settling.Drop(a.n)
 	if commit.Repeats(err) {
-		a.queue.writeSettled(items, a.died)
+		a.queue.writeSettled(items, a.fate, a.died)
 		return
 	}
 	for _, it := range items {

@@ -50,25 +50,26 @@ type Shard struct {
 	nextDue   *delay.Timer
 
 	// The goroutine that recovers the store owns the rest, and then the pipeline's goroutine.
-	Replica    *state.Replica
-	elected    bool      // the group leads
-	term       uint64    // counts the changes of elected
-	catchingUp bool      // see leadership.awaitCatalogue
-	serving    bool      // see serveOp
-	early      []*taskOp // requests that came before serveOp
-	touched    []*Queue  // queues with effects to run
-	arenas     arenas
-	service    Service // nil on a standalone node, and on a follower
-	examiners  examiners
-	reported   map[uint64]shardrpc.Counts // by the leader; see counts.go
-	bodies     *body.Reader
-	duplicates duplicates
-	documents  documents
-	check      selfCheck
+	Replica     *state.Replica
+	elected     bool      // the group leads
+	term        uint64    // counts the changes of elected
+	catchingUp  bool      // see leadership.awaitCatalogue
+	serving     bool      // see serveOp
+	early       []*taskOp // requests that came before serveOp
+	touched     []*Queue  // queues with effects to run
+	arenas      arenas
+	service     Service // nil on a standalone node, and on a follower
+	examiners   examiners
+	reported    map[uint64]shardrpc.Counts // by the leader; see counts.go
+	bodies      *body.Reader
+	duplicates  duplicates
+	documents   documents
+	lastLetters lastLetters
+	check       selfCheck
 }
 
 func newShard(st *Store) *Shard {
-	s := &Shard{store: st, reported: make(map[uint64]shardrpc.Counts)}
+	s := &Shard{store: st, reported: make(map[uint64]shardrpc.Counts), lastLetters: make(lastLetters)}
 	s.documents = documents{pending: make(map[documentKey]struct{}), turns: make(map[documentKey]turn), holds: make(map[record.TransactionID]struct{})}
 	s.Replica = st.replicas.AddReplica(replicaOwner{s})
 	s.Pipeline = commit.New(s, st.Now, func() int64 { return st.Limits().ShardInboxBytes })

@@ -33,6 +33,8 @@ type Store struct {
 	sources         queue.Sources // of all queues
 	bodies          atomic.Int64  // bytes of durable messages that queues hold in memory
 
+	stopping atomic.Bool // see StoreTransient
+
 	unretained, unexamined occasion // of warnings
 
 	// Set by the goroutine that starts the store, before clients are admitted.

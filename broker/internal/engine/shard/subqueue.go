@@ -7,13 +7,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // A sub-queue has the dead letters of a durable queue that no exchange takes. It is in the same shard, so one record moves an item there,
-// with its ID, its count and its body in place. Nothing else can add to it.
+// with its ID, its count and its body in place. The broker also publishes to it the messages for that queue which have no other
+// place: they get IDs of the queue.
 
 // SubQueue returns the sub-queue of a durable queue; nil if the queue is gone. It may send a request, and wait for it.
 func (q *Queue) SubQueue() *Queue {
@@ -56,21 +58,54 @@ func (s replicaOwner) NewSubQueue(of *state.Queue, id uint64) *state.Queue {
 	return &q.log
 }
 
-// buries reports whether the queue has a sub-queue for its dead letters.
-func (q DeadLetters) buries() bool { return q.work != nil && q.work.Buries }
+// takesMessages reports whether messages can be published to the queue.
+func (q *Queue) takesMessages() bool {
+	if q.IsSubQueue() {
+		w := q.Parent().work
+		return !q.log.Closed && (w == nil || !w.AtMostOnce)
+	}
+	return q.log.TakesMessages()
+}
 
-// buryUntaken moves the dead items for which the queue has no exchange to the sub-queue, and returns the others.
+// initBuried completes the item of a message that is published to a sub-queue, and makes its ID the sub-queue's last.
+func (q *Queue) initBuried(it *queue.Item, delivery uint8) {
+	parent := q.Parent()
+	parent.log.LastID = max(parent.nextID(), q.log.LastID)
+	q.log.LastID = parent.log.LastID
+	*it = it.Buried(record.ReasonOf(delivery))
+}
+
+// exchangeTakes reports whether the queue has an exchange for the items that die for a reason.
+func (q DeadLetters) exchangeTakes(why queue.DeathReason) bool {
+	return q.exchange() != nil && q.exchange().Takes(why)
+}
+
+// buries reports whether an item that dies for a reason goes to the sub-queue at once.
+func (q DeadLetters) buries(why queue.DeathReason) bool {
+	return !q.exchangeTakes(why) && (q.work != nil && q.work.Buries || q.Items().Options().Keeps(why))
+}
+
+// buryUntaken moves the dead items for which the queue has no exchange to the sub-queue, and returns the others. A transient queue has no
+// sub-queue, and keeps them pending.
 func (q DeadLetters) buryUntaken(dead []queue.Dead) (others []queue.Dead) {
+	if !slices.ContainsFunc(dead, func(d queue.Dead) bool { return q.buries(d.Reason) }) {
+		return dead
+	}
 	var buried []queue.Dead
 	for i := range dead {
-		if q.exchange() != nil && q.exchange().Takes(dead[i].Reason) {
-			others = append(others, dead[i])
-		} else {
+		if q.buries(dead[i].Reason) {
 			q.Items().RecordAnnotations(&dead[i])
 			buried = append(buried, dead[i])
+		} else {
+			others = append(others, dead[i])
 		}
 	}
-	if len(buried) == 0 {
+	if q.shard == nil {
+		for i := range buried {
+			q.log.Dead.Restore(buried[i].Item, buried[i].Reason)
+		}
+		q.noteSetAside(buried[0].Reason, len(buried))
+		q.Items().Deaths.Finish(len(buried))
 		return others
 	}
 	if q.writeReturned(); q.Items().Effects.HasReturned() { // those records must precede the move
@@ -80,6 +115,16 @@ func (q DeadLetters) buryUntaken(dead []queue.Dead) (others []queue.Dead) {
 	}
 	q.shard.OnLazyCommit(&burialAction{q.Queue, len(buried)})
 	return others
+}
+
+// noteSetAside counts messages that are set aside, and logs a warning now and then.
+func (q DeadLetters) noteSetAside(why queue.DeathReason, n int) {
+	st := q.host.store
+	st.Stats().DeadLettered.Add(uint64(n))
+	if q.working().warned.due(st.Now()) {
+		st.Logger().Warn("messages are set aside: see them with \"turnstone queues show\", and return or discard them with \"turnstone queues return\"",
+			"vhost", q.host.Name(), "queue", q.name, "reason", why.String())
+	}
 }
 
 // keepPending makes dead items pending dead letters, which a later step buries.
@@ -105,13 +150,17 @@ func (q DeadLetters) bury(dead []queue.Dead) {
 	for i := range dead {
 		if q.log.Bury(&sub.log, &dead[i]); dead[i].Durable {
 			durable = append(durable, dead[i].Item)
+		} else {
+			q.CountUnlogged(fate.SetAside, 1)
 		}
 		if last := i+1 == len(dead) || dead[i+1].Reason != dead[i].Reason; last && len(durable) > 0 {
 			entry, _ := q.shard.Write(now, q.durability)
-			*entry, durable = record.AppendBury(*entry, q.log.ID, dead[i].Reason, durable), durable[:0]
+			*entry = record.AppendBury(*entry, q.log.ID, dead[i].Reason, durable)
+			q.writeCount(fate.SetAside, len(durable))
+			durable = durable[:0]
 		}
 	}
-	q.host.store.Stats().DeadLettered.Add(uint64(len(dead)))
+	q.noteSetAside(dead[0].Reason, len(dead))
 	sub.Resume(now)
 }
 
@@ -126,22 +175,12 @@ func (q DeadLetters) buryPending(items []queue.Item) {
 	}
 }
 
-// buryAllPending is drop for a queue with a sub-queue.
-func (q DeadLetters) buryAllPending() {
-	if !q.Items().Effects.HasReturned() {
+// burySomePending moves up to MaxPurged pending dead letters to the sub-queue, unless records about them are still to be written.
+func (q DeadLetters) burySomePending() {
+	if q.log.Dead.CanRetry() && !q.Items().Effects.HasReturned() {
 		q.shard.removeReceipts(q.log.ID, q.log.Dead.TakeReceipts())
 		q.buryPending(q.log.Dead.Pending().TakeNext(0, MaxPurged))
 	}
-	if q.log.Dead.CanRetry() {
-		q.later(func(*Queue, int64) { q.try(true) })
-	}
-}
-
-// buryForwarded moves those pending items to the sub-queue that were to be forwarded, and returns the others.
-func (q DeadLetters) buryForwarded(items []queue.Item) (others []queue.Item) {
-	isForwarded := func(it queue.Item) bool { return queue.DeathReason(it.Priority) == queue.Forwarded }
-	q.buryPending(slices.DeleteFunc(slices.Clone(items), func(it queue.Item) bool { return !isForwarded(it) }))
-	return slices.DeleteFunc(items, isForwarded)
 }
 
 // buryRefused moves the letters of an attempt to the sub-queue that no queue has taken, or will. They are pending.

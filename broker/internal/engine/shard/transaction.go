@@ -21,6 +21,7 @@ type Settlement struct {
 	Outcome  queue.Outcome
 	Ranges   []queue.Range
 	Locks    []queue.Token
+	Ready    []uint64 // IDs of items that no consumer has; the transaction fails if one is gone
 
 	withdrawn []queue.Item
 }
@@ -33,6 +34,9 @@ func (s *Settlement) withdraw(now int64) []queue.Item {
 	}
 	for _, t := range s.Locks {
 		items = append(items, s.Queue.Items().WithdrawLocked(now, t)...)
+	}
+	for _, id := range s.Ready {
+		items = append(items, s.Queue.Items().WithdrawReady(id)...)
 	}
 	return items
 }
@@ -47,7 +51,7 @@ type Part struct {
 	Items  []Enqueue
 	Delays []Enqueue    // messages that wait in the shard for their time; it takes over their count, whatever the outcome
 	Due    []DueMessage // delayed messages of the shard that are due
-	// IsMove: the part moves delayed messages. Messages that a full queue refuses are left out, and the rest continues.
+	// IsMove: the part moves delayed messages. A message that a full queue refuses goes to its sub-queue, and the rest continues.
 	IsMove bool
 	// IgnoreLimits: queues accept the messages however full they are.
 	IgnoreLimits bool
@@ -154,6 +158,8 @@ func (o *PartOp) checkLeader(s *Shard) error {
 			err = ErrRevoked
 		case !settlement.Queue.log.Closed && slices.ContainsFunc(settlement.Locks, isLost):
 			err = shardrpc.ErrLockLost
+		case slices.ContainsFunc(settlement.Ready, func(id uint64) bool { return !settlement.Queue.Items().IsReady(id) }):
+			err = ErrNotMoving
 		}
 	}
 	return err
@@ -177,7 +183,7 @@ func (o *PartOp) Admit(s *Shard) error {
 		return nil
 	}
 	if o.Part.IsMove {
-		return o.admitMove()
+		return o.admitMove(s)
 	}
 	room := 0 // how many items fit
 	for ; room < len(o.Part.Items); room++ {
@@ -197,22 +203,26 @@ func (o *PartOp) Admit(s *Shard) error {
 	return nil
 }
 
-// admitMove leaves out messages that full queues refuse.
-func (o *PartOp) admitMove() error {
+// admitMove sets aside or leaves out the messages that full queues refuse.
+func (o *PartOp) admitMove(s *Shard) error {
 	for _, it := range o.Part.Items {
 		if it.Queue.sealed { // the move is tried again when the outcome is known
 			return errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", it.Queue.name)
 		}
 	}
-	o.Part.Items = slices.DeleteFunc(o.Part.Items, func(it Enqueue) bool {
-		q := it.Queue
-		if accepts(it) && q.limits().full(it.Message) {
+	admitted := o.Part.Items[:0]
+	for _, it := range o.Part.Items {
+		if q := it.Queue; accepts(it) && q.limits().full(it.Message) {
 			q.limits().refuse(it.Message, it.QoS) //nolint:errcheck // no publisher waits
-			return true
+			if q.limits().deadLettersRefused() || !s.countsFates() {
+				continue
+			}
+			it.Queue, it.QoS = q.subQueueNow(), record.Burial(it.QoS, queue.MaxLen)
 		}
 		it.addInFlight()
-		return false
-	})
+		admitted = append(admitted, it)
+	}
+	o.Part.Items = admitted
 	for _, it := range o.Part.Items {
 		it.removeInFlight()
 	}
@@ -232,7 +242,7 @@ func (o *PartOp) settle(s *Shard, p *state.Part) {
 				s.store.bodies.Add(-int64(it.Size))
 				it.Message = nil
 			}
-			p.Settled = append(p.Settled, state.SettledItem{Queue: &q.log, Item: it, Rejected: settlement.Outcome == queue.Reject})
+			p.Settled = append(p.Settled, state.SettledItem{Queue: &q.log, Item: it, Rejected: settlement.Outcome == queue.Reject, Fate: settlement.Outcome.Fate()})
 		}
 		q.Touch()
 	}
@@ -240,13 +250,31 @@ func (o *PartOp) settle(s *Shard, p *state.Part) {
 		return cmp.Or(cmp.Compare(a.Queue.ID, b.Queue.ID), cmp.Compare(a.Item.ID, b.Item.ID))
 	})
 	p.EachSettlement(func(q *state.Queue, items []queue.Item, _ bool) { q.Settling.Add(items) })
+	if s.countsFates() {
+		p.Counts = countsOf(p.Settled)
+	}
+}
+
+// countsOf returns the records that count the durable items which a part settles for good.
+func countsOf(settled []state.SettledItem) (counts []record.Count) {
+	for i := range settled {
+		it := &settled[i]
+		if it.Rejected || !it.Item.Durable {
+			continue
+		}
+		if n := len(counts); n == 0 || counts[n-1].Queue != it.Queue.ID || counts[n-1].Fate != it.Fate {
+			counts = append(counts, record.Count{Queue: it.Queue.ID, Fate: it.Fate})
+		}
+		counts[len(counts)-1].Messages++
+	}
+	return counts
 }
 
 // countRecords returns how many records the part has.
 func (o *PartOp) countRecords(s *Shard, p *state.Part) (n int) {
 	p.EachSettlement(func(*state.Queue, []queue.Item, bool) { n++ })
 	o.eachMessage(s, func([]Enqueue) { n++ })
-	n += len(o.Part.Delays)
+	n += len(o.Part.Delays) + len(p.Counts)
 	if len(p.Due) > 0 {
 		n++
 	}
@@ -262,6 +290,10 @@ func (o *PartOp) writeSettled(s *Shard, now int64, p *state.Part) {
 			*entry = record.AppendSettle(*entry, q.ID, items)
 		}
 	})
+	for _, c := range p.Counts {
+		entry, _ := s.Write(now, journal.Always)
+		*entry = record.AppendCount(*entry, c)
+	}
 	if len(p.Due) > 0 {
 		entry, _ := s.Write(now, journal.Always)
 		*entry = record.BeginDue(*entry, p.Due[0].Value.Host.Name(), len(p.Due))
@@ -274,14 +306,14 @@ func (o *PartOp) writeSettled(s *Shard, now int64, p *state.Part) {
 // eachMessage calls fn for each message that is logged, with the queues that take it.
 func (o *PartOp) eachMessage(s *Shard, fn func([]Enqueue)) {
 	for items := range byMessage(o.Part.Items) {
-		if s.store.Logs(items[0].Message.Durable) && slices.ContainsFunc(items, accepts) {
+		if s.logs(items) && slices.ContainsFunc(items, accepts) {
 			fn(items)
 		}
 	}
 }
 
 // accepts reports whether the queue takes messages; a deleted queue counts as one that never existed.
-func accepts(it Enqueue) bool { return it.Queue != nil && it.Queue.log.TakesMessages() }
+func accepts(it Enqueue) bool { return it.Queue != nil && it.Queue.takesMessages() }
 
 // needsMember reports whether a message comes by a shared subscription with QoS 1 or 2, so that it must not end with its session.
 func needsMember(it Enqueue) bool {
@@ -292,9 +324,14 @@ func needsMember(it Enqueue) bool {
 func memberHasLeft(it Enqueue) bool { return needsMember(it) && !accepts(it) }
 
 func (o *PartOp) writeEnqueues(s *Shard, now int64, p *state.Part) {
-	for _, it := range o.Part.Items {
-		if !s.store.Logs(it.Message.Durable) && accepts(it) {
-			p.Enqueues = beginEnqueue(p.Enqueues, now, &it)
+	for items := range byMessage(o.Part.Items) {
+		if s.logs(items) {
+			continue
+		}
+		for _, it := range items {
+			if accepts(it) {
+				p.Enqueues = beginEnqueue(p.Enqueues, now, &it)
+			}
 		}
 	}
 	o.eachMessage(s, func(items []Enqueue) {

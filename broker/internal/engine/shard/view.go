@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -79,12 +80,17 @@ func (q *view) Stats() tally.QueueStats { return q.live.Stats() }
 func (q *view) Metrics() tally.QueueMetrics {
 	m := q.live.Metrics()
 	w := q.workView()
-	m.AsideCounts, m.StateBytes = w.aside, w.states
+	m.AsideCounts, m.StateBytes, m.Fates = w.aside, w.states, q.log.Fates.Load()
 	return m
 }
 
 // SetMetrics gives a proxy the counts of its home.
-func (q *view) SetMetrics(m tally.QueueMetrics) { q.live.Set(m) }
+func (q *view) SetMetrics(m tally.QueueMetrics) {
+	q.live.Set(m)
+	if m.Fates != (fate.Counts{}) {
+		q.log.Fates.SetUnlogged(m.Fates)
+	}
+}
 
 // Origin returns the connection that the queue's subscription belongs to; zero for none.
 func (q *view) Origin() uint64 { return q.origin.Load() }

@@ -21,7 +21,9 @@ import (
 type WorkSettings struct {
 	Schedules       bool  // messages wait in the queue for the time that they name
 	DuplicateWindow int64 // milliseconds; zero detects no duplicates
-	Buries          bool  // dead letters that no exchange takes go to the sub-queue
+	Buries          bool  // all dead letters that no exchange takes go to the sub-queue
+	AtMostOnce      bool  // the user wants messages deleted that would be published to the sub-queue
+	CountsPending   bool  // pending dead letters count against the queue's limits
 }
 
 // work has the settings and the leader's state that most queues lack. Every idle MQTT connection has a queue.
@@ -31,6 +33,7 @@ type work struct {
 	keys     arguments.KeySource
 
 	acceptors  []acceptor // oldest first
+	warned     occasion   // of messages that are set aside
 	activating bool       // due messages are on their way to the log, or wait for another attempt
 	forgetting bool       // a record.ForgetSeen is on its way to the log
 }

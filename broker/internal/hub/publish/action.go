@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -14,6 +15,7 @@ import (
 
 // Each matching binding with an action gives its destination a changed copy. A copy for an exchange is routed from there, by its
 // changed properties. All copies are made before the first one enters the batch, so a message that exceeds a bound has no effect.
+// If a filter or an action fails, the unchanged message is set aside at the durable queues behind its binding.
 
 // Bounds on the copies of one message.
 const (
@@ -34,6 +36,7 @@ type copier struct {
 	publisher   *Publisher
 	route       *Route
 	copies      []*changedCopy
+	failed      map[*client.Queue]bool // the queues at which the message is set aside
 	made, bytes int
 	cost        int // see router.MaxCost
 }
@@ -44,9 +47,42 @@ func (p *Publisher) makeCopies(r *Route, m *message.Message, e router.Effects[*c
 	if !m.Owned { // the copies share one payload in memory
 		original.message.Payload, original.message.Owned = bytes.Clone(m.Payload), true
 	}
-	c := copier{publisher: p, route: r, cost: e.Cost}
-	err := c.copy(&original, e.Copies, nil)
+	c := copier{publisher: p, route: r, cost: e.Cost, failed: make(map[*client.Queue]bool)}
+	err := c.follow(&original, e, nil)
 	return c.copies, err
+}
+
+// follow handles the effects of a message that has come by the bindings in path.
+func (c *copier) follow(from *changedCopy, e router.Effects[*client.Queue], path []uint64) error {
+	for _, b := range e.Failed {
+		if err := c.setAside(from, b, path); err != nil {
+			return err
+		}
+	}
+	if len(e.Copies) == 0 {
+		return nil
+	}
+	return c.copy(from, e.Copies, path)
+}
+
+// setAside makes the copy for a binding whose filter or action has failed. A queue that gets the message in another way needs none.
+func (c *copier) setAside(from *changedCopy, by router.Copy[*client.Queue], path []uint64) error {
+	made := &changedCopy{message: from.message, id: bits.RotateLeft64(from.id, 1) ^ by.ID}
+	if err := c.count(&made.message, len(path)); err != nil {
+		return err
+	}
+	matches, _, err := c.match(made, by)
+	for _, m := range matches {
+		has := func(d destination) bool { return d.Queue == m.Target }
+		if c.failed[m.Target] || slices.ContainsFunc(c.route.to, has) {
+			continue
+		}
+		if d, ok := c.publisher.asideFor(m.Target, queue.FilterFailed); ok {
+			made.to, c.failed[m.Target] = append(made.to, d), true
+		}
+	}
+	c.keep(made)
+	return err
 }
 
 // copy makes the copies of a message that has come by the bindings in path. It passes no binding twice.
@@ -63,12 +99,14 @@ func (c *copier) copy(from *changedCopy, bindings []router.Copy[*client.Queue], 
 		changes, ok := b.Rule.Run(&fields)
 		c.cost += fields.Cost() - before
 		ok = ok && host.Change(&next.message, changes)
-		if err := c.count(&next.message, len(path)); err != nil {
-			return err
-		}
-		if !ok {
+		var err error
+		if ok {
+			err = c.place(next, b, path)
+		} else {
 			host.Node.Stats().RulesFailed.Add(1)
-		} else if err := c.place(next, b, path); err != nil {
+			err = c.setAside(from, b, path)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -92,27 +130,41 @@ func (c *copier) count(m *message.Message, ancestors int) error {
 
 // place finds the destinations of a copy that a binding has made.
 func (c *copier) place(made *changedCopy, by router.Copy[*client.Queue], path []uint64) error {
-	p := c.publisher
-	matches := []router.Match[*client.Queue]{{Target: by.Target, Options: router.Options{QoS: router.MaxQoS}}}
-	var effects router.Effects[*client.Queue]
-	if by.Exchange != "" {
-		var err error
-		effects, err = p.ask(by.Exchange, c.route, &made.message, p.host.Attributes(&made.message))
-		if c.cost += effects.Cost; c.cost > router.MaxCost {
-			return c.route.refuse(router.ErrTooCostly)
-		} else if err != nil {
-			return nil //nolint:nilerr // the exchange has just been deleted
-		}
-		matches = p.match
+	if err := c.count(&made.message, len(path)); err != nil {
+		return err
 	}
-	if made.to = p.appendDestinations(nil, c.route, matches); len(made.to) > 0 {
+	matches, effects, err := c.match(made, by)
+	if err != nil {
+		return err
+	}
+	made.to = c.publisher.appendDestinations(nil, c.route, matches)
+	c.keep(made)
+	return c.follow(made, effects, append(slices.Clip(path), by.ID))
+}
+
+// match returns the queues behind a binding for a copy. They are valid until the next call.
+func (c *copier) match(made *changedCopy, by router.Copy[*client.Queue]) (_ []router.Match[*client.Queue], e router.Effects[*client.Queue], err error) {
+	if by.Exchange == "" {
+		return []router.Match[*client.Queue]{{Target: by.Target, Options: router.Options{QoS: router.MaxQoS}}}, e, nil
+	}
+	p := c.publisher
+	found, err := p.ask(by.Exchange, c.route, &made.message, p.host.Attributes(&made.message))
+	c.cost += found.Cost
+	switch {
+	case c.cost > router.MaxCost:
+		return nil, e, c.route.refuse(router.ErrTooCostly)
+	case err != nil:
+		return nil, e, nil //nolint:nilerr // the exchange has just been deleted
+	}
+	return p.match, found, nil
+}
+
+// keep adds a copy to the result if it has destinations.
+func (c *copier) keep(made *changedCopy) {
+	if len(made.to) > 0 {
 		c.copies = append(c.copies, made)
 		c.bytes += len(made.to) * destinationBytes
 	}
-	if len(effects.Copies) == 0 {
-		return nil
-	}
-	return c.copy(made, effects.Copies, append(slices.Clip(path), by.ID))
 }
 
 // refuse returns the error for a message that cannot be routed.

@@ -23,9 +23,10 @@ var defaultTarget = &target{key: DeadLetterQueue, hasKey: true}
 // takesByDefault reports whether DeadLetterQueue takes messages that have died for a reason. It would defeat a limit of the length.
 func takesByDefault(why queue.DeathReason) bool { return why != queue.MaxLen }
 
-// dropsByDefault reports whether a dead letter is dropped because it is transient, and only DeadLetterQueue would get it.
+// dropsByDefault reports whether a dead letter is dropped because it is transient and has expired or was rejected, and only
+// DeadLetterQueue would get it.
 func (d *deadLetter) dropsByDefault(l *deadletter.Letter, m *message.Message) bool {
-	return !m.Durable && d.targetFor(l.Reason) == defaultTarget
+	return !m.Durable && (l.Reason == queue.Expired || l.Reason == queue.Rejected) && d.targetFor(l.Reason) == defaultTarget
 }
 
 // MaySendTo returns why a client may not send to a queue through the default exchange. ActiveMQ grants that for each queue, so there

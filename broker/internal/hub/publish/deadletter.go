@@ -46,8 +46,8 @@ type deadLetter struct {
 	host          *Host
 	queue         *client.Queue
 	dead, forward *target // each may be nil
-	atLeastOnce   bool
-	buries        bool // the queue has a sub-queue
+	atMostOnce    bool    // the user wants dead letters dropped that no queue takes
+	buries        bool    // the user wants those in the sub-queue
 
 	mu      sync.Mutex
 	letters []deadletter.Letter // guarded by mu
@@ -72,7 +72,7 @@ func targetOf(a object.Arguments, exchange, key string) *target {
 	return &t
 }
 
-// DeadLetterExchange returns the exchanges of a queue from its arguments and its other settings; nil when it has none.
+// DeadLetterExchange returns the exchanges of a queue from its arguments and its other settings, which it completes; nil when it has none.
 func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.Settings) shard.DeadLetterExchange {
 	dead, forward := targetOf(a, "x-dead-letter-exchange", "x-dead-letter-routing-key"), (*target)(nil)
 	if s.Work != nil && s.Work.Forwards {
@@ -84,10 +84,9 @@ func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.
 	if dead == nil && forward == nil {
 		return nil
 	}
-	d := &deadLetter{host: h, queue: q, dead: dead, forward: forward, buries: s.Buries}
-	strategy, _, _ := a.Text("x-dead-letter-strategy")
-	overflow, _, _ := a.Text("x-overflow")
-	d.atLeastOnce = strategy == "at-least-once" && overflow == "reject-publish" // otherwise dead letters would be dropped for lack of room
+	d := &deadLetter{host: h, queue: q, dead: dead, forward: forward, buries: s.Buries, atMostOnce: s.AtMostOnce}
+	strategy, _, _ := a.Text(object.DeadLetterStrategy)
+	s.CountsPending = strategy == object.AtLeastOnce || s.Buries || forward != nil
 	return d
 }
 
@@ -105,11 +104,13 @@ func (d *deadLetter) Takes(why queue.DeathReason) bool { return d.targetFor(why)
 
 // fallsBack reports whether a letter that no queue takes goes to the sub-queue.
 func (d *deadLetter) fallsBack(l *deadletter.Letter) bool {
-	return d.buries || l.Reason == queue.Forwarded
+	return d.buries || d.queue.Durable() && (l.Reason == queue.Forwarded || l.Reason == queue.Failed)
 }
 
 // keeps reports whether a letter must not be dropped when no queue takes it.
-func (d *deadLetter) keeps(l *deadletter.Letter) bool { return d.atLeastOnce || d.fallsBack(l) }
+func (d *deadLetter) keeps(l *deadletter.Letter) bool {
+	return !d.atMostOnce || l.Reason == queue.Failed || d.fallsBack(l)
+}
 
 func (d *deadLetter) Waiting() int {
 	d.mu.Lock()
@@ -196,7 +197,7 @@ func (h *Host) awaitTurn(bytes int64) (done func()) {
 func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) {
 	err := d.host.AwaitLease(nil)
 	if err == nil && d.dead == defaultTarget && slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return l.Durable }) {
-		err = d.host.CreateDeadLetterQueue()
+		_, err = d.host.DeclareQueue(DeadLetterQueue)
 	}
 	if err != nil {
 		postpone(letters, err)
@@ -208,9 +209,9 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	for i, m := range d.queue.Unwrap().DeadLetters().Load(letters) {
 		switch {
 		case m == nil, d.dropsByDefault(&letters[i], m):
-		case !d.Takes(letters[i].Reason): // it was pending when the settings changed
-			if d.fallsBack(&letters[i]) {
-				letters[i].Err, letters[i].Final = errNoQueue, true
+		case !d.Takes(letters[i].Reason): // it was pending when the settings changed, or only DeadLetterQueue could take it
+			if d.fallsBack(&letters[i]) || letters[i].WasPending() {
+				letters[i].Err, letters[i].Final = errNoQueue, d.queue.Durable()
 			}
 		case memoryFull && letters[i].Durable: // transient ones already count in memory
 			letters[i].Err = errMemoryFull
@@ -309,8 +310,7 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 // queue: only submit can tell which queues take which letters then.
 func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
 	p, taken := d.routeAll(letters, dead, e, nil), false
-	lossy := !slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return d.keeps(&l) })
-	err := p.batch.MoveDead(d.queue.Shard(), lossy, func(id record.TransactionID, deadline time.Time) (err error) {
+	err := p.batch.MoveDead(d.queue.Shard(), func(id record.TransactionID, deadline time.Time) (err error) {
 		taken, err = d.queue.DecideMove(id, deadline, letters)
 		return err
 	})
@@ -375,7 +375,8 @@ func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token 
 	case a.Reason == queue.Forwarded && dead.Message.Exchange != "" && why == errNoQueue: // as for any publisher, no binding wants it
 		return nil
 	}
-	a.Final, a.Loops = d.fallsBack(a), why == errCycle
+	a.Loops = why == errCycle
+	a.Final = d.fallsBack(a) || a.Loops && d.queue.Durable()
 	return why
 }
 

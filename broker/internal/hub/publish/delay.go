@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -123,47 +124,76 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
 	}
 	p := h.NewPublisher(Options{Access: internal, Encoding: encoding})
 	p.byClient = true
+	var unrouted []*shard.DueMessage
 	for i := range run {
 		if from != nil {
 			p.batch.BeginMove(run[i].Key(from.Number()))
 		}
-		p.publishDue(&run[i])
+		if !p.publishDue(&run[i]) {
+			unrouted = append(unrouted, &run[i])
+		}
 	}
-	return p.commitDue(from, run)
+	if err := p.keepUnrouted(unrouted); err != nil {
+		return err
+	}
+	if err := p.batch.Move(from, run); err != nil {
+		return err
+	}
+	p.Submit()
+	return nil
 }
 
-// publishDue adds a due message to the batch. It is dropped when its user may not publish it, when it expired, or
-// when its exchange is gone.
-func (p *Publisher) publishDue(d *shard.DueMessage) {
+// rerouteInterval is the time for which a message without a queue is delayed again if it cannot be set aside.
+const rerouteInterval = time.Minute
+
+// keepUnrouted adds due messages that no queue takes to the batch, to be set aside.
+func (p *Publisher) keepUnrouted(unrouted []*shard.DueMessage) error {
+	if len(unrouted) == 0 {
+		return nil
+	}
+	if err := p.Retain(); err != nil { // new subscribers wait for staged messages, and the declaration may wait for them
+		return err
+	}
+	h := p.host
+	q, err := h.DeclareQueue(object.UnroutedQueue)
+	if to, ok := p.asideFor(q, queue.Unroutable); ok {
+		for _, d := range unrouted {
+			p.add(p.batch.Add(d.Message), &to, 0)
+		}
+		return nil
+	}
+	h.Node.Logger().Warn("due messages have no queue and cannot be set aside: they are delayed again", "vhost", h.Name(), "count", len(unrouted),
+		"queue", object.UnroutedQueue, "error", err)
+	for _, d := range unrouted {
+		p.batch.DelayAgain(d.Message, h.Node.Now()+rerouteInterval.Milliseconds(), d.ExtraKeys)
+	}
+	return nil
+}
+
+// publishDue adds a due message to the batch. It drops one that has expired, a will that its user may not publish any more, and a message
+// for a topic of MQTT without subscribers. It returns false for any other message that goes to no queue.
+func (p *Publisher) publishDue(d *shard.DueMessage) (done bool) {
 	h, m := p.host, d.Message
 	if m == nil || m.Expiry != 0 && m.Expiry <= h.Node.Now() {
-		return
+		return true
 	}
 	if d.Lifetime > 0 {
 		c := *m
 		c.Expiry = h.Node.Now() + d.Lifetime
 		m = &c
 	}
+	routed := 0
 	r, err := p.RouteKeys([]byte(m.Exchange), []byte(m.Key), d.ExtraKeys)
 	if err == nil {
 		var a router.Attributes
 		if h.Attributes != nil {
 			a = h.Attributes(m)
 		}
-		_, err = p.Publish(r, m, a, 0)
+		routed, err = p.Publish(r, m, a, 0)
 	}
 	if err != nil {
 		h.Node.Logger().Warn("cannot publish delayed message", "vhost", p.host.Name(), "exchange", m.Exchange, "key", m.Key, "error", err)
+		return false
 	}
-}
-
-// commitDue commits a batch of due messages.
-func (p *Publisher) commitDue(from *client.Shard, run []shard.DueMessage) error {
-	if from != nil {
-		if err := p.batch.Move(from, run); err != nil {
-			return err
-		}
-	}
-	p.Submit()
-	return nil
+	return routed > 0 || m.Encoding == message.MQTT || m.Exchange == h.Node.Configuration().MQTT.Exchange
 }

@@ -36,9 +36,10 @@ type Host struct {
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
 	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable.
 	AwaitLease func(ended <-chan struct{}) error
-	// ActiveMQ turns on the defaults in activemq.go, which need CreateDeadLetterQueue.
-	ActiveMQ              bool
-	CreateDeadLetterQueue func() error
+	// ActiveMQ turns on the defaults in activemq.go.
+	ActiveMQ bool
+	// DeclareQueue returns the queue with a name, which it makes as a durable one if there is none.
+	DeclareQueue func(name string) (*client.Queue, error)
 
 	keepsDots atomic.Bool
 

@@ -237,7 +237,7 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 	if p.skip != nil && p.skip(d.Queue.Name()) {
 		return 0
 	}
-	qos := min(published.QoS, d.options.QoS) // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
+	qos := min(published.QoS, d.options.QoS) | d.burial // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
 	if p.copies != nil {
 		p.copies.Enqueue(i, d.Target, share, qos, token)
 	} else {

@@ -78,6 +78,7 @@ func (r *Route) invalidate() { r.version = version{} }
 type destination struct {
 	batch.Target
 	options router.Options
+	burial  uint8 // the flags of deliveries to a sub-queue; see record.Burial
 }
 
 // Route returns the route of messages to an exchange with a key. It fails if the exchange does not exist, or the
@@ -291,7 +292,7 @@ func (p *Publisher) find(r *Route, m *message.Message, a router.Attributes) ([]*
 		p.routes.bytes += (cap(r.to) - before) * destinationBytes
 	}
 	r.stamps, r.withholds = slices.ContainsFunc(r.to, goesToRule), len(r.to) < len(p.match)
-	if len(effects.Copies) == 0 || m == nil {
+	if len(effects.Copies)+len(effects.Failed) == 0 || m == nil {
 		return nil, nil
 	}
 	return p.makeCopies(r, m, effects)
@@ -306,8 +307,8 @@ func (p *Publisher) ask(exchange string, r *Route, m *message.Message, a router.
 		p.asked.Random = rand.Uint64()
 	}
 	p.match, effects, err = p.host.Router.RouteWithEffects(exchange, &p.asked, p.match[:0])
-	if p.asked.Attributes, p.asked.Content = nil, nil; effects.Failed > 0 {
-		p.host.Node.Stats().RulesFailed.Add(uint64(effects.Failed))
+	if p.asked.Attributes, p.asked.Content = nil, nil; len(effects.Failed) > 0 {
+		p.host.Node.Stats().RulesFailed.Add(uint64(len(effects.Failed)))
 	}
 	return effects, err
 }

@@ -14,16 +14,16 @@ import (
 )
 
 // Forward publishes messages to members of shared subscriptions, each to a member of the group that group returns,
-// and returns those that a member has refused, and those for which there was no member.
-func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused, unplaced []queue.Delivery) {
+// and returns those that a member has refused.
+func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused []queue.Delivery) {
 	for _, e := range message.Encodings {
 		p, done := h.newForwarder(e)
 		for i, d := range left {
 			if d.Message == nil || d.Message.Encoding != e {
 				continue
 			}
-			if g := group(d.Message); g == nil || !p.forward(d.Message, g, uint64(i+1)) {
-				unplaced = append(unplaced, d)
+			if g := group(d.Message); g != nil {
+				p.forward(d.Message, g, uint64(i+1))
 			}
 		}
 		if p.batch.HasToken() {
@@ -33,7 +33,33 @@ func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *clie
 			}
 		}
 	}
-	return refused, unplaced
+	return refused
+}
+
+// HandOver is Forward for messages that wait in a queue which this node leads. Each leaves that queue in the transaction that gives it to its
+// new member, and stays if there is none. HandOver returns how many have left.
+func (h *Host) HandOver(from *client.Queue, left []queue.Delivery, group func(*message.Message) *client.Queue) (n int, err error) {
+	for _, e := range message.Encodings {
+		p := h.NewPublisher(Options{Access: internal, Encoding: e})
+		var ids []uint64
+		for _, d := range left {
+			if d.Message.Encoding != e {
+				continue
+			}
+			if g := group(d.Message); g != nil && p.forward(d.Message, g, 0) {
+				ids = append(ids, d.ID)
+			}
+		}
+		if len(ids) == 0 {
+			continue
+		}
+		if err := p.batch.HandOver(from, ids); err != nil {
+			return n, err
+		}
+		p.Submit()
+		n += len(ids)
+	}
+	return n, nil
 }
 
 // maxReroutes is how many other members a stray may try before it is refused.

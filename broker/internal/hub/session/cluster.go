@@ -3,11 +3,9 @@ package session
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -103,10 +101,13 @@ func (c *Client) endReplicated(ctx context.Context) error {
 		return err
 	}
 	for from := uint64(0); ; {
-		left, next := c.listShared(from)
-		left = slices.DeleteFunc(left, func(d queue.Delivery) bool { return d.ID >= next }) // the next round lists them again
+		left, next, more := c.ListShared(from)
 		if err := c.forward(shares, left); err != nil {
 			return err
+		}
+		if more {
+			from = next
+			continue
 		}
 		if err := c.WriteEndAfter(ctx, next); !errors.Is(err, client.ErrUnforwarded) {
 			return err

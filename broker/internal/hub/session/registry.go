@@ -71,8 +71,10 @@ type Options struct {
 	OnLost      func(clientID, user string)
 	ReportsLost func() bool
 	// Forward publishes deliveries to members of the shared subscriptions that group returns, nil for none, and
-	// returns those that a member has refused, and those for which there was no member.
-	Forward func(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused, unplaced []queue.Delivery)
+	// returns those that a member has refused.
+	Forward func(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused []queue.Delivery)
+	// HandOver is Forward that also removes the messages from their queue, in one transaction. It returns how many have found a member.
+	HandOver func(from *client.Queue, left []queue.Delivery, group func(*message.Message) *client.Queue) (int, error)
 }
 
 // New returns an empty registry for a virtual host.

@@ -86,37 +86,6 @@ func (r *Registry) mayWithhold(access *auth.Access) bool {
 	return access == nil || !access.SubscribesFreely() || access.Read(auth.OnExchange, r.o.Config().MQTT.Exchange) != nil
 }
 
-// forwardStranded gives other members the waiting messages of shared subscriptions that the user of a session without a connection may
-// no longer have. Those that no member can take stay: the permission may return. The caller has locked the client id.
-func (c *Client) forwardStranded() error {
-	access, shares := c.ownerAccess(), c.shares()
-	if !c.strands.Swap(false) || access == nil {
-		return nil
-	}
-	reads := access.Read(auth.OnExchange, c.host.o.Config().MQTT.Exchange) == nil
-	left, _ := c.listShared(0)
-	left = slices.DeleteFunc(left, func(d queue.Delivery) bool {
-		if d.Message == nil || reads && c.mayHave(access, d.Message.Topic()) {
-			return true
-		}
-		g := c.host.groupFor(shares, d.Message)
-		if g == nil {
-			return true
-		}
-		to := new(Picker).pickMember(g.Shared().(*Group), d.Message)
-		return to == nil || to.session == c
-	})
-	unplaced, err := c.tryForward(shares, left)
-	if err != nil {
-		c.strands.Store(true)
-		return err
-	}
-	left = slices.DeleteFunc(left, func(d queue.Delivery) bool { return unplaced[d.ID] }) // their member has left meanwhile
-	c.host.o.Stats.Withheld.Add(uint64(len(left)))
-	c.SettleForwarded(left)
-	return nil
-}
-
 // Withhold returns the deliveries that the user of a session may have. The others are settled, and those of shared
 // subscriptions go to other members. For a message of QoS 2 that the client may have seen, the exchange is completed
 // without the message. A user who may not even connect gets nothing, and its session keeps all messages.
@@ -148,7 +117,7 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 	if len(tags) > 0 && !r.o.Host.Store().Stopping() {
 		r.o.Stats.Withheld.Add(uint64(len(tags)))
 		if len(shared) == 0 && c.InShard() { // before the connection can end and return them
-			c.Settle(queue.Accept, tags...)
+			c.Settle(queue.AcceptFiltered, tags...)
 			r.o.Running.Go(func() { held.sink.Withheld(len(tags)) }) // ends when the consumers are resumed
 			return allowed
 		}
@@ -156,7 +125,7 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 			if held.state.forward(held.state.shares(), shared) != nil || r.o.Host.Store().Stopping() {
 				return // some may not have been forwarded
 			}
-			c.Settle(queue.Accept, tags...)
+			c.Settle(queue.AcceptFiltered, tags...)
 			held.sink.Withheld(len(tags))
 		})
 	}

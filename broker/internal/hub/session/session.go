@@ -33,7 +33,9 @@ type Client struct {
 	full     atomic.Bool // the connection's outbox is full, as far as is known
 	filtered atomic.Bool // see filter.go
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
-	strands  atomic.Bool // a shared subscription was suspended; see forwardStranded
+	strands  atomic.Bool // other members may have to take its messages; see absent.go
+
+	handedOver atomic.Uint64 // the ID below which no message waits for another member; see absent.go
 
 	exchangeSteps atomic.Int32                // see memory.go
 	absent        atomic.Pointer[absentOwner] // see absentAccess
@@ -183,6 +185,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 	if err != nil {
 		return nil, false, errors.Join(err, s.closeLocked(ctx))
 	}
+	st.watchGroups()
 	return s, old != nil, nil
 }
 
@@ -331,6 +334,7 @@ func (s *Session) closeLocked(ctx context.Context) error {
 	if st.IsPersistent() {
 		st.awaitEnd()
 		st.sweepSoon()
+		st.watchGroups()
 		return nil
 	}
 	err := st.end(ctx)
@@ -400,11 +404,19 @@ func (c *Client) handOver() error {
 			return errcode.ErrClosed
 		}
 	}
-	left, _ := c.listShared(0)
-	if err := c.forward(shares, left); err != nil || !forgets {
-		return err
+	for from, more := uint64(0), true; more; {
+		var left []queue.Delivery
+		left, from, more = c.ListShared(from)
+		if err := c.forward(shares, left); err != nil {
+			return err
+		}
+		if forgets {
+			if err := c.forwardForgotten(shares, left); err != nil {
+				return err
+			}
+		}
 	}
-	return c.forwardForgotten(shares, left)
+	return nil
 }
 
 // noteSessionLocked counts a client id that gains or loses its session, unless an ephemeral one counts for it.

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -17,9 +16,9 @@ import (
 )
 
 // A Group is a shared subscription: each message goes to one of its members. The router knows it by a queue that
-// holds nothing; a publisher asks the group for a member and puts the message into that member's own queue, where it
-// stays while the member is disconnected, as MQTT requires for exchanges of QoS 2. [MQTT5-4.8.2-4] Messages left in
-// a member's queue when its session ends go to other members.
+// holds nothing; a publisher asks the group for a member and puts the message into that member's own queue. An exchange of
+// QoS 2 that has begun stays there while the member is disconnected. [MQTT5-4.8.2-4] Other messages go to other members when the
+// session ends, or as absent.go describes.
 type Group struct {
 	host  *Registry
 	queue *client.Queue
@@ -28,6 +27,7 @@ type Group struct {
 	members members
 	turn    atomic.Uint32 // next member for round-robin; see Picker
 	sticky  atomic.Pointer[Client]
+	absence absenceWatch
 }
 
 // Current returns the queue of the group that has g's name now, which is another if g has ended; nil if there is none.
@@ -55,6 +55,7 @@ func (r *Registry) share(exchange, share string, s *Client, o router.Options) er
 		r.groups[share] = g
 	}
 	g.members.put(member{s, o})
+	g.examineAfter(absenceGrace)
 	return nil
 }
 
@@ -73,14 +74,6 @@ func (r *Registry) unshare(share string, s *Client) {
 		r.unrouteAll(g.queue)
 		r.o.Unbound()
 	}
-}
-
-// listShared is ListShared with the oldest message first. A message of QoS 2 that was delivered, or may have been, is left out: it is not
-// given to another client. [MQTT5-4.8.2-5]
-func (c *Client) listShared(from uint64) (left []queue.Delivery, next uint64) {
-	left, next = c.ListShared(from)
-	slices.SortFunc(left, func(a, b queue.Delivery) int { return cmp.Compare(a.ID, b.ID) })
-	return left, next
 }
 
 // forwardForgotten forwards the messages that none of the shares matches. They came by a subscription that ended before a restart, which
@@ -137,26 +130,17 @@ func (r *Registry) shareNames() []string {
 // that a member refuses, since it has just left or the disk is full, is tried again, with the next member or later.
 // Messages without a member are dropped.
 func (c *Client) forward(shares []string, left []queue.Delivery) error {
-	_, err := c.tryForward(shares, left)
-	return err
-}
-
-// tryForward is forward, and returns the IDs of the messages without a member.
-func (c *Client) tryForward(shares []string, left []queue.Delivery) (unplaced map[uint64]bool, err error) {
-	r, unplaced := c.host, make(map[uint64]bool)
+	r := c.host
 	for {
-		refused, without := r.o.Forward(left, func(m *message.Message) *client.Queue { return r.groupFor(shares, m) })
-		for i := range without {
-			unplaced[without[i].ID] = true
-		}
-		if left = refused; len(left) == 0 || r.o.Host.Deleted() {
-			return unplaced, nil
+		left = r.o.Forward(left, func(m *message.Message) *client.Queue { return r.groupFor(shares, m) })
+		if len(left) == 0 || r.o.Host.Deleted() {
+			return nil
 		}
 		if err := c.Claim().Err(); err != nil {
-			return nil, err
+			return err
 		}
 		if !syncs.Sleep(retryForwarding, r.o.Done) {
-			return nil, errcode.ErrClosed // they are still in the log at the next start
+			return errcode.ErrClosed // they are still in the log at the next start
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 // Every node times the expiry of every session, so that a change of leader does not begin it anew. But only the leader of a
 // session's shard acts: it ends a session whose time is over, and reports a client that was lost with its node and triggers its will.
 // It acts under the claim, so a client that returns at that moment has either the whole session or none.
-// It also forwards the messages of shared subscriptions that an absent client may no longer read.
+// It also hands over the messages of shared subscriptions that wait for an absent client.
 
 const (
 	// maxSweepers is how many sessions a sweeper sweeps at a time. Their records share the fsyncs.
@@ -42,6 +42,7 @@ func (c *Client) followHolder(changed bool) {
 		c.awaitEnd()
 	}
 	c.sweepSoon()
+	c.watchGroups()
 }
 
 // needsSweep reports whether this node must act on the session, and whether it must end it.

@@ -38,13 +38,13 @@ var queueArguments = map[string]func(a object.Arguments, name string) error{
 	object.DuplicateWindow:      whole(0, object.MaxMillis), // 0 is no detection
 	object.DeadLetterQueue:      truth,
 	object.DeadLetterExpired:    truth,
+	object.DeadLetterStrategy:   oneOf(object.AtMostOnce, object.AtLeastOnce),
 	object.ForwardExchange:      text,
 	object.ForwardRoutingKey:    text,
 	object.Metadata:             table,
 
 	// Arguments of RabbitMQ's clients about the storage and placement of a queue: every queue here behaves as the
 	// best value asks, so the broker accepts and ignores them. See docs/protocols/amqp091.md.
-	"x-dead-letter-strategy":      oneOf("at-most-once", "at-least-once"),
 	"x-queue-mode":                oneOf("default", "lazy"),
 	"x-queue-version":             whole(1, 2),
 	"x-queue-leader-locator":      oneOf("client-local", "balanced", "random", "least-leaders"),

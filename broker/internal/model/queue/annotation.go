@@ -41,7 +41,7 @@ type annotator struct {
 
 // after is annotate for an item that is settled with an outcome, by a consumer that may have left no annotations.
 func (r *annotator) after(o Outcome, a *Annotations, it *Item) []byte {
-	if r.of == nil || o == Accept {
+	if r.of == nil || o.Accepts() {
 		return nil
 	}
 	return r.annotate(a, it)
@@ -123,7 +123,7 @@ func (a *Annotations) Each(fn func(id uint64, text []byte)) {
 
 // RecordAnnotations makes TakeReturned return a rejected durable item with its annotations, which the rejection does not.
 func (q *Queue) RecordAnnotations(d *Dead) {
-	if d.Durable && d.Reason == Rejected && d.Annotations != nil {
+	if d.Durable && (d.Reason == Rejected || d.Reason == Failed) && d.Annotations != nil {
 		q.Effects.addReturn(&d.Item, d.Annotations)
 		d.markReturned(&q.options)
 	}

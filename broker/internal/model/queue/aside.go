@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/tidwall/btree"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 )
 
 // An item is aside while no consumer may simply take it as the next one. The log has the reason, so that all replicas agree:
@@ -19,11 +21,12 @@ import (
 
 // aside has the items that are in no level and with no consumer.
 type aside struct {
-	items    btree.Map[uint64, asideItem]
-	bytes    int64 // of their bodies
-	schedule timeline
-	retries  timeline
-	deferred int
+	items     btree.Map[uint64, asideItem]
+	bytes     int64 // of their bodies
+	schedule  timeline
+	retries   timeline
+	deferred  int
+	unordered bool // positions in the log may not rise with the IDs; see span
 }
 
 type asideItem struct {
@@ -78,6 +81,7 @@ func (q *Queue) putAside(it Item, due int64) {
 		it.Message = nil
 	}
 	e := asideItem{it, due}
+	a.unordered = a.items.Len() > 0 && (a.unordered || a.breaksOrder(&it))
 	a.items.Set(it.ID, e)
 	a.bytes += int64(it.BodySize())
 	switch {
@@ -91,6 +95,19 @@ func (q *Queue) putAside(it Item, due int64) {
 	if w.exclusive != nil {
 		w.addMember(&e)
 	}
+}
+
+// breaksOrder reports whether the position of a new item does not lie between those of its neighbours.
+func (a *aside) breaksOrder(it *Item) (breaks bool) {
+	a.items.Descend(it.ID, func(_ uint64, before asideItem) bool {
+		breaks = before.Ref.Index > it.Ref.Index
+		return false
+	})
+	a.items.Ascend(it.ID, func(_ uint64, after asideItem) bool {
+		breaks = breaks || after.Ref.Index < it.Ref.Index
+		return false
+	})
+	return breaks
 }
 
 // takeAside removes and returns an item that is aside.
@@ -140,12 +157,16 @@ func eachAside(items *btree.Map[uint64, asideItem], fn func(*Item)) {
 	})
 }
 
-// eachIn calls fn for the items that may lie in entries from first to last: positions rise with the IDs of durable items.
+// eachIn calls fn for the items that may lie in entries from first to last.
 func (a *aside) eachIn(first, last uint64, fn func(*Item)) {
+	if a.unordered {
+		eachAside(&a.items, fn)
+		return
+	}
 	low := 0
 	for high := a.items.Len(); low < high; {
 		mid := (low + high) / 2
-		if _, e, _ := a.items.GetAt(mid); e.Durable && e.Ref.Index < first {
+		if _, e, _ := a.items.GetAt(mid); e.Ref.Index < first {
 			low = mid + 1
 		} else {
 			high = mid
@@ -278,7 +299,7 @@ func (q *Queue) Cancel(id uint64) bool {
 	it, ok := q.asideWith(id, Scheduled)
 	if ok {
 		q.work.takeAside(id)
-		q.leave(&it)
+		q.leave(&it, fate.Purged)
 	}
 	return ok
 }
@@ -313,7 +334,7 @@ func (q *Queue) TakeDeferred(now int64, id, group uint64, locked bool) (_ *Lock,
 	}
 	if q.Totals.Delivered++; !locked {
 		q.Effects.accepted++
-		q.leave(&it)
+		q.leave(&it, fate.Acknowledged)
 		return nil, true
 	}
 	q.unacked++

@@ -3,6 +3,8 @@ package queue
 import (
 	"math"
 	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 )
 
 // Consumer takes messages of one queue. Its fields belong to the queue's owner.
@@ -197,7 +199,7 @@ func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
 	}
 	d.set(q, &it, 0)
 	if c.noAck {
-		q.leave(&it)
+		q.leave(&it, fate.Acknowledged)
 	} else {
 		q.unacked++
 		if d.Tag = c.hold(&it); c.locksDeliveries() {
@@ -246,7 +248,7 @@ func (c *Consumer) Settle(from, to uint64, o Outcome) (n int) {
 		}
 		q.unacked-- // the commonest case of back
 		q.Effects.accepted++
-		q.leave(it)
+		q.leave(it, fate.Acknowledged)
 	})
 	c.review()
 	return n
@@ -275,13 +277,17 @@ func (q *Queue) back(c *Consumer, it *Item, o Outcome, left []byte) {
 		defer q.groups.settled(q, it.Key)
 	}
 	switch {
-	case o == Accept:
+	case o.Accepts():
 		q.Effects.accepted++
-		q.leave(it)
+		q.leave(it, o.Fate())
 	case c != nil && c.forgets(it.Has(Shared)):
-		q.leave(it)
+		q.leave(it, fate.Ended)
 	case o == Reject:
 		q.die(*it, Rejected)
+	case o == SetAside && q.options.work().IsSubQueue: // it stays there, where no consumer gets it again
+		q.takeBack(it, Defer, left, false)
+	case o == SetAside:
+		q.die(*it, Failed)
 	default:
 		q.takeBack(it, o, left, o == Release && c != nil && c.gone)
 	}

@@ -43,15 +43,12 @@ func (it *Item) expired(now int64) bool { return it.Expiry != 0 && it.Expiry <= 
 
 // die handles an item that was removed from the queue without being accepted.
 func (q *Queue) die(it Item, why DeathReason) {
-	if q.options.NoDeadLetter && why != Forwarded || why == Expired && q.options.work().DropExpired {
-		if why == MaxLen {
-			q.Effects.lost++
-		}
+	if q.options.NoDeadLetter && !q.options.Keeps(why) || why == Expired && q.options.work().DropExpired {
 		if it.Durable {
 			q.Deaths.unfinished++
 			q.Deaths.gone++
 		}
-		q.leave(&it)
+		q.leave(&it, why.Fate())
 		return
 	}
 	it.own()

@@ -1,18 +1,21 @@
 package queue
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+)
 
 // Effects are the results of a queue's steps, until its owner takes them.
 type Effects struct {
-	touched  []*Consumer  // consumers with deliveries to take
-	gone     loan[Item]   // durable items that left for good
-	taken    loan[Item]   // gone, from Take until Release
-	rare     *rareEffects // nil while there are none
-	freed    int64        // see TakeFreedBytes
-	lost     uint32       // see DroppedCount
-	reported uint32       // lost at the last TakeDroppedCount
-	accepted uint32       // see TakeAcceptedCount
-	more     bool         // a touched consumer got as much as Take passes on at a time
+	touched      []*Consumer  // consumers with deliveries to take
+	gone         loan[Item]   // durable items that left for good
+	taken        loan[Item]   // gone, from Take until Release
+	rare         *rareEffects // nil while there are none
+	freed        int64        // see TakeFreedBytes
+	acknowledged uint32       // see TakeUnlogged
+	accepted     uint32       // see TakeAcceptedCount
+	more         bool         // a touched consumer got as much as Take passes on at a time
 }
 
 // rareEffects are those that most queues never have. Every idle MQTT connection has a queue.
@@ -22,7 +25,9 @@ type rareEffects struct {
 	evicted  []*Consumer // consumers that the queue has removed
 	received []Item      // durable items that were marked as received
 	dead     []Dead
-	asking   []*Consumer // consumers for which ReportCredit must report the credit
+	fates    []fate.Fate         // see TakeFates
+	unlogged [fate.Number]uint32 // see TakeUnlogged
+	asking   []*Consumer         // consumers for which ReportCredit must report the credit
 }
 
 // addRare returns the rare effects for a change.
@@ -59,7 +64,7 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 // Release frees the memory of the effects that were taken, and the messages that they refer to.
 func (e *Effects) Release() {
 	e.taken.end(&itemLender)
-	if r := e.rare; r != nil && len(r.returned)+len(r.aside)+len(r.evicted)+len(r.received)+len(r.dead) == 0 {
+	if r := e.rare; r != nil && len(r.returned)+len(r.aside)+len(r.evicted)+len(r.received)+len(r.dead) == 0 && r.unlogged == [fate.Number]uint32{} {
 		if *r = (rareEffects{asking: r.asking}); len(r.asking) == 0 {
 			e.rare = nil
 		}
@@ -129,16 +134,6 @@ func (e *Effects) takeFreed(l *level) { e.freed, l.freed = e.freed+l.freed, 0 }
 
 // TakeFreedBytes returns how many bytes of bodies the queue has dropped from memory since the last call: the log has them.
 func (e *Effects) TakeFreedBytes() int64 { return reset(&e.freed) }
-
-// TakeDroppedCount returns how many items were dropped since the last call because there was no room.
-func (e *Effects) TakeDroppedCount() int64 {
-	n := e.lost - e.reported
-	e.reported = e.lost
-	return int64(n)
-}
-
-// DroppedCount returns how many items were dropped so far because there was no room. It wraps around.
-func (e *Effects) DroppedCount() uint32 { return e.lost }
 
 // addReturn has the log record an item's count, and its annotations unless they are nil.
 func (e *Effects) addReturn(it *Item, annotations []byte) {

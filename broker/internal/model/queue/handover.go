@@ -182,7 +182,7 @@ func (q *Queue) Locate(c *Consumer, r Run, fn func(*Consumer, Range)) (n int, do
 // A leader delivers a returned item before the log has the return, so its successor may learn of the later delivery first. The return
 // then counts once, and keeps its annotations.
 func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) (all bool) {
-	if annotate != nil && q.OnHold && o != Accept {
+	if annotate != nil && q.OnHold && !o.Accepts() {
 		q.annotateAdopted(c, r, annotate)
 	}
 	n, done := q.Locate(c, r, func(holder *Consumer, tags Range) {
@@ -201,7 +201,7 @@ func (q *Queue) SettleRun(c *Consumer, r Run, o Outcome, annotate AnnotateFunc) 
 
 // counts reports whether an outcome raises the count of an item.
 func (o *Options) counts(outcome Outcome) bool {
-	return (outcome == Fail || outcome == Defer || outcome == Requeue && (o.HasDeliveryLimit || o.CountReturns)) && !o.work().FixedCounts
+	return (outcome == Fail || outcome == Defer || outcome == Requeue && (o.HasDeliveryLimit || o.CountReturns)) && !o.work().IsSubQueue
 }
 
 // annotateAdopted annotates the items of a run that other consumers than c hold.

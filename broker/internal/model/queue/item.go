@@ -82,6 +82,9 @@ type Outcome uint8
 // is Requeue that counts even in a queue that otherwise does not count returns. Undeliverable and FailUndeliverable
 // are Release and Fail of an item that the consumer must not get again; with a dead-letter exchange they are Reject.
 // Defer is Fail that sets the item aside until it is asked for, whatever the delivery limit says.
+//
+// The last three are for the broker's own consumers. SetAside is Reject of an item that must never be deleted. AcceptPassedOn and
+// AcceptFiltered are Accept with another fate. The values are on the wire.
 const (
 	Accept Outcome = iota
 	Reject
@@ -91,13 +94,17 @@ const (
 	Undeliverable
 	FailUndeliverable
 	Defer
+	SetAside
+	AcceptPassedOn
+	AcceptFiltered
 )
 
 // DeathReason is the reason why an item left without being accepted.
 type DeathReason uint8
 
 // The deaths, as x-death names them. A forwarded item is a dead letter only if no queue takes it, and a looped one has come back
-// to a queue that has forwarded it before.
+// to a queue that has forwarded it before. An unroutable message was due, and a filter or an action has failed on one with FilterFailed; both
+// go straight to a sub-queue. Failed is the reason of the outcome SetAside. The values are on disk.
 const (
 	Rejected DeathReason = iota
 	Expired
@@ -105,10 +112,13 @@ const (
 	DeliveryLimit
 	Forwarded
 	Looped
+	Unroutable
+	FilterFailed
+	Failed
 )
 
 func (d DeathReason) String() string {
-	return [...]string{"rejected", "expired", "maxlen", "delivery_limit", "forwarded", "looped"}[d]
+	return [...]string{"rejected", "expired", "maxlen", "delivery_limit", "forwarded", "looped", "unroutable", "filter_failed", "failed"}[d]
 }
 
 // Delivery is one item on its way to one consumer. Item.Message is nil when its body must be read from the journal.

@@ -1,5 +1,9 @@
 package queue
 
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+)
+
 // A last-value queue keeps only the newest of the waiting items with one Key: a new item replaces the previous one,
 // which is settled as if it had been accepted. A consumer keeps its deliveries; if one is returned and a newer item
 // exists, it is settled, too. Order is that of the newest ones.
@@ -55,7 +59,7 @@ func (lv *LastValues) supersede(q *Queue, it *Item) bool {
 	newest := lv.newest[it.Key].id
 	switch {
 	case newest > it.ID:
-		q.leave(it)
+		q.leave(it, fate.Replaced)
 		return false
 	case newest != 0 && newest != it.ID:
 		lv.drop(q, newest)
@@ -69,7 +73,7 @@ func (lv *LastValues) drop(q *Queue, id uint64) {
 	for i := range q.levels {
 		q.levels[i].removeRange(id, id, func(it *Item) {
 			q.left(it)
-			q.leave(it)
+			q.leave(it, fate.Replaced)
 		})
 	}
 }

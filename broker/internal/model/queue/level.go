@@ -138,7 +138,7 @@ func (l *level) insertPacked(it Item) {
 	} else {
 		p.items = slices.Insert(p.items, at, it)
 	}
-	p.first, p.last, p.index, p.n = p.items[0].ID, p.items[len(p.items)-1].ID, p.items[0].Ref.Index, len(p.items)
+	p.first, p.last, p.n = p.items[0].ID, p.items[len(p.items)-1].ID, len(p.items)
 	if p.n >= maxUnpacked {
 		l.pages[i], l.edited = l.packed(p.items[:pageItems]), nil
 		l.pages = slices.Insert(l.pages, i+1, l.packed(p.items[pageItems:]))
@@ -266,19 +266,14 @@ func (l *level) each(fn func(*Item)) {
 	l.tail.each(fn)
 }
 
-// eachIn is each for items that may lie in entries from first to last: positions rise with the IDs of packed items.
+// eachIn is each for items that may lie in entries from first to last.
 func (l *level) eachIn(first, last uint64, fn func(*Item)) {
 	l.merge()
 	l.head.each(fn)
-	for i, p := range l.pages {
-		// Pages with items that only memory has are few, and not in the order of the log.
-		if p.items == nil && p.index > last {
-			break
+	for _, p := range l.pages {
+		if p.entries.first <= last && first <= p.entries.last {
+			p.each(fn)
 		}
-		if i+1 < len(l.pages) && l.pages[i+1].items == nil && l.pages[i+1].index < first && p.items == nil {
-			continue
-		}
-		p.each(fn)
 	}
 	l.tail.each(fn)
 }

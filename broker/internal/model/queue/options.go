@@ -26,6 +26,7 @@ type Options struct {
 	Overflow         Overflow
 	HasTTL           bool
 	HasDeliveryLimit bool
+	ImplicitLimit    bool // the user has not set the delivery limit, so it deletes nothing
 	CountReturns     bool // count in items how often they came back; a delivery limit does so anyway
 	MaxPriority      uint8
 	FairPriority     bool // with MaxPriority 1: see fair.go
@@ -77,4 +78,9 @@ func (o *Options) Expiry(now, own int64) int64 {
 // exceeded reports whether so many waiting items and bytes are more than the limits allow.
 func (o *Options) exceeded(items int, bytes int64) bool {
 	return o.HasMaxLength && int64(items) > o.MaxLength || o.HasMaxBytes && bytes > o.MaxBytes
+}
+
+// Keeps reports whether items that die for a reason must not be deleted, even if the queue has no dead-letter exchange.
+func (o *Options) Keeps(why DeathReason) bool {
+	return why == Forwarded || why == Failed || why == DeliveryLimit && o.ImplicitLimit
 }

@@ -3,6 +3,7 @@ package queue
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
@@ -17,10 +18,24 @@ import (
 // Numbers are LEB128, the expiry's signed. An item that follows another in the same entry takes three bytes or four.
 type page struct {
 	first, last uint64 // IDs
-	index       uint64 // of the entry that has the first item
+	entries     span   // that have its durable items
 	n           int
 	data        []byte
 	items       []Item // instead of data when only memory has some of them
+}
+
+// A span is a range of entries of the log. Positions mostly rise with IDs, but not for transient items that a stop has written.
+type span struct{ first, last uint64 }
+
+// spanOf returns the smallest span with the durable ones of some items.
+func spanOf(items []Item) span {
+	s := span{first: math.MaxUint64}
+	for i := range items {
+		if it := &items[i]; it.Durable {
+			s = span{min(s.first, it.Ref.Index), max(s.last, it.Ref.Index)}
+		}
+	}
+	return s
 }
 
 // pageItems is how many items a full page has.
@@ -115,7 +130,7 @@ func (p *packer) append(dst []byte, it *Item) []byte {
 
 // pack makes a page of items in the order of their IDs, which are not zero, and returns how many bytes of bodies it dropped.
 func pack(items []Item) (pg *page, freed int64) {
-	pg = &page{first: items[0].ID, last: items[len(items)-1].ID, index: items[0].Ref.Index, n: len(items)}
+	pg = &page{first: items[0].ID, last: items[len(items)-1].ID, entries: spanOf(items), n: len(items)}
 	durable := true
 	for i := range items {
 		durable = durable && items[i].Durable

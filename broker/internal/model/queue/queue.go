@@ -11,6 +11,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
@@ -410,7 +411,7 @@ func (c *Consumer) give(it *Item) {
 	}
 	if c.noAck {
 		c.offer(it, 0)
-		q.leave(it)
+		q.leave(it, fate.Acknowledged)
 		return
 	}
 	q.unacked++
@@ -425,30 +426,19 @@ func (c *Consumer) give(it *Item) {
 	}
 }
 
-// leave records that an item is settled.
-func (q *Queue) leave(it *Item) {
-	q.Totals.Settled++
-	q.forget(it)
-	if it.Durable {
-		*q.Effects.gone.add(&itemLender) = *it
-	} else {
-		q.held -= it.held()
-	}
-}
-
 // Purge removes items that are ready or aside, with IDs below before, at most limit, and returns how many there were. Removed items take
 // much more memory than ready ones, until the log has their settlement.
 func (q *Queue) Purge(before uint64, limit int) (n int) {
 	for i := range q.levels {
 		for l := &q.levels[i]; n < limit && l.len() > 0 && l.front().ID < before; n++ {
 			it := q.take(l)
-			q.leave(&it)
+			q.leave(&it, fate.Purged)
 		}
 	}
 	if q.work != nil && before > 0 {
 		for _, id := range q.work.aside.find(0, before-1, limit-n, nil) {
 			it := q.work.takeAside(id)
-			q.leave(&it)
+			q.leave(&it, fate.Purged)
 			n++
 		}
 	}

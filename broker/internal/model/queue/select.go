@@ -3,6 +3,8 @@ package queue
 import (
 	"cmp"
 	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 )
 
 // A consumer that selects takes only the items that its filter matches, wherever they wait; one that browses gets a
@@ -293,7 +295,7 @@ func (s *selection) show(now int64, c *Consumer, it *Item) verdict {
 		return v
 	case v == leave:
 		q.left(it)
-		q.leave(it)
+		q.leave(it, fate.Filtered)
 		return take
 	case c.starves(it.Size):
 		return stop

@@ -147,7 +147,7 @@ func (q *Queue) RestoreBlock(block []byte, fn func(*Item)) error {
 		whole = whole && q.levels.of(&q.options, items[i].Priority) == l && !items[i].Has(Scheduled|Deferred)
 	}
 	if whole {
-		p := &page{first: items[0].ID, last: items[len(items)-1].ID, index: items[0].Ref.Index, n: len(items), data: block}
+		p := &page{first: items[0].ID, last: items[len(items)-1].ID, entries: spanOf(items), n: len(items), data: block}
 		l.pages = append(l.pages, p)
 		l.n += len(items)
 	}

@@ -1,6 +1,10 @@
 package queue
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+)
 
 // A transaction withdraws the deliveries that it settles from their consumer. When it is committed, they are
 // settled; when it is not, Restore brings them back.
@@ -59,21 +63,25 @@ func (c *Consumer) Reclaim(d *Delivery) (it Item, ok bool) {
 		return it, false
 	}
 	it = gone[i]
-	*q.Effects.gone.list = slices.Delete(gone, i, i+1)
+	q.Effects.removeGone(i)
 	q.Totals.Settled--
 	return it, true
 }
 
-// Discard settles an item if it is ready or aside, and reports whether it was.
+// Discard purges an item if it is ready or aside, and reports whether it was.
 func (q *Queue) Discard(id uint64) (found bool) {
-	q.Remove(id, id, func(it *Item) {
-		found = true
-		if q.Totals.Settled++; it.Durable {
-			*q.Effects.gone.add(&itemLender) = *it
+	for _, it := range q.extract(id, id) {
+		if !it.Durable {
+			q.held += it.held() // Remove has uncounted it, as leave does
 		}
-	})
+		q.leave(&it, fate.Purged)
+		found = true
+	}
 	return found
 }
+
+// WithdrawReady is Consumer.Withdraw for an item that is ready or aside.
+func (q *Queue) WithdrawReady(id uint64) []Item { return q.extract(id, id) }
 
 // TakeNext removes up to n ready items, those with IDs beyond after, and returns them in the order of their IDs. It
 // is for a queue without priorities.

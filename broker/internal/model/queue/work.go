@@ -15,7 +15,7 @@ type WorkOptions struct {
 	ExclusiveGroups bool // only New reads it
 	Forwards        bool // ready items leave as dead items with the reason Forwarded
 	DropExpired     bool // expired items are no dead letters
-	FixedCounts     bool // returns do not count
+	IsSubQueue      bool // returns do not count, and there is no further place for items that are set aside
 }
 
 var noWork WorkOptions

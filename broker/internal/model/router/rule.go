@@ -15,8 +15,8 @@ import (
 // Effects are the outcome of the rules that a message has met, beside its matches.
 type Effects[T comparable] struct {
 	Copies []Copy[T]
-	Failed int // filters
-	Cost   int // in the steps of package selector
+	Failed []Copy[T] // the bindings whose filters have failed
+	Cost   int       // in the steps of package selector
 }
 
 // A Copy is a matching binding with an action. Its destination gets the changed message, and Route does not follow it.
@@ -156,7 +156,7 @@ type screen[T comparable] struct {
 	fields  rule.Fields
 	read    bool // fields has the message
 	sifted  int  // steps for the look-ups in sieves
-	failed  int
+	failed  []Copy[T]
 }
 
 func (s *screen[T]) cost() int { return s.fields.Cost() + s.sifted }
@@ -186,7 +186,7 @@ func (s *screen[T]) pass(b *binding[T], passed func(*binding[T])) {
 		if matches, failed := r.Matches(&s.fields); matches {
 			passed(b)
 		} else if failed {
-			s.failed++
+			s.failed = append(s.failed, b.asCopy())
 		}
 	}
 }
@@ -195,7 +195,7 @@ func (s *screen[T]) reset() {
 	if s.read {
 		s.fields.Reset()
 	}
-	s.message, s.read, s.sifted, s.failed = nil, false, 0, 0
+	s.message, s.read, s.sifted, s.failed = nil, false, 0, nil
 }
 
 // admit follows a binding whose filter the message has passed.
@@ -211,9 +211,13 @@ func (r *routing[T]) admit(b *binding[T]) {
 		r.copied = make(map[*binding[T]]bool)
 	}
 	r.copied[b] = true
+	r.copies = append(r.copies, b.asCopy())
+}
+
+func (b *binding[T]) asCopy() Copy[T] {
 	c := Copy[T]{Rule: b.rule(), Target: b.to.target, ID: b.bound.special.id}
 	if b.to.exchange != nil {
 		c.Exchange = b.to.name
 	}
-	r.copies = append(r.copies, c)
+	return c
 }

@@ -86,8 +86,8 @@ func TestConstantFiltersKeepRoutesCacheable(t *testing.T) {
 
 func TestFailingAndInvalidFiltersAreCounted(t *testing.T) {
 	table := withRules(t, object.ExchangeFanout, map[string]object.Arguments{"fails": {object.FilterSQL: "1 / n = 1"}, "stored": {object.FilterSelector: "n =="}})
-	if got, e := reachedBy(table, numbered(selector.Int(0))); got != "alternate" || e.Failed != 2 {
-		t.Errorf("reached %q with %d failures", got, e.Failed)
+	if got, e := reachedBy(table, numbered(selector.Int(0))); got != "alternate" || len(e.Failed) != 2 {
+		t.Errorf("reached %q with %d failures", got, len(e.Failed))
 	}
 }
 

@@ -1,7 +1,11 @@
 // Package counters has the counters of a running broker, to which shards, sessions, publishers and rate limiters add.
 package counters
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+)
 
 // Totals are counts since the start, read by package metrics.
 type Totals struct {
@@ -9,7 +13,6 @@ type Totals struct {
 	Delivered     Counter // messages given to consumers, QoS 0 included
 	Refused       Counter // messages that a full queue refused
 	Dropped       Counter // messages of QoS 0 that found no room or no connection
-	Overflowed    Counter // messages that were dropped because a queue was full
 	DeadLettered  Counter // messages sent to a dead-letter exchange or a sub-queue
 	Forwarded     Counter // messages that queues have passed on to their forward exchanges
 	Duplicates    Counter // messages that queues have dropped within their duplicate windows
@@ -29,6 +32,8 @@ type Totals struct {
 
 	EventsPublished Counter // events of clients
 	EventsDropped   Counter // events of clients for which there was no room
+
+	Fates [fate.Number]Counter // messages that have left the queues which this node led at the time
 
 	Messages Messages
 	Churn    Churn

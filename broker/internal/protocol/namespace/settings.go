@@ -165,6 +165,8 @@ func (s *Settings) encode(kind Kind) (a, m object.Arguments) {
 	}
 	if kind == Queue {
 		a[object.Scheduling], a[object.DuplicateWindow], a[maxBytes], a[overflow] = true, window, size, when(size != nil, "reject-publish")
+	} else {
+		a[object.DeadLetterStrategy] = when(!s.DeadLettersFilterErrors, object.AtMostOnce)
 	}
 	return a, m
 }

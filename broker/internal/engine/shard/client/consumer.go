@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // Sink is a connection's side of a consumer.
@@ -175,13 +176,24 @@ func (c *Consumer) Settle(o queue.Outcome, ranges ...Range) {
 	if c.queue.Durable() {
 		ranges = slices.Clone(ranges)
 	}
-	c.link().Change(queue.Settle{Outcome: o, Ranges: ranges})
+	c.link().Change(queue.Settle{Outcome: c.known(o), Ranges: ranges})
 }
 
 // SettleAnnotated is Settle for one range, with annotations for the next consumer of the messages: see
 // queue.Delivery. It keeps the slice, which must not change; see shard.Options.Annotate.
 func (c *Consumer) SettleAnnotated(o queue.Outcome, r Range, annotations []byte) {
-	c.link().Change(queue.SettleAnnotated{Outcome: o, Range: r, Annotations: annotations})
+	c.link().Change(queue.SettleAnnotated{Outcome: c.known(o), Range: r, Annotations: annotations})
+}
+
+// known returns an outcome that every member of the cluster knows, and that deletes no more than the given one.
+func (c *Consumer) known(o queue.Outcome) queue.Outcome {
+	switch {
+	case o < queue.SetAside || c.queue.Unwrap().Host().Store().FeatureLevel() >= feature.Fates:
+		return o
+	case o.Accepts():
+		return queue.Accept
+	}
+	return queue.Release
 }
 
 // Stop ends new deliveries (basic.cancel); the consumer keeps its unsettled deliveries until they are settled or

@@ -100,6 +100,7 @@ func (q *Queue) Metrics() tally.QueueMetrics {
 		o := second.Unwrap().Metrics()
 		m.Ready, m.Unacked, m.Bytes = m.Ready+o.Ready, m.Unacked+o.Unacked, m.Bytes+o.Bytes
 		m.Published, m.Delivered, m.Settled = m.Published+o.Published, m.Delivered+o.Delivered, m.Settled+o.Settled
+		m.Fates.Add(o.Fates)
 	}
 	return m
 }

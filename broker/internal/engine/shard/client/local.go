@@ -28,7 +28,7 @@ func (local) retain(h *Host, _ *Claim, m *message.Message, staging Staging, toke
 }
 
 func (local) writePart(p *Part, prepare *state.Part, done chan<- error) {
-	o := &shard.PartOp{Part: &p.Part, Prepare: prepare, Done: done}
+	o := &shard.PartOp{Part: &p.Part, Settle: p.PassOn, Prepare: prepare, Done: done}
 	for _, s := range p.Settle {
 		if s.Consumer == nil {
 			o.Settle = append(o.Settle, shard.Settlement{Queue: s.Locked.Unwrap(), Locks: s.Tokens})

@@ -44,7 +44,7 @@ func (q *Queue) Count() tally.QueueStats {
 	return q.Stats()
 }
 
-// Overflowed returns how many messages the queue has lost for lack of room. The count is the leader's, and begins again with another.
+// Overflowed returns how many messages the queue has lost for lack of room. It waits for the queue's owner.
 func (q *Queue) Overflowed() (int, error) {
 	r, err := q.call(shardrpc.Call{Operation: shardrpc.Count})
 	return r.Removed, err

@@ -273,14 +273,9 @@ func (q *Queue) Subscriber() state.Subscriber {
 func (s Session) Recheck() { s.Queue().Unwrap().SessionQueue().Recheck() }
 
 // ListShared is shard.SessionQueue.ListShared, from this node's replica.
-func (s Session) ListShared(from uint64) (left []queue.Delivery, next uint64) {
+func (s Session) ListShared(from uint64) (left []queue.Delivery, next uint64, more bool) {
 	return s.Queue().Unwrap().SessionQueue().ListShared(from)
 }
 
 // Seal is shard.SessionQueue.Seal.
 func (s Session) Seal() (arriving bool) { return s.Queue().Unwrap().SessionQueue().Seal() }
-
-// SettleForwarded is shard.SessionQueue.SettleForwarded.
-func (s Session) SettleForwarded(listed []queue.Delivery) {
-	s.Queue().Unwrap().SessionQueue().SettleForwarded(listed)
-}

@@ -16,6 +16,8 @@ type Part struct {
 	shard.Part
 	Shard  *Shard
 	Settle []Settlement
+	// PassOn settles items that no consumer has. This node must lead the shard.
+	PassOn []shard.Settlement
 }
 
 // A Settlement ends deliveries with a transaction.
@@ -57,9 +59,9 @@ func (s Settlement) IsLogged() bool {
 	return s.Outcome == queue.Accept && in != nil || s.Outcome == queue.Reject && in.hasClaims()
 }
 
-// transport returns the part's transport. Due messages are the state of this node's leader, so their part is local.
+// transport returns the part's transport. Due and waiting messages are the state of this node's leader, so their part is local.
 func (p *Part) transport() transport {
-	if len(p.Due) > 0 {
+	if len(p.Due)+len(p.PassOn) > 0 {
 		return local{}
 	}
 	return p.Shard.transport()

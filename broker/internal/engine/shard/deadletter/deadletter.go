@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -16,10 +17,9 @@ import (
 // Messages that die in a queue go to its dead-letter exchange. One of a durable queue is settled only when the
 // exchange's queues have it: a crash of a single node in between sends it twice, and never loses it. In a cluster both are one transaction.
 //
-// A dead letter may find no exchange, no queue, or only queues that are full. With the strategy at-most-once it is
-// dropped; with at-least-once it stays in its queue as a pending dead letter, which no consumer gets and which counts
-// against the queue's limits, and is sent again. Dead letters that the broker itself cannot store, because the disk
-// is full, stay with either strategy, and so do durable ones while transient messages fill their share of memory.
+// A dead letter may find no exchange, no queue, or only queues that are full. It then stays in its queue as a pending dead letter, which no
+// consumer gets, and is sent again. Only the strategy at-most-once drops it. Dead letters that the broker itself cannot store, because the
+// disk is full, stay with that strategy too, and so do durable ones while transient messages fill their share of memory.
 //
 // On a single node the log has a dead letter as an item of its queue until an attempt fails. In a cluster it has it as pending from
 // its death on, or a new leader would deliver it again. During its first attempt it does not count against the limits in either case.
@@ -42,6 +42,17 @@ type Letter struct {
 // IsRefused reports whether the letter belongs into the sub-queue after its attempt.
 func (l *Letter) IsRefused() bool { return l.Err != nil && l.Final && len(l.Has) == 0 && l.ID != 0 }
 
+// WasPending reports whether an earlier attempt has failed.
+func (l *Letter) WasPending() bool { return l.again }
+
+// fate returns the fate of a letter that is done with.
+func (l *Letter) fate() fate.Fate {
+	if len(l.Has) > 0 {
+		return fate.PassedOn
+	}
+	return l.Reason.Fate()
+}
+
 // Postpone leaves the letter pending. The queues to which this attempt has sent it get it again.
 func (l *Letter) Postpone(why error) { l.Err, l.Has, l.Final = why, l.Has[:l.had], false }
 
@@ -62,14 +73,15 @@ type Backlog struct {
 }
 
 type letters struct {
-	sent    map[uint64]sentLetter      // on their way to the exchange, by item; those in their first attempt only if durable
-	pending *queue.Queue               // a queue without consumers; nil until the first one. The priority of an item is the reason of its death
-	partly  map[uint64]partialDelivery // of pending ones
-	after   uint64                     // the item after which the next attempt begins
-	trying  int                        // how many pending ones are on their way
-	size    int64                      // of those
-	timer   *time.Timer                // of the next attempt; nil before the first
-	reason  string                     // of the newest warning
+	sent      map[uint64]sentLetter      // on their way to the exchange, by item; those in their first attempt only if durable
+	pending   *queue.Queue               // a queue without consumers; nil until the first one. The priority of an item is the reason of its death
+	partly    map[uint64]partialDelivery // of pending ones
+	after     uint64                     // the item after which the next attempt begins
+	trying    int                        // how many pending ones are on their way
+	size      int64                      // of those
+	transient int                        // how many letters that no log has are on their way
+	timer     *time.Timer                // of the next attempt; nil before the first
+	reason    string                     // of the newest warning
 }
 
 // open makes room for letters.
@@ -99,6 +111,8 @@ func (b *Backlog) Add(dead []queue.Dead) []Letter {
 		list[i].Dead, list[i].epoch = dead[i], b.epoch
 		if dead[i].Durable {
 			b.send(dead[i].Item, false)
+		} else {
+			b.transient++
 		}
 	}
 	return list
@@ -117,6 +131,8 @@ func (b *Backlog) AddLogged(dead []queue.Dead) (list []Letter, durable []*Letter
 			l.SetFlag(queue.Deferred, false)
 			b.send(l.Item, true)
 			durable = append(durable, l)
+		} else {
+			b.transient++
 		}
 	}
 	return list, durable
@@ -185,6 +201,8 @@ func (b *Backlog) Snapshot() *queue.Snapshot {
 // A Result is the work that an attempt leaves for the queue's owner.
 type Result struct {
 	Settled        []queue.Item // durable items that are done with
+	Fates          []fate.Fate  // of those
+	Unlogged       fate.Counts  // the other letters that are done with
 	Pending        []*Letter    // durable ones that the log does not yet have as pending
 	Received, Void []Receipt    // to add to the log, and to remove from it
 	Died, Finished int          // counts of those in their first attempt: the ones in Settled, and the others
@@ -208,6 +226,9 @@ func (b *Backlog) Finish(batch []Letter) (r Result) {
 			continue
 		}
 		delete(b.sent, l.ID)
+		if !l.Durable {
+			b.transient--
+		}
 		if l.again {
 			b.trying--
 			b.size -= int64(l.BodySize())
@@ -221,6 +242,9 @@ func (b *Backlog) Finish(batch []Letter) (r Result) {
 			}
 		case l.Durable:
 			r.Settled, r.Void = append(r.Settled, l.Item), appendReceipts(r.Void, l.ID, l.Has[:l.had])
+			r.Fates = append(r.Fates, l.fate())
+		default:
+			r.Unlogged[l.fate()]++
 		}
 		switch {
 		case l.again:
@@ -284,12 +308,17 @@ func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 		list[i].had, list[i].Has = len(kept.has), kept.has
 		if it.Durable {
 			list[i].Annotations = source.Annotations.Of(it.ID)
+		} else {
+			b.transient++
 		}
 		b.send(it, true)
 		b.size += int64(it.BodySize())
 	}
 	return list
 }
+
+// HasTransientOnTheWay reports whether a letter that no log has is in an attempt.
+func (b *Backlog) HasTransientOnTheWay() bool { return b.letters != nil && b.transient > 0 }
 
 // CanRetry reports whether dead letters are pending and no attempt is under way.
 func (b *Backlog) CanRetry() bool {
@@ -317,16 +346,6 @@ func (b *Backlog) Abandon() {
 func (b *Backlog) Clear() {
 	b.Abandon()
 	b.epoch++
-}
-
-// Drop removes up to n pending dead letters. It returns the durable ones, and whether there may be more.
-func (b *Backlog) Drop(n int) (durable []queue.Item, more bool) {
-	if b.Pending() == nil {
-		return nil, false
-	}
-	items := b.pending.TakeNext(0, n)
-	more = len(items) == n
-	return slices.DeleteFunc(items, func(it queue.Item) bool { return !it.Durable }), more
 }
 
 // RestoreBlocks adds pending dead letters of a checkpoint, and calls fn for each.

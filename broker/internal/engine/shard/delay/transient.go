@@ -1,6 +1,7 @@
 package delay
 
 import (
+	"math"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -70,6 +71,18 @@ func (t *Transient[H]) Drop(host H) int {
 	}
 	t.timer.Set(t.schedule.Next())
 	return len(dropped)
+}
+
+// TakeAll removes and returns all messages, in the order of their times.
+func (t *Transient[H]) TakeAll() (all []schedule.Entry[Message[H]]) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for e, ok := t.schedule.Take(math.MaxInt64); ok; e, ok = t.schedule.Take(math.MaxInt64) {
+		all = append(all, e)
+		e.Value.Host.Memory().AddTransient(-e.Value.Size())
+	}
+	t.timer.Set(t.schedule.Next())
+	return all
 }
 
 // Each calls fn for every message.

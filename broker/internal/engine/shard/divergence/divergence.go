@@ -110,6 +110,8 @@ func (s *Scope) add(index uint64, rec record.Record) bool {
 		s.addRuns(rec.Queue)
 	case *record.ForgetSeen:
 		s.addRuns(rec.Queue)
+	case *record.Count:
+		s.addRuns(rec.Queue)
 	case *record.InUse:
 		s.addRuns(rec.Queue)
 	case *record.DeleteQueue:

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
@@ -216,6 +217,11 @@ func (n *Counts) code(c *codec.Codec) {
 	codec.Numbers(c, &n.Ready, &n.Unacked, &n.Consumers, &n.DeadLetters)
 	codec.Number(c, &n.Bytes)
 	codec.Numbers(c, &n.Published, &n.Delivered, &n.Settled)
+	if c.Reads() && c.In.More() || n.Fates != (fate.Counts{}) { // a member below feature.Fates sends none, and ignores them
+		for f := range n.Fates {
+			codec.Number(c, &n.Fates[f])
+		}
+	}
 }
 
 // Progress is what a node has done that a new client of another node must not miss.

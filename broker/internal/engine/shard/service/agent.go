@@ -270,7 +270,7 @@ func (a *agent) settle(q *shard.Queue, u *shardrpc.Update) {
 		}
 		all = q.Items().SettleRun(holder, run, u.Outcome, annotate) && all
 	}
-	if !all && (u.Outcome == queue.Accept || u.Outcome == queue.Reject) {
+	if !all && (u.Outcome.Accepts() || u.Outcome == queue.Reject || u.Outcome == queue.SetAside) {
 		a.refuse(shardrpc.WholeRequest, shardrpc.ReasonRevoked)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -114,6 +115,7 @@ func (c *remoteCall) make(q *shard.Queue, now int64) {
 		c.listStandby(q)
 	case shardrpc.CountPassed:
 		q.Items().Totals.Add(c.Before, c.Before, c.Before)
+		q.CountUnlogged(fate.Acknowledged, int(c.Before))
 	case shardrpc.Unlock:
 		v.unlock(q, v.locks[q])
 	default:

@@ -273,7 +273,7 @@ func (r *Update) code(c *coder) {
 
 func codeOutcome(c *coder, o *queue.Outcome) {
 	number(c, o)
-	c.Require(*o <= queue.FailUndeliverable)
+	c.Require(*o <= queue.AcceptFiltered)
 }
 
 const (

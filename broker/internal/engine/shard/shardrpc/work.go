@@ -97,7 +97,7 @@ func (w *Work) code(c *coder) {
 	list(c, &w.Locks, func(c *coder, l *LockChange) {
 		codeToken(c, &l.Token)
 		number(c, &l.Outcome)
-		c.Require(l.Outcome <= queue.Defer)
+		c.Require(l.Outcome <= queue.AcceptFiltered)
 		c.Bytes(&l.Annotations)
 	})
 	numbers(c, &w.View.From, &w.Secret)

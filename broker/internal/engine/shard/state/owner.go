@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
@@ -48,6 +49,8 @@ type QueueOwner interface {
 	Changed()
 	// Resume reports a change of the items that the present leader has not made in advance.
 	Resume(now int64)
+	// Left reports that a transaction of this process has settled an item. Logged means that a record counts it for the queue.
+	Left(f fate.Fate, logged bool)
 	// Rejected reports that a transaction has added pending dead letters.
 	Rejected()
 	// Clearing reports that Replica.Replace is about to drop the items, and Replaced that it has restored them.
@@ -103,6 +106,7 @@ func (noOwner) EndEnqueue(*queue.Item)                                          
 func (noOwner) Enqueue(int64, *queue.Item)                                      {}
 func (noOwner) Changed()                                                        {}
 func (noOwner) Resume(int64)                                                    {}
+func (noOwner) Left(fate.Fate, bool)                                            {}
 func (noOwner) Rejected()                                                       {}
 func (noOwner) Clearing()                                                       {}
 func (noOwner) Replaced()                                                       {}

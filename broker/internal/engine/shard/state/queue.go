@@ -17,6 +17,8 @@ type Queue struct {
 	Owner   QueueOwner
 	ID      uint64 // in the log; zero for transient queues
 
+	Fates Fates
+
 	// Items has the ready and the delivered items.
 	Items *queue.Queue
 	// LastID is the ID of the newest item that was proposed.
@@ -73,6 +75,7 @@ func (q *Queue) eachRef(first, last uint64, fn func(queue.Ref)) {
 func (q *Queue) capture(c *checkpoint.State) {
 	items := q.Items.Snapshot(slices.Concat(q.Settling.Items(), q.Items.Effects.Departed(), q.Dead.FirstAttempts(), q.Unreadable))
 	c.Queues = append(c.Queues, checkpoint.Queue{ID: q.ID, Next: max(items.Next(), q.LastID+1), Items: items})
+	q.captureFates(c)
 	if q.Used {
 		c.InUse = append(c.InUse, q.ID)
 	}
@@ -105,6 +108,7 @@ func (q *Queue) inherit(orphan *Queue) {
 	q.Items.SkipIDs(orphan.Items.NextID())
 	q.Items.MaybeDelivered = orphan.Items.MaybeDelivered
 	q.LastID, q.Dead, q.Used = orphan.LastID, orphan.Dead, orphan.Used
+	q.Fates.setLogged(orphan.Fates.logged())
 	q.inheritWork(orphan)
 	orphan.Closed = true
 }

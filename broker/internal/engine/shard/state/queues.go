@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
@@ -122,6 +123,10 @@ func (qs *Queues) Enqueue(now int64, index uint64, items []ProposedItem) {
 func (qs *Queues) enqueue(e entry, rec *record.Enqueue) {
 	live := int64(0)
 	for i := range rec.Items {
+		if id := rec.Items[i].Queue; record.IsSubQueueID(id) { // its items have IDs of its parent
+			parent := qs.getOrMake(record.ParentID(id))
+			parent.LastID = max(parent.LastID, rec.Items[i].Item.ID)
+		}
 		p := ProposedItem{Queue: qs.getOrMake(rec.Items[i].Queue), Item: rec.Items[i].Item}
 		if p.Queue == nil {
 			continue
@@ -197,6 +202,8 @@ func (qs *Queues) apply(e entry, rec record.Record) bool {
 		}
 	case *record.Dead:
 		qs.kill(&rec.Settle, rec.Reason)
+	case *record.Count:
+		qs.count(*rec)
 	case *record.Receive:
 		qs.receive(rec)
 	case *record.Return:
@@ -313,6 +320,9 @@ func (qs *Queues) restore(c *checkpoint.State) error {
 		q.Items.SkipIDs(saved.Next)
 		q.LastID = max(q.LastID, saved.Next-1)
 	}
+	for _, rec := range c.Counts {
+		qs.count(rec)
+	}
 	for _, id := range c.InUse {
 		if q := qs.byID[id]; q != nil {
 			q.Used = true
@@ -372,6 +382,7 @@ func (q *Queue) empty() {
 	q.Owner.Clearing()
 	q.Items, q.Settling, q.Unreadable, q.Used, q.Ending = q.Items.Emptied(), queue.Settling{}, nil, false, false
 	q.Seen = nil
+	q.Fates.setLogged(fate.Counts{})
 	q.Dead.Clear()
 }
 

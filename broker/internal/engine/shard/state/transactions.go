@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 )
@@ -28,6 +29,7 @@ type Part struct {
 	Coordinator int // the number of the shard that decides
 	Enqueues    []ProposedItem
 	Settled     []SettledItem
+	Counts      []record.Count // of the settled items
 	Due         []DelayedEntry // the delayed messages that it moves
 	Proposed    bool           // by this process, so its enqueues count as on their way to their queues
 	Abandoned   bool           // the process does not try again to move its due messages
@@ -39,7 +41,8 @@ type Part struct {
 type SettledItem struct {
 	Queue    *Queue
 	Item     queue.Item
-	Rejected bool // it becomes a pending dead letter
+	Rejected bool      // it becomes a pending dead letter
+	Fate     fate.Fate // of another item; only its proposer knows it
 }
 
 // A ProposedDelay is a delayed message on its way to the log.
@@ -177,7 +180,10 @@ func (ts *Transactions) commit(now int64, p *Part) {
 			r.Queues.putReplayed(now, e.Queue, e.Item)
 		}
 	}
-	ts.finishSettled(now, p.Settled)
+	for _, c := range p.Counts {
+		r.Queues.count(c)
+	}
+	ts.finishSettled(now, p)
 	r.Delays.add(p.delays...)
 	for _, e := range p.Due {
 		r.Delays.forget(e.Value)
@@ -185,10 +191,10 @@ func (ts *Transactions) commit(now int64, p *Part) {
 }
 
 // finishSettled removes the items that a committed part settles, or makes them pending dead letters.
-func (ts *Transactions) finishSettled(now int64, settled []SettledItem) {
+func (ts *Transactions) finishSettled(now int64, p *Part) {
 	var rejecting *Queue // the last queue that has got dead letters
-	for i := range settled {
-		s, q := &settled[i], settled[i].Queue
+	for i := range p.Settled {
+		s, q := &p.Settled[i], p.Settled[i].Queue
 		switch {
 		case q.Closed:
 			continue
@@ -196,6 +202,9 @@ func (ts *Transactions) finishSettled(now int64, settled []SettledItem) {
 			q.Dead.Restore(s.Item, queue.Rejected)
 		case s.Item.Durable:
 			ts.replica.RemoveLive(s.Item.Ref)
+		}
+		if p.Proposed && !s.Rejected {
+			q.Owner.Left(s.Fate, s.Item.Durable && len(p.Counts) > 0)
 		}
 		q.Items.FinishWithdrawn(&s.Item, s.Rejected)
 		q.Owner.Resume(now)
@@ -299,6 +308,9 @@ func (p *Part) capture(c *checkpoint.State) {
 		}
 	}
 	c.Parts = append(c.Parts, part)
+	for _, count := range p.Counts {
+		c.CountsInParts = append(c.CountsInParts, checkpoint.PartCount{ID: p.ID, Count: count})
+	}
 	if len(p.Due) > 0 {
 		c.DueInParts = append(c.DueInParts, checkpoint.PartMessages{ID: p.ID, Messages: captureDelayed(p.Due)})
 	}
@@ -314,6 +326,10 @@ func (ts *Transactions) restore(c *checkpoint.State) error {
 	}
 	for _, saved := range c.Parts {
 		ts.Prepared[saved.ID] = ts.restorePart(saved, rejected)
+	}
+	for _, count := range c.CountsInParts {
+		p := ts.Prepared[count.ID]
+		p.Counts = append(p.Counts, count.Count)
 	}
 	for _, part := range c.DueInParts {
 		ts.Prepared[part.ID].Due = ts.replica.Delays.count(part.Messages)

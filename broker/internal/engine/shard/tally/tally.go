@@ -4,6 +4,7 @@ package tally
 import (
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 )
 
@@ -13,24 +14,26 @@ type QueueStats struct{ Ready, Unacked, Consumers int }
 // QueueMetrics are all counts of a queue.
 type QueueMetrics struct {
 	QueueStats
-	queue.AsideCounts                   // a Board does not have them
-	StateBytes                    int64 // its memory of the kind budget.States; not in a Board
-	DeadLetters                   int   // pending ones, since no queue takes them
+	queue.AsideCounts                         // a Board does not have them
+	StateBytes                    int64       // its memory of the kind budget.States; not in a Board
+	Fates                         fate.Counts // not in a Board
+	DeadLetters                   int         // pending ones, since no queue takes them
 	Bytes                         int64
 	Published, Delivered, Settled uint64
 }
 
 // A Board holds the latest counts of a queue. One goroutine at a time sets them. A reader may get counts of different moments.
 type Board struct {
-	ready, unacked, bytes         atomic.Int64
+	bytes                         atomic.Int64
+	ready, unacked                atomic.Uint32
 	consumers, dead               atomic.Int32
 	published, delivered, settled atomic.Uint64
 }
 
 // Set replaces the counts.
 func (b *Board) Set(m QueueMetrics) {
-	b.ready.Store(int64(m.Ready))
-	b.unacked.Store(int64(m.Unacked))
+	b.ready.Store(uint32(m.Ready))
+	b.unacked.Store(uint32(m.Unacked))
 	b.bytes.Store(m.Bytes)
 	b.dead.Store(int32(m.DeadLetters))
 	b.consumers.Store(int32(m.Consumers))

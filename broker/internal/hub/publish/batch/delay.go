@@ -16,18 +16,28 @@ func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []str
 		return err
 	}
 	b.SetToken(token)
+	b.delay(m, key, due, extraKeys, token)
+	return nil
+}
+
+// DelayAgain is Delay for a due message, which has been admitted before.
+func (b *Batch) DelayAgain(m *message.Message, due int64, extraKeys []string) {
+	b.host.State().CountDelayed(1)
+	b.delay(m, m.Key, due, extraKeys, 0)
+}
+
+func (b *Batch) delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) {
 	if !b.host.Store().Logs(m.Durable) {
 		d := delay.Message[*shard.Host]{Host: b.host.Host, Message: m.Clone()}
 		if len(extraKeys) > 0 {
 			d.ExtraKeys = &extraKeys
 		}
 		b.transientDelays = append(b.transientDelays, shard.TransientDelay{Due: due, Value: d})
-		return nil
+		return
 	}
 	*b.addTo(b.shardEntries(b.delayShard(key))) = entry{
 		message: b.Add(m), dedup: b.once.tag, token: token, delay: &shard.Delay{Host: b.host.State(), Due: due, ExtraKeys: slices.Clone(extraKeys)},
 	}
-	return nil
 }
 
 // delayShard returns the shard in which the current message waits. A repetition goes to the shard that has the deduplication
@@ -44,9 +54,40 @@ func (b *Batch) delayShard(key string) *client.Shard {
 	return store.ShardFor(b.host.Name(), key)
 }
 
-// Move moves due messages from their shard to the durable queues that they go to, as one transaction. Submit handles
-// the rest of the batch.
+// Move moves due messages from their shard to the durable queues that they go to, as one transaction. From is nil for messages that have
+// waited in memory. Submit handles the rest of the batch.
 func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
+	var t transaction.Transaction
+	if from != nil {
+		own := t.Part(from) // the first part is the coordinator, which thus knows of its moves until all parts are resolved
+		own.IsMove, own.Due = true, run
+	}
+	for _, s := range b.shard {
+		part := t.Part(s.shard)
+		part.IsMove = true
+		part.Add(b.keep(s.items))
+		s.items = s.items[:0]
+	}
+	b.shard = b.shard[:0]
+	forget := b.ForgetMoved()
+	if err := b.beginMove(from); err != nil {
+		for _, part := range t {
+			shard.UncountDelays(part.Delays)
+		}
+		return err
+	}
+	if err := t.Commit(); err != nil {
+		return err
+	}
+	forget()
+	return nil
+}
+
+// beginMove does what cannot be part of the transaction of Move, and may be repeated.
+func (b *Batch) beginMove(from *client.Shard) error {
+	if from == nil {
+		return nil
+	}
 	if err := from.CheckLeader(); err != nil { // a successor may have moved them while this node waited for its lease
 		return err
 	}
@@ -56,22 +97,5 @@ func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
 	if err := from.CheckLeader(); err != nil { // or for the retained messages
 		return err
 	}
-	forget := b.ForgetMoved()
-	if err := b.moveEphemeral(dropsRefused); err != nil {
-		return err
-	}
-	var t transaction.Transaction
-	own := t.Part(from) // the first part is the coordinator, which thus knows of its moves until all parts are resolved
-	own.IsMove, own.Due = true, run
-	for _, s := range b.shard {
-		part := t.Part(s.shard)
-		part.Items, part.IsMove = b.keep(s.items), true
-		s.items = s.items[:0]
-	}
-	if err := t.Commit(); err != nil {
-		return err
-	}
-	b.shard = b.shard[:0]
-	forget()
-	return nil
+	return b.moveEphemeral(dropsRefused)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
@@ -86,22 +87,20 @@ func (b *Batch) moveEphemeral(lossy bool) error {
 	return nil
 }
 
-// MoveDead puts the batch's dead letters into their queues, and has their own shard decide the transaction. With lossy a full queue
-// does not get them; otherwise it fails the move. After an error the batch is void; otherwise Submit handles its rest.
-func (b *Batch) MoveDead(from *client.Shard, lossy bool, decide transaction.Decision) error {
+// MoveDead puts the batch's dead letters into their queues, and has their own shard decide the transaction. A full queue
+// fails the move. After an error the batch is void; otherwise Submit handles its rest.
+func (b *Batch) MoveDead(from *client.Shard, decide transaction.Decision) error {
 	if err := from.CheckLeader(); err != nil {
 		return err
 	}
 	forget := b.ForgetMoved()
 	keyed := len(b.once.offered)+len(b.homes) > 0
-	if err := b.moveEphemeral(lossy); err != nil || len(b.shard) == 0 && !keyed {
+	if err := b.moveEphemeral(!dropsRefused); err != nil || len(b.shard) == 0 && !keyed {
 		return err
 	}
 	var t transaction.Transaction
 	for _, s := range b.shard {
-		part := t.Part(s.shard)
-		part.IsMove = lossy
-		part.Add(b.keep(s.items))
+		t.Part(s.shard).Add(b.keep(s.items))
 		s.items = s.items[:0]
 	}
 	b.shard = b.shard[:0]
@@ -110,4 +109,17 @@ func (b *Batch) MoveDead(from *client.Shard, lossy bool, decide transaction.Deci
 	}
 	forget()
 	return nil
+}
+
+// HandOver puts the batch's messages into their queues, and in the same transaction settles the items with some IDs, which wait in a
+// queue that this node leads. After an error the batch is void; otherwise Submit handles its rest.
+func (b *Batch) HandOver(from *client.Queue, ids []uint64) error {
+	h := heldMessages{local: b.takeLocal()}
+	h.parts.Part(from.Shard()).PassOn = []shard.Settlement{{Queue: from.Unwrap(), Outcome: queue.AcceptPassedOn, Ready: ids}}
+	for _, s := range b.shard {
+		h.parts.Part(s.shard).Add(b.keep(s.items))
+		s.items = s.items[:0]
+	}
+	b.shard = b.shard[:0]
+	return b.commitHere(&h)
 }

@@ -1,0 +1,175 @@
+package shard
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+)
+
+// A standalone node keeps transient messages only in memory, until an orderly stop writes those of its durable queues to the log. They keep
+// their IDs, and thus their places among the persistent ones. The shard applies these entries from their bytes, as the next start does.
+
+// The stop waits up to deadLetterTimeout for the dead letters that are on their way to other queues.
+const (
+	deadLetterTimeout  = 5 * time.Second
+	deadLetterInterval = time.Millisecond
+)
+
+// StoreTransient writes the transient messages of durable queues and the transient delayed messages to the log. No client may be
+// connected. The queues deliver nothing afterwards.
+func (st *Store) StoreTransient() {
+	if st.logsAll || !st.serving {
+		return
+	}
+	st.stopping.Store(true)
+	st.holdQueues()
+	delays := st.transientDelays.TakeAll()
+	for _, s := range st.shards {
+		var queues []*Queue
+		s.Ask(func(s *Shard) {
+			queues = slices.DeleteFunc(slices.Collect(s.Queues), func(q *Queue) bool { return q.held == 0 })
+		})
+		w := stopWriter{shard: s}
+		for _, q := range queues {
+			w.storeQueue(q)
+		}
+		for _, d := range delays {
+			if st.ShardFor(d.Value.Host.Name(), d.Value.Message.Key) == s {
+				w.storeDelay(d)
+			}
+		}
+		w.flush()
+		if w.lost > 0 {
+			st.Logger().Error("cannot store transient messages at the stop: they are lost", "shard", s.Number(), "messages", w.lost, "error", w.err)
+		}
+	}
+}
+
+// holdQueues lets no further message die, and waits for those that have died.
+func (st *Store) holdQueues() {
+	deadline := time.Now().Add(deadLetterTimeout)
+	for moving := true; moving && time.Now().Before(deadline); {
+		moving = false
+		for _, s := range st.shards {
+			s.Ask(func(s *Shard) {
+				for q := range s.Queues {
+					q.Items().OnHold = true
+					moving = moving || q.log.Dead.HasTransientOnTheWay()
+				}
+			})
+		}
+		if moving {
+			time.Sleep(deadLetterInterval)
+		}
+	}
+}
+
+// A stopWriter writes the messages of one shard, and waits for one entry at a time.
+type stopWriter struct {
+	shard   *Shard
+	writers []func(now int64) // of the next entry, one for each message
+	bytes   int
+	lost    int
+	err     error
+}
+
+func (w *stopWriter) add(size int, write func(now int64)) {
+	if w.bytes+size > commit.MaxEntry {
+		w.flush()
+	}
+	w.writers, w.bytes = append(w.writers, write), w.bytes+size
+}
+
+func (w *stopWriter) storeQueue(q *Queue) {
+	var items, dead []queue.Transient
+	q.do(func(*Queue, int64) {
+		items = q.Items().TakeTransient()
+		if pending := q.log.Dead.Pending(); pending != nil {
+			dead = pending.TakeTransient()
+		}
+	})
+	for i := range items {
+		w.add(int(items[i].Size)+len(items[i].Annotations), func(now int64) { q.writeTransient(now, &items[i]) })
+	}
+	for i := range dead {
+		it := &dead[i]
+		w.add(int(it.Size), func(now int64) {
+			entry := q.writeTransient(now, it)
+			*entry = record.AppendDead(*entry, q.log.ID, queue.DeathReason(it.Priority), []queue.Item{it.Item})
+		})
+	}
+}
+
+// writeTransient writes the records that restore an item, and returns their entry.
+func (q *Queue) writeTransient(now int64, t *queue.Transient) *[]byte {
+	p := []state.ProposedItem{{Queue: &q.log, Item: t.Item}}
+	p[0].Item.SetFlag(queue.Deferred, false)
+	q.shard.writeEnqueue(now, journal.Always, t.Message, p)
+	entry, _ := q.shard.Write(now, journal.Always)
+	if t.Returned {
+		returned := []queue.Return{{ID: t.ID, Count: t.Count, Annotations: t.Annotations}}
+		*entry = record.AppendAnnotations(record.AppendReturn(*entry, q.log.ID, returned), q.log.ID, returned)
+	}
+	if t.Due != 0 {
+		*entry = record.Append(*entry, &record.SetAside{Queue: q.log.ID, Items: []queue.Aside{{ID: t.ID, Due: t.Due}}})
+	}
+	return entry
+}
+
+func (w *stopWriter) storeDelay(d TransientDelay) {
+	m, h := d.Value.Message, d.Value.Host
+	delay := &Delay{Host: h.Host, Due: d.Due}
+	if d.Value.ExtraKeys != nil {
+		delay.ExtraKeys = *d.Value.ExtraKeys
+	}
+	h.CountDelayed(-1) // the record counts it again
+	w.add(m.Size(), func(now int64) { w.shard.writeDelay(now, journal.Always, Enqueue{Message: m, Delay: delay}) })
+}
+
+// flush writes the added messages as an entry of their own.
+func (w *stopWriter) flush() {
+	if len(w.writers) == 0 {
+		return
+	}
+	a := &replayAction{done: make(chan error, 1)}
+	ran := w.shard.Ask(func(s *Shard) {
+		now := s.store.Now()
+		s.Propose(now)
+		for _, write := range w.writers {
+			write(now)
+		}
+		entry, _ := s.Write(now, journal.Always)
+		a.entry = bytes.Clone(*entry)
+		s.OnCommit(a)
+		s.Propose(now)
+	})
+	err := raftgroup.ErrNotLeading
+	if ran {
+		err = <-a.done
+	}
+	if err != nil {
+		w.lost, w.err = w.lost+len(w.writers), cmp.Or(w.err, err)
+	}
+	w.writers, w.bytes = nil, 0
+}
+
+// A replayAction applies its entry like one of another process.
+type replayAction struct {
+	entry []byte
+	done  chan error
+}
+
+func (a *replayAction) Commit(s *Shard, _ int64, index uint64) {
+	s.Replica.Replay(raftgroup.Entry{Index: index, Data: a.entry})
+	a.done <- nil
+}
+
+func (a *replayAction) Fail(_ *Shard, err error) { a.done <- err }

@@ -1,0 +1,126 @@
+package session
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// The messages of a shared subscription do not wait for an absent member while another member is connected, or while the absent member's user
+// may not read them. The leader of the absent member's session hands them over, in transactions, so that QoS 2 stays exactly once.
+// MQTT 5 §4.8.2 allows that for all but the messages of QoS 2 that were sent.
+
+// A group is examined absenceGrace after a member has come or gone, so that a client which reconnects at once keeps its messages. While it
+// has both kinds of members it is examined again, at intervals that double: another node may still have chosen an absent member.
+const (
+	absenceGrace       = time.Second
+	maxAbsenceInterval = time.Minute
+)
+
+// An absenceWatch times the examination of a group.
+type absenceWatch struct {
+	mu       sync.Mutex
+	timer    *time.Timer   // guarded by mu; nil while none is planned
+	interval time.Duration // guarded by mu; of the timer
+}
+
+// watchGroups has the groups of a member examined whose client has come or gone.
+func (c *Client) watchGroups() {
+	if !c.host.hasGroups() {
+		return
+	}
+	c.handedOver.Store(0)
+	shares := c.shares()
+	c.host.sharing.Lock()
+	defer c.host.sharing.Unlock()
+	for _, share := range shares {
+		if g := c.host.groups[share]; g != nil {
+			g.examineAfter(absenceGrace)
+		}
+	}
+	if len(shares) > len(slices.DeleteFunc(c.Filters(), func(f string) bool { return !isShared(f) })) {
+		c.strands.Store(true) // no group lists the member of a former subscription
+	}
+}
+
+// examineAfter plans an examination, unless one is planned with the same interval or a shorter one.
+func (g *Group) examineAfter(interval time.Duration) {
+	w := &g.absence
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer != nil && (w.interval <= interval || !w.timer.Stop()) {
+		return
+	}
+	w.timer, w.interval = crash.AfterFunc(interval, g.examine), interval
+}
+
+// examine has the absent members swept that have messages, if another member is connected.
+func (g *Group) examine() {
+	w := &g.absence
+	w.mu.Lock()
+	interval := w.interval
+	w.timer = nil
+	w.mu.Unlock()
+	members := g.members.list()
+	if g.host.stopping() || !slices.ContainsFunc(members, func(m member) bool { return m.session.IsConnected() }) {
+		return
+	}
+	for _, m := range members {
+		c := m.session
+		if c.IsConnected() {
+			continue
+		}
+		g.examineAfter(min(2*interval, maxAbsenceInterval))
+		if c.Queue().Stats().Ready > 0 {
+			c.strands.Store(true)
+			c.sweepSoon()
+		}
+	}
+}
+
+// forwardStranded hands over the messages of a session without a connection that should not wait for it. The caller has locked the client id.
+func (c *Client) forwardStranded() error {
+	if !c.strands.Swap(false) {
+		return nil
+	}
+	access, shares := c.ownerAccess(), c.shares()
+	complete := true // no message that was examined stays
+	for from, more := c.handedOver.Load(), true; more; {
+		var left []queue.Delivery
+		left, from, more = c.ListShared(from)
+		listed := len(left)
+		left = slices.DeleteFunc(left, func(d queue.Delivery) bool { return d.Message == nil || !c.isStranded(access, shares, d.Message) })
+		n, err := c.host.o.HandOver(c.Queue(), left, func(m *message.Message) *client.Queue { return c.host.groupFor(shares, m) })
+		if err != nil {
+			c.strands.Store(true)
+			return err
+		}
+		if complete = complete && n == listed; complete {
+			c.handedOver.Store(from)
+		}
+	}
+	return nil
+}
+
+// isStranded reports whether another member should get a message that waits for this absent one. Access is nil for a deleted user.
+func (c *Client) isStranded(access *auth.Access, shares []string, m *message.Message) bool {
+	g := c.host.groupFor(shares, m)
+	if g == nil {
+		return false
+	}
+	takers := takers(g.Shared().(*Group).members.list(), m)
+	certain := len(slices.Compact(slices.Sorted(slices.Values(matching(shares, m))))) == 1 // otherwise it is not known by which subscription the message has come
+	if certain && slices.ContainsFunc(takers, func(to member) bool { return to.session.IsConnected() }) {
+		return true
+	}
+	if access == nil || access.Read(auth.OnExchange, c.host.o.Config().MQTT.Exchange) == nil && c.mayHave(access, m.Topic()) {
+		return false
+	}
+	return slices.ContainsFunc(takers, func(to member) bool { return to.session != c })
+}
