@@ -28,7 +28,7 @@ func (s *Server) serveAdmin(context.Context) error {
 		Free:    s.freeSpace,
 		Files:   s.backupFiles,
 		Page:    page.Handler(),
-		Metrics: monitor.handler(), QueueMetrics: metrics.GroupHandler(monitor.byQueue()),
+		Metrics: monitor.handler(), QueueMetrics: metrics.GroupHandler(monitor.byQueue(), monitor.byQueueAndFate()),
 		ObjectMetrics: exporter.PerObject(), DetailedMetrics: exporter.Detailed(),
 	})
 	s.api.Set(s.admin)

@@ -66,7 +66,7 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_rates_disconnected_total", "Connections that were ended because of a rate.", stats.RateEnded.Load)
 	m.Counter("turnstone_connects_too_fast_total", "Connections refused because their client or user connects too often.", stats.ConnectsRefused.Load)
 	m.Counter("turnstone_user_connections_refused_total", "Connections refused because their user is at its connection limit.", stats.UserFull.Load)
-	m.Counter("turnstone_binding_rule_failures_total", "Filters and actions of bindings that failed on a message, which the binding then did not deliver.", stats.RulesFailed.Load)
+	m.Counter("turnstone_binding_rule_failures_total", "Filters and actions of bindings that failed on a message, which was then set aside.", stats.RulesFailed.Load)
 	m.Counter("turnstone_events_published_total", "Events of clients that were published below $events/.", stats.EventsPublished.Load)
 	m.Counter("turnstone_events_dropped_total", "Events of clients that were dropped because too many waited, or their node had lost its lease.", stats.EventsDropped.Load)
 	m.Gauge("turnstone_journal_segments", "Segments of the journal on disk.", func() float64 { return float64(m.hub.Storage().JournalSegments()) })
@@ -78,6 +78,7 @@ func (m *monitor) expose() {
 	m.Counter("turnstone_dynamic_security_commands_total", "Commands of dynamic security that clients have sent.", m.server.security.Commands.Load)
 	m.Counter("turnstone_dynamic_security_failures_total", "Commands of dynamic security that ended with an error.", m.server.security.Failures.Load)
 	m.Group(m.overQueues())
+	m.Group(m.byFate())
 	m.Group(m.byProtocol())
 	m.Group(m.byLoginSource())
 	m.Group(m.byAuditCategory())
@@ -172,11 +173,42 @@ func (m *monitor) overQueues() metrics.Group {
 			{Name: "turnstone_queue_bytes", Help: "Bytes of the messages in queues."},
 			{Name: "turnstone_consumers", Help: "Consumers of queues, connected MQTT sessions included."},
 			{Name: "turnstone_dead_letters_pending", Help: "Dead letters that wait in their source queue because no queue accepts them."},
+			{Name: "turnstone_messages_set_aside", Help: "Messages in sub-queues, which wait until they are returned, discarded or consumed."},
 			{Name: "turnstone_sessions", Help: "MQTT sessions, connected or not."},
 		},
 		Read: func(emit metrics.Emit) {
 			t := m.queueTotals()
-			emit(nil, float64(t.Queues), float64(t.Ready), float64(t.Unacked), float64(t.Bytes), float64(t.Consumers), float64(t.DeadLetters), float64(t.Sessions))
+			emit(nil, float64(t.Queues), float64(t.Ready), float64(t.Unacked), float64(t.Bytes), float64(t.Consumers), float64(t.DeadLetters), float64(t.SetAside), float64(t.Sessions))
+		},
+	}
+}
+
+// byFate counts the messages that have left the queues which this node led at the time.
+func (m *monitor) byFate() metrics.Group {
+	return metrics.Group{
+		Metrics: []metrics.Metric{{Name: "turnstone_messages_left_total", Help: "Messages that have left queues and MQTT sessions, by fate.", Counts: true}},
+		Labels:  []string{"fate"},
+		Read: func(emit metrics.Emit) {
+			for f := range fate.Fate(fate.Number) {
+				emit([]string{f.String()}, float64(m.hub.Stats().Fates[f].Load()))
+			}
+		},
+	}
+}
+
+// byQueueAndFate returns the fates that have occurred in each queue that this node leads, on request.
+func (m *monitor) byQueueAndFate() metrics.Group {
+	return metrics.Group{
+		Metrics: []metrics.Metric{{Name: "turnstone_queue_left_total", Help: "Messages that have left the queue, by fate.", Counts: true}},
+		Labels:  []string{"vhost", "queue", "fate"},
+		Read: func(emit metrics.Emit) {
+			for _, q := range m.hub.Inspect("") {
+				for f, n := range q.Fates {
+					if q.Led && n > 0 {
+						emit([]string{q.VirtualHost, q.Name, fate.Fate(f).String()}, float64(n))
+					}
+				}
+			}
 		},
 	}
 }
@@ -209,7 +241,7 @@ func (m *monitor) byQueue() metrics.Group {
 			{Name: "turnstone_queue_scheduled", Help: "Messages of a work queue that wait for the time that they name."},
 			{Name: "turnstone_queue_deferred", Help: "Messages of a work queue that wait until a consumer asks for them."},
 			{Name: "turnstone_queue_retrying", Help: "Messages of a work queue that have come back and wait for their next delivery."},
-			{Name: "turnstone_queue_sub_queue_messages", Help: "Dead letters in the sub-queue of a work queue."},
+			{Name: "turnstone_queue_sub_queue_messages", Help: "Messages in the queue's sub-queue."},
 			{Name: "turnstone_queue_state_bytes", Help: "Memory of the queue's annotations, states of groups and IDs in its duplicate window."},
 		},
 		Labels: []string{"vhost", "queue"},

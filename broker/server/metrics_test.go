@@ -30,7 +30,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if _, err := s.hub.VirtualHost("/"); err != nil {
 		t.Fatal(err)
 	}
-	rows := append(exposed(t, m.Handler()), slices.Concat(groupRows(m.byQueue()), groupRows(m.ofCluster()), groupRows(m.byPeer()))...)
+	rows := append(exposed(t, m.Handler()), slices.Concat(groupRows(m.byQueue()), groupRows(m.byQueueAndFate()), groupRows(m.ofCluster()), groupRows(m.byPeer()))...)
 	raw, err := os.ReadFile(operations)
 	if err != nil {
 		t.Fatal(err)

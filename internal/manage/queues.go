@@ -27,8 +27,8 @@ func queueFeatures(q client.Queue) []string {
 func queues() verb {
 	list := queueTable.list("queues", listed[client.Queue]("queues"), withSessions)
 	list.example = "  turnstone queues --sort ready -r --limit 10\n  turnstone queues --name '^orders' --regex -o json"
-	return subject("queues", "List, declare and delete queues; get, move and purge their messages", list,
-		showQueue(), declareQueue(), deleteQueues(), purgeQueues(), getMessages(), moveMessages(),
+	return subject("queues", "List, declare and delete queues; get, move, return and purge their messages", list,
+		showQueue(), declareQueue(), deleteQueues(), purgeQueues(), getMessages(), moveMessages(), returnMessages(),
 		peekMessages(), cancelMessages(), takeDeferred(), renewLocks(), settleLocks(), listGroups(), groupState())
 }
 
@@ -62,9 +62,16 @@ func showQueue() verb {
 				field{"In force", q.Effective}, field{"Ready", q.Ready}, field{"Unacknowledged", q.Unacked}, field{"Dead letters", pending},
 				field{"Scheduled", unlessZero(q.Scheduled)}, field{"Deferred", unlessZero(q.Deferred)}, field{"Retrying", unlessZero(q.Retrying)}, field{"Sub-queue", sub},
 				field{"Bytes", size(q.Bytes)}, field{"States in memory", states},
-				field{"Published", q.Published}, field{"Delivered", q.Delivered}, field{"Settled", q.Settled},
+				field{"Published", q.Published}, field{"Delivered", q.Delivered},
+				field{"Acknowledged", q.Fates.Acknowledged}, field{"Passed on", unlessZero(q.Fates.PassedOn)}, field{"Set aside", unlessZero(q.Fates.SetAside)},
+				field{"Expired", unlessZero(q.Fates.Expired)}, field{"Overflowed", unlessZero(q.Fates.Overflowed)}, field{"Rejected", unlessZero(q.Fates.Rejected)},
+				field{"Purged", unlessZero(q.Fates.Purged)}, field{"Replaced", unlessZero(q.Fates.Replaced)}, field{"Filtered", unlessZero(q.Fates.Filtered)},
+				field{"Ended", unlessZero(q.Fates.Ended)},
 			); err != nil {
 				return err
+			}
+			if n := q.DeadLetters + q.SubQueueMessages; n > 0 {
+				c.remark("warning: the queue has set %s aside: see \"turnstone queues return --help\"", count(n, "message"))
 			}
 			for _, warning := range d.Warnings {
 				c.remark("warning: %s", warning)
@@ -75,7 +82,7 @@ func showQueue() verb {
 }
 
 // unlessZero returns the value of a field that most queues do not need.
-func unlessZero(n int) any {
+func unlessZero[N int | uint64](n N) any {
 	if n == 0 {
 		return ""
 	}
@@ -224,9 +231,10 @@ func moveMessages() verb {
 	var r client.MoveRequest
 	return verb{
 		use: "move FROM TO", short: "Move the ready messages of a queue to another", complete: []completer{queueNames, queueNames}, timeout: noTimeout,
-		example: "  turnstone queues move 'orders/$DeadLetterQueue' orders",
+		example: "  turnstone queues move orders-failed orders",
 		flags: func(set *pflag.FlagSet) {
 			set.IntVarP(&r.Count, "count", "n", 0, "move at most `N` messages (default all)")
+			set.BoolVar(&r.Overflow, "overflow", false, "let a full target drop its oldest messages, instead of stopping")
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if c.given("count") && r.Count < 1 {

@@ -89,6 +89,7 @@ type QueueState struct {
 	Published      uint64 `json:"published"` // messages enqueued since the queue was opened
 	Delivered      uint64 `json:"delivered"`
 	Settled        uint64 `json:"settled"`
+	Fates          Fates  `json:"fates"`
 	// Scheduled, Deferred and Retrying count the messages of a work queue that are neither ready nor unacknowledged.
 	Scheduled int `json:"scheduled,omitempty"`
 	Deferred  int `json:"deferred,omitempty"`
@@ -97,6 +98,20 @@ type QueueState struct {
 	SubQueueMessages int `json:"subQueueMessages,omitempty"`
 	// StateBytes is the memory of its annotations, its states of groups and the IDs in its duplicate window.
 	StateBytes int64 `json:"stateBytes,omitempty"`
+}
+
+// Fates count the messages that have left a queue since it was made, each once. A node forgets at a restart those that were only in its memory.
+type Fates struct {
+	Acknowledged uint64 `json:"acknowledged"` // by a consumer, or delivered without acknowledgement
+	Expired      uint64 `json:"expired"`      // deleted at the end of their time to live
+	Overflowed   uint64 `json:"overflowed"`   // deleted because the queue was over its limit
+	Rejected     uint64 `json:"rejected"`     // deleted after a rejection, or at a delivery limit that the user has set
+	Purged       uint64 `json:"purged"`       // purged, discarded or cancelled on request
+	PassedOn     uint64 `json:"passedOn"`     // dead-lettered, forwarded or moved to another queue or system
+	SetAside     uint64 `json:"setAside"`     // moved to the sub-queue
+	Replaced     uint64 `json:"replaced"`     // by a newer message with their key
+	Filtered     uint64 `json:"filtered"`     // excluded by a selector, a rule or a permission
+	Ended        uint64 `json:"ended"`        // with the connection of their clean session
 }
 
 // ConnectionState is a live connection in GET /v1/connections.

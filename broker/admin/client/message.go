@@ -147,9 +147,18 @@ type MoveRequest struct {
 	From        string `json:"from"`
 	To          string `json:"to"`
 	Count       int    `json:"count,omitempty"` // zero is all that are ready at the start
+	// Overflow lets a full target drop its oldest messages, if it is set to. Otherwise the move stops.
+	Overflow bool `json:"overflow,omitempty"`
 }
 
-// Moved is the answer to POST /v1/queue/move.
+// ReturnRequest is the body of POST /v1/queue/return.
+type ReturnRequest struct {
+	VirtualHost string `json:"vhost,omitempty"`
+	Queue       string `json:"queue"`
+	Discard     bool   `json:"discard,omitempty"` // delete the messages instead
+}
+
+// Moved is the answer to POST /v1/queue/move and /v1/queue/return.
 type Moved struct {
 	Messages int    `json:"messages"`
 	Problem  string `json:"problem,omitempty"` // why it stopped early; the other messages are still in the source
@@ -188,6 +197,11 @@ func (c *Client) Purge(ctx context.Context, vhost, queue string) (Removed, error
 // Move moves messages from one queue to another. A move that stops early is no error: see Moved.Problem.
 func (c *Client) Move(ctx context.Context, r MoveRequest) (Moved, error) {
 	return ask[Moved](ctx, c, http.MethodPost, "/v1/queue/move", nil, r)
+}
+
+// Return returns the messages that a queue has set aside to it, or discards them. It may stop early, like Move.
+func (c *Client) Return(ctx context.Context, r ReturnRequest) (Moved, error) {
+	return ask[Moved](ctx, c, http.MethodPost, "/v1/queue/return", nil, r)
 }
 
 // DeleteRetained deletes the retained messages that match a topic filter.

@@ -86,7 +86,7 @@ func TestDelayedMessagesOutliveARestart(t *testing.T) {
 		for i, n := range txQueues {
 			p.later(time.Duration(i+1)*time.Minute, "", n, durable(n))
 		}
-		p.later(time.Minute, "", txQueues[0], transientDelay("lost"))
+		p.later(time.Minute, "", txQueues[0], transientDelay("transient"))
 		p.settle()
 		time.Sleep(time.Minute + time.Second)
 		synctest.Wait()
@@ -100,7 +100,7 @@ func TestDelayedMessagesOutliveARestart(t *testing.T) {
 			}
 			return n
 		}
-		if got := ready(); !slices.Equal(got, []int{1, 1, 0, 0, 0}) {
+		if got := ready(); !slices.Equal(got, []int{2, 1, 0, 0, 0}) {
 			t.Errorf("after two minutes there are %v", got)
 		}
 		if n := b.hub.DelayedCount(); n != 3 {
@@ -111,7 +111,7 @@ func TestDelayedMessagesOutliveARestart(t *testing.T) {
 		b.close()
 		b = open(t, fs, small())
 		synctest.Wait()
-		if got := ready(); !slices.Equal(got, []int{1, 1, 1, 1, 1}) || b.hub.DelayedCount() != 0 {
+		if got := ready(); !slices.Equal(got, []int{2, 1, 1, 1, 1}) || b.hub.DelayedCount() != 0 {
 			t.Errorf("at last there are %v, and %d wait", got, b.hub.DelayedCount())
 		}
 	})

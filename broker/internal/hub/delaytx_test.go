@@ -87,7 +87,7 @@ func TestTransactionsWithDelays(t *testing.T) {
 		b.close()
 		b = open(t, fs, small())
 		for i, n := range txQueues {
-			if got, want := b.ready(n), []int{2, 2, 1, 1, 1}[i]; got != want {
+			if got, want := b.ready(n), []int{3, 2, 1, 1, 1}[i]; got != want {
 				t.Errorf("after a restart queue %s has %d messages, wanted %d", n, got, want)
 			}
 		}

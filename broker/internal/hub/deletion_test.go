@@ -158,7 +158,7 @@ func TestVirtualHostWithDelayedMessagesIsNotEmpty(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := open(t, vfs.NewMemory(), small())
 				p := b.publisher(message.AMQP091)
-				p.later(time.Hour, "", "nowhere", m)
+				p.later(time.Hour, "amq.topic", "unheard", m)
 				p.settle()
 				empty := deletion(object.KindVirtualHost, "", "/", object.DeleteIfEmpty)
 				if r := b.apply(empty, false); answer(r) != "refused NotEmpty 1/0/0/0" {

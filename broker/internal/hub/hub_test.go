@@ -321,11 +321,12 @@ func TestRestartKeepsConfirmedUnsettledMessages(t *testing.T) {
 	b := open(t, fs, small())
 	s := newSink()
 	b.consume("q", s, hub.ConsumerOptions{NoAck: true})
-	s.wait(t, "the backlog", func() bool { return len(s.bodies) >= count-6 })
+	s.wait(t, "the backlog", func() bool { return len(s.bodies) >= count-5 })
 	want := []string{"5"}
 	for i := 7; i < count; i++ {
 		want = append(want, fmt.Sprint(i))
 	}
+	want = append(want, "transient")
 	if !slices.Equal(s.bodies, want) {
 		t.Errorf("%d bodies, first %q, want %d, first %q", len(s.bodies), s.bodies[:3], len(want), want[:3])
 	}

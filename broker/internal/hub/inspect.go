@@ -3,6 +3,7 @@ package hub
 import (
 	"maps"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -22,6 +23,7 @@ type QueueInfo struct {
 	DeadLetters                   int // pending ones, since no queue takes them
 	Bytes, StateBytes             int64
 	Published, Delivered, Settled uint64
+	Fates                         fate.Counts
 }
 
 // SubQueueMessages returns how many messages the sub-queue of a queue has, in any state. It does not wait.
@@ -60,6 +62,7 @@ type QueueTotals struct {
 	Sessions                          int // queues of MQTT sessions
 	Queues, Ready, Unacked, Consumers int
 	DeadLetters                       int // pending ones, since no queue takes them
+	SetAside                          int // messages in sub-queues
 	Bytes                             int64
 }
 
@@ -77,6 +80,7 @@ func (h *Hub) sum(counts func(*Queue) bool) (t QueueTotals) {
 				t.add(q)
 				if sub := usedSubQueue(q); sub != nil {
 					t.add(sub)
+					t.SetAside += SubQueueMessages(q)
 				}
 			}
 		}

@@ -181,7 +181,7 @@ func TestPublisherKeepsItsAnswersForEachMode(t *testing.T) {
 	}
 }
 
-func TestExpiryOfASessionSurvivesARestart(t *testing.T) {
+func TestSessionOfAnExpiredTokenCollectsAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMemory()
 		b := open(t, fs, withTokens(small()))
@@ -192,9 +192,9 @@ func TestExpiryOfASessionSurvivesARestart(t *testing.T) {
 		b = open(t, fs, withTokens(small()))
 		b.tell("t", " in time")
 		time.Sleep(time.Minute + time.Millisecond)
-		b.tell("t", " too late")
+		b.tell("t", " expired")
 		got := newSink()
-		if b.bearing("ann", "60 t").session("device", false, got); !slices.Equal(got.all(), []string{"t in time"}) {
+		if b.bearing("ann", "60 t").session("device", false, got); !slices.Equal(got.all(), []string{"t in time", "t expired"}) {
 			t.Errorf("got %q", got.all())
 		}
 	})

@@ -1,13 +1,16 @@
 package hub
 
 import (
+	"context"
 	"strings"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -39,7 +42,10 @@ func (qs *Queues) subQueueSettings(parent *Queue) shard.Settings {
 	if of.Work != nil {
 		w.LockMillis = of.Work.LockMillis
 	}
-	return shard.Settings{Options: queue.Options{NoDeadLetter: true, Work: w}, Durability: of.Durability, PersistsAll: true, Timeout: of.Timeout}
+	return shard.Settings{
+		Options: queue.Options{NoDeadLetter: true, Work: w}, Durability: of.Durability, Timeout: of.Timeout,
+		WorkSettings: shard.WorkSettings{PersistsAll: true},
+	}
 }
 
 // SubQueue returns the sub-queue of a queue, which may be nil. It returns nil unless the queue has the setting, or has left messages in
@@ -52,6 +58,24 @@ func (qs *Queues) SubQueue(parent *Queue) *Queue {
 		return parent.SubQueue()
 	}
 	return nil
+}
+
+// replicaInterval is how often AwaitSetAside looks at this node's replica.
+const replicaInterval = 10 * time.Millisecond
+
+// AwaitSetAside reports whether the sub-queue of a durable queue has messages, and then waits until this node lists it.
+func (qs *Queues) AwaitSetAside(ctx context.Context, parent *Queue) (bool, error) {
+	for {
+		tally, err := parent.Work().Count()
+		switch {
+		case err != nil || tally.Buried == 0:
+			return false, err
+		case usedSubQueue(parent) != nil:
+			return true, nil
+		case !syncs.Sleep(replicaInterval, ctx.Done()):
+			return false, ctx.Err()
+		}
+	}
 }
 
 // usedSubQueue returns the sub-queue of a queue if that has messages or consumers; otherwise nil.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -18,7 +19,7 @@ func (s *Server) queues(w http.ResponseWriter, r *http.Request) error {
 			VirtualHost: q.VirtualHost, Name: q.Name, Spec: q.Spec, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Exclusive: q.Exclusive, Leader: q.Leader,
 			Owner: s.Hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost, Name: q.Name}),
 			Ready: q.Ready, Unacked: q.Unacked, DeadLetters: q.DeadLetters, Bytes: q.Bytes, Consumers: q.Consumers,
-			Published: q.Published, Delivered: q.Delivered, Settled: q.Settled,
+			Published: q.Published, Delivered: q.Delivered, Settled: q.Settled, Fates: management.FatesOf(q.Fates),
 			Scheduled: q.Scheduled, Deferred: q.Deferred, Retrying: q.Retrying, SubQueueMessages: q.SubQueueMessages, StateBytes: q.StateBytes,
 		})
 	}

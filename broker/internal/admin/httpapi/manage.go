@@ -52,6 +52,7 @@ func (s *Server) managementRoutes() []route {
 		{del, "/v1/queue/messages", anyTag, named, call(withName("name", m.Purge))},
 		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get)},
 		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move))},
+		{post, "/v1/queue/return", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Return))},
 		{get, "/v1/queue/messages", anyTag, []string{"vhost", "name", "from", "count", "state", "group", "encoding", "truncate"}, call(h.peek)},
 		{post, "/v1/queue/cancel", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Cancel))},
 		{post, "/v1/queue/deferred", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.TakeDeferred))},

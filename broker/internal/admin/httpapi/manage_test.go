@@ -120,7 +120,7 @@ func TestManagementSchemas(t *testing.T) {
 		"ObjectPage": client.Page[object.Object]{}, "QueueDetails": client.QueueDetails{}, "Declared": client.Declared{}, "Removed": client.Removed{},
 		"RouteRequest": client.RouteRequest{}, "Route": client.Route{}, "PolicyRequest": client.PolicyRequest{}, "PolicyPreview": client.PolicyPreview{},
 		"PublishRequest": client.PublishRequest{}, "Published": client.Published{}, "GetRequest": client.GetRequest{}, "Messages": client.Messages{},
-		"MoveRequest": client.MoveRequest{}, "Moved": client.Moved{}, "LiveEvent": client.LiveEvent{},
+		"MoveRequest": client.MoveRequest{}, "Moved": client.Moved{}, "ReturnRequest": client.ReturnRequest{}, "Fates": client.Fates{}, "LiveEvent": client.LiveEvent{},
 		"QueuedMessages": client.QueuedMessages{}, "CancelRequest": client.CancelRequest{}, "DeferredRequest": client.DeferredRequest{},
 		"RenewRequest": client.RenewRequest{}, "Renewed": client.Renewed{}, "SettleRequest": client.SettleRequest{}, "Settled": client.Settled{},
 		"Groups": client.Groups{}, "GroupState": client.GroupState{},

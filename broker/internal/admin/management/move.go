@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -23,7 +24,8 @@ const (
 	maxMoveBytes = 4 << 20
 )
 
-// Move moves messages from the head of one queue to the end of another, with their exchange, key and properties. It needs
+// Move moves messages from the head of one queue to the end of another, with their exchange, key and properties. A dead letter that returns to a
+// queue in which it has died gets the exchange and key that it had there. The move stops when the target is full. It needs
 // the permissions to read the source and to write to the default exchange. It moves at most the messages that are ready at
 // its start, and removes each from the source only when the target has confirmed it. An error means that nothing was
 // moved; a move that stops later reports Moved.Problem.
@@ -47,6 +49,11 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 		return client.Moved{}, noQueue(v, r.To)
 	case m.target.IsSubQueue():
 		return client.Moved{}, errcode.Errorf(errcode.Invalid, "cannot move messages to '%s': a sub-queue gets only the dead letters of its queue", r.To)
+	}
+	if !r.Overflow {
+		if err := m.spareTarget(); err != nil {
+			return client.Moved{}, err
+		}
 	}
 	if m.source, err = user.Consume(r.From); err != nil {
 		return client.Moved{}, err
@@ -81,6 +88,19 @@ type move struct {
 	left, moved int
 }
 
+// spareTarget has a full target refuse messages. An exclusive queue may be on another node, which cannot be asked for that.
+func (m *move) spareTarget() error {
+	if !m.target.Exclusive() {
+		m.batch.SpareHeads()
+		return nil
+	}
+	o := arguments.QueueOptions(m.host.Queues.PoliciesOf(m.target).Arguments)
+	if o.Overflow == queue.DropHead && (o.HasMaxLength || o.HasMaxBytes) {
+		return errcode.Errorf(errcode.Precondition, "exclusive queue '%s' drops messages when it is full: allow overflow to move messages to it", m.target.Name())
+	}
+	return nil
+}
+
 // step moves the next messages. The messages that it leaves unsettled return when the source is closed.
 func (m *move) step(ctx context.Context) error {
 	tags, problem := m.gather(ctx)
@@ -100,7 +120,7 @@ func (m *move) step(ctx context.Context) error {
 		return errcode.Errorf(errcode.Unavailable, "queue '%s' in vhost '%s' was deleted during the move", m.target.Name(), m.host.Name())
 	}
 	m.moved += len(confirmed)
-	return cmp.Or(m.source.Settle(context.WithoutCancel(ctx), queue.Accept, confirmed...), problem)
+	return cmp.Or(m.source.Settle(context.WithoutCancel(ctx), queue.AcceptPassedOn, confirmed...), problem)
 }
 
 // gather adds messages of the source to the batch, and returns their delivery tags. A last message that found no target has no tag.
@@ -112,6 +132,9 @@ func (m *move) gather(ctx context.Context) (tags []uint64, problem error) {
 			return tags, err
 		}
 		moved := *d.Message
+		if exchange, key, died := m.formats.Origin(&moved, m.target.Name()); died {
+			moved.Exchange, moved.Key = exchange, key
+		}
 		moved.Retain = false // or it would replace the retained message of its topic
 		if m.source.Queue().IsSubQueue() && moved.Expiry <= time.Now().UnixMilli() {
 			moved.Expiry = 0 // or it would die again at once

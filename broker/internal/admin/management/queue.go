@@ -91,7 +91,7 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 		QueueState: client.QueueState{
 			VirtualHost: v.Name(), Name: q.Name(), Spec: spec, Exclusive: q.Exclusive(), Leader: s.hub.Node().LeaderOf(q),
 			Ready: m.Ready, Unacked: m.Unacked, DeadLetters: m.DeadLetters, Bytes: m.Bytes, Consumers: m.Consumers,
-			Published: m.Published, Delivered: m.Delivered, Settled: m.Settled,
+			Published: m.Published, Delivered: m.Delivered, Settled: m.Settled, Fates: FatesOf(m.Fates),
 			Scheduled: m.Scheduled, Deferred: m.Deferred, Retrying: m.Retrying, SubQueueMessages: hub.SubQueueMessages(q), StateBytes: m.StateBytes,
 		},
 		Messages: m.Ready + m.Unacked, Type: typeOf(spec), Session: q.IsSession(), Connection: q.ExclusiveTo(),

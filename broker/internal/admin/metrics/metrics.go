@@ -147,9 +147,11 @@ func (r *Registry) Handler() http.Handler {
 }
 
 // GroupHandler serves one group by itself: one that is too large to be scraped by default.
-func GroupHandler(g Group) http.Handler {
+func GroupHandler(groups ...Group) http.Handler {
 	alone := prometheus.NewRegistry()
-	alone.MustRegister(newCollector(g))
+	for _, g := range groups {
+		alone.MustRegister(newCollector(g))
+	}
 	// Two queues can have the same labels, as when one is named like a session's queue. The scrape then lacks only the second.
 	return promhttp.HandlerFor(alone, promhttp.HandlerOpts{MaxRequestsInFlight: 4, ErrorHandling: promhttp.ContinueOnError})
 }

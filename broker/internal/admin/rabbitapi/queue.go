@@ -78,7 +78,7 @@ func (a *API) queueOf(q client.Queue) *queue {
 		Arguments: fieldsOf(q.Spec.Arguments), Node: a.options.Node, State: "running",
 		Policy: orNil(q.Policy), OperatorPolicy: orNil(q.OperatorPolicy), Definition: fieldsOf(q.Definition), DeliveryLimit: deliveryLimit(q),
 		Consumers: q.Consumers, Messages: q.Messages, Ready: q.Ready, Unacked: q.Unacked, Bytes: q.Bytes, ReadyBytes: q.Bytes,
-		Stats: queueStats{q.Published, details{q.Rates.Publish}, q.Delivered, details{q.Rates.Deliver}, q.Settled, details{q.Rates.Settle}},
+		Stats: queueStats{q.Published, details{q.Rates.Publish}, q.Delivered, details{q.Rates.Deliver}, q.Fates.Acknowledged, details{q.Rates.Settle}},
 	}
 	out.DeadLetters, out.Retrying = q.DeadLetters, q.Retrying
 	out.MessagesDetails, out.ReadyDetails, out.UnackedDetails = details{q.Rates.Ready + q.Rates.Unacked}, details{q.Rates.Ready}, details{q.Rates.Unacked}

@@ -28,6 +28,9 @@ const (
 	FlagRetained = uint8(queue.Retained)
 	FlagShared   = uint8(queue.Shared)
 
+	// FlagSparesHead is only in a delivery: a full queue refuses the message, and neither drops another one nor dead-letters this one.
+	FlagSparesHead = flagScheduled
+
 	flagKey       = 0x10 // the item has a key, which follows
 	flagCloses    = uint8(queue.Closes)
 	flagScheduled = uint8(queue.Scheduled)

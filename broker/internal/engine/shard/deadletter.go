@@ -140,8 +140,44 @@ func (q DeadLetters) try(now bool) {
 	case now:
 		q.sendPending(deadletter.MaxBatch)
 	default:
-		q.log.Dead.RetryLater(func() { q.later(func(*Queue, int64) { q.sendPending(deadletter.MaxProbe) }) })
+		q.log.Dead.RetryLater(func() { q.later(func(*Queue, int64) { q.probe() }) })
 	}
+}
+
+// probe is the attempt after deadletter.RetryInterval.
+func (q DeadLetters) probe() {
+	if q.exchange() == nil {
+		q.try(true)
+		return
+	}
+	q.sendPending(deadletter.MaxProbe)
+}
+
+// release ends the attempts for some pending dead letters, and returns how many it has released. A durable queue moves them to its
+// sub-queue. A transient queue has none: it discards them, or makes them ready again.
+func (q DeadLetters) release(discard bool) int {
+	pending := q.log.Dead.Pending()
+	if pending == nil {
+		return 0
+	}
+	before := pending.Ready()
+	if q.shard != nil {
+		q.burySomePending()
+		return before - pending.Ready()
+	}
+	q.log.Dead.TakeReceipts()
+	now := q.host.store.Now()
+	for _, it := range pending.TakeNext(0, before) {
+		if discard {
+			q.CountUnlogged(fate.Purged, 1)
+			continue
+		}
+		m := *it.Message
+		m.Expiry = 0 // or it would die again at once
+		LockedQueue{q.Queue}.Enqueue(now, &m, it.QoS)
+		q.CountUnlogged(fate.PassedOn, 1)
+	}
+	return before
 }
 
 func (q DeadLetters) sendPending(n int) {

@@ -121,7 +121,7 @@ func (a *enqueueAction) dropsDuplicate(now int64, e *Enqueue) bool {
 		q.host.store.Stats().Duplicates.Add(1)
 		a.duplicates = append(a.duplicates, *e)
 	default:
-		if !q.limits().full(e.Message) {
+		if !q.limits().fullFor(e.Message, e.QoS) {
 			q.writeSeen(now, k, q.nextID())
 		}
 		return false

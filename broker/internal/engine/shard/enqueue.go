@@ -146,11 +146,11 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 		if q.detectsDuplicates() && a.dropsDuplicate(now, it) {
 			continue
 		}
-		if q.limits().full(m) {
+		if q.limits().fullFor(m, it.QoS) {
 			a.refuse(*it)
 			continue
 		}
-		if m.Durable || q.persistsAll { // a transient message is logged only for the sake of other nodes
+		if m.Durable || q.persistsAll() { // a transient message is logged only for the sake of other nodes
 			d = min(d, q.durability)
 		}
 		a.items = beginEnqueue(a.items, now, it)
@@ -166,7 +166,7 @@ func (s *Shard) logs(items []Enqueue) bool {
 		return true
 	}
 	for i := range items {
-		if q := items[i].Queue; q != nil && q.persistsAll {
+		if q := items[i].Queue; q != nil && q.persistsAll() {
 			return true
 		}
 	}

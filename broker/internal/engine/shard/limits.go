@@ -37,6 +37,17 @@ func (q limits) full(m *message.Message) bool {
 	return q.sealed || q.Items().MayRefuse() && q.refuses(m)
 }
 
+// fullFor is full for a message with the flags of a delivery.
+func (q limits) fullFor(m *message.Message, delivery uint8) bool {
+	return q.full(m) || delivery&record.FlagSparesHead != 0 && q.wouldDrop(m)
+}
+
+// wouldDrop reports whether the queue would drop its head for a message.
+func (q limits) wouldDrop(m *message.Message) bool {
+	size := int64(m.Size() - int(m.HeadSize()))
+	return q.Items().WouldDrop(int(q.inFlight)+1, q.flightSize+size) && !q.Items().LastValues.Replaces(q.valueKey(m))
+}
+
 func (q limits) refuses(m *message.Message) bool {
 	return q.overflows() && !q.Items().LastValues.Replaces(q.valueKey(m))
 }
@@ -53,7 +64,7 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 // the error for its publisher.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
 	q.host.store.Stats().Refused.Add(1)
-	if q.deadLettersRefused() {
+	if q.deadLettersRefused() && delivery&record.FlagSparesHead == 0 {
 		q.exchange().Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}}})
 	}
 	return queue.ErrNoRoom(q.name, q.sealed)

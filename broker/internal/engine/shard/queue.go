@@ -44,7 +44,6 @@ type Queue struct {
 	discardWhenEmpty  bool          // see shardrpc.DiscardWhenEmpty
 	removalPostponed  bool          // it is unused, and its removal could not be stored: it remains until the next attempt
 	unconfigured      bool          // its settings have changed while its shard followed
-	persistsAll       bool          // see Settings
 	sealed            bool          // it is locked for a deletion that needs it empty, and refuses messages
 	inFlight          int32         // how many items are in flightSize
 	deleting          chan struct{} // the queue is locked for deletion; closed when that ends; nil otherwise
@@ -89,7 +88,7 @@ func (q *Queue) effects() afterUnlock {
 	for round, more := 1, true; more; round, more = round+1, !yields && q.Items().DeliverMore(q.host.store.Now()) {
 		gone, dead := q.Items().Effects.Take(q.deliver)
 		if q.shard != nil && len(gone) > 0 {
-			q.writeGone(gone, q.Items().Effects.TakeFates(), q.Items().Deaths.TakeCount())
+			q.writeGone(gone, q.Items().Effects.TakenFates(), q.Items().Deaths.TakeCount())
 		}
 		if q.shard != nil {
 			q.writeReturned()

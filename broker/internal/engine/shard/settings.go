@@ -19,12 +19,11 @@ type Settings struct {
 	queue.Options
 	arguments.KeySource
 	WorkSettings
-	DeadLetter  DeadLetterExchange // nil for none
-	Durability  journal.Durability // of messages stored in it
-	PersistsAll bool               // transient messages are stored like persistent ones
-	Timeout     int64              // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
-	Heeded      ignored.Set        // headers that have no effect in other queues
-	Expires     time.Duration      // the time after which an unused queue is removed; zero: never
+	DeadLetter DeadLetterExchange // nil for none
+	Durability journal.Durability // of messages stored in it
+	Timeout    int64              // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+	Heeded     ignored.Set        // headers that have no effect in other queues
+	Expires    time.Duration      // the time after which an unused queue is removed; zero: never
 }
 
 // DeadLetterExchange is the destination of a queue's dead messages.
@@ -94,6 +93,9 @@ func (q *Queue) setSettings(now int64, s Settings) {
 	q.unconfigured = false
 	q.Items().Configure(s.Options)
 	q.apply(s)
+	if q.shard == nil || q.shard.serving {
+		q.DeadLetters().try(false)
+	}
 	if q.Items().Pump(now); q.ExistingSubQueue() != nil {
 		q.ExistingSubQueue().reconfigure(now)
 		q.ExistingSubQueue().Touch()
@@ -105,7 +107,6 @@ func (q *Queue) apply(s Settings) {
 		w := q.working()
 		w.WorkSettings, w.exchange, w.keys = s.WorkSettings, s.DeadLetter, s.KeySource
 	}
-	q.persistsAll = s.PersistsAll
 	q.live.timeout.Store(s.Timeout)
 	q.live.heeded.Store(uint32(s.Heeded))
 	q.expiry.Set(s.Expires)

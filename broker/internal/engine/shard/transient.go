@@ -29,7 +29,9 @@ func (q *Queue) Probe() {
 }
 
 // Full reports whether the queue has no room for a message.
-func (l LockedQueue) Full(m *message.Message) bool { return l.queue.limits().full(m) }
+func (l LockedQueue) Full(m *message.Message, delivery uint8) bool {
+	return l.queue.limits().fullFor(m, delivery)
+}
 
 // Refuse handles a message for which the queue is Full, and returns the error for its publisher.
 func (l LockedQueue) Refuse(m *message.Message, delivery uint8) error {

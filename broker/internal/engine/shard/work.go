@@ -22,6 +22,7 @@ type WorkSettings struct {
 	Schedules       bool  // messages wait in the queue for the time that they name
 	DuplicateWindow int64 // milliseconds; zero detects no duplicates
 	Buries          bool  // all dead letters that no exchange takes go to the sub-queue
+	PersistsAll     bool  // transient messages are stored like persistent ones
 	AtMostOnce      bool  // the user wants messages deleted that would be published to the sub-queue
 	CountsPending   bool  // pending dead letters count against the queue's limits
 }
@@ -44,6 +45,8 @@ func (q *Queue) working() *work {
 	}
 	return q.work
 }
+
+func (q *Queue) persistsAll() bool { return q.work != nil && q.work.PersistsAll }
 
 // exchange returns where the queue publishes its dead letters and forwards its messages; nil for nowhere.
 func (q *Queue) exchange() DeadLetterExchange {
@@ -121,7 +124,7 @@ func (q *Queue) Work(now int64, c *shardrpc.Call, done func(*shardrpc.Result)) {
 		return
 	}
 	r := &shardrpc.Result{Work: new(shardrpc.WorkResult)}
-	logs, err := q.answerWork(now, c.Operation, c.Work, r.Work)
+	logs, err := q.answerWork(now, c, r.Work)
 	r.Fail(err)
 	if q.Items().Pump(now); q.shard == nil {
 		done(r)
@@ -151,8 +154,8 @@ func (a *answerAction) Fail(s *Shard, err error) {
 }
 
 // answerWork carries out a call, and reports whether that may have changed the log.
-func (q *Queue) answerWork(now int64, op shardrpc.Operation, w *shardrpc.Work, r *shardrpc.WorkResult) (logs bool, err error) {
-	items := q.Items()
+func (q *Queue) answerWork(now int64, c *shardrpc.Call, r *shardrpc.WorkResult) (logs bool, err error) {
+	items, op, w := q.Items(), c.Operation, c.Work
 	switch op {
 	case shardrpc.Peek:
 		return false, q.peek(now, w, r)
@@ -178,6 +181,10 @@ func (q *Queue) answerWork(now int64, op shardrpc.Operation, w *shardrpc.Work, r
 		return true, nil
 	case shardrpc.CountAll:
 		r.Tally = q.tally()
+	case shardrpc.ReleasePending:
+		r.Removed = q.DeadLetters().release(c.On)
+		r.Tally = q.tally()
+		return true, nil
 	default:
 		return op == shardrpc.SetGroupState, q.groups().answer(now, op, w, r)
 	}

@@ -46,6 +46,7 @@ type deadLetter struct {
 	host          *Host
 	queue         *client.Queue
 	dead, forward *target // each may be nil
+	atLeastOnce   bool    // the user wants them pending, even if they go round in a cycle
 	atMostOnce    bool    // the user wants dead letters dropped that no queue takes
 	buries        bool    // the user wants those in the sub-queue
 
@@ -86,7 +87,8 @@ func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.
 	}
 	d := &deadLetter{host: h, queue: q, dead: dead, forward: forward, buries: s.Buries, atMostOnce: s.AtMostOnce}
 	strategy, _, _ := a.Text(object.DeadLetterStrategy)
-	s.CountsPending = strategy == object.AtLeastOnce || s.Buries || forward != nil
+	d.atLeastOnce = strategy == object.AtLeastOnce
+	s.CountsPending = d.atLeastOnce || s.Buries || forward != nil
 	return d
 }
 
@@ -376,7 +378,7 @@ func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token 
 		return nil
 	}
 	a.Loops = why == errCycle
-	a.Final = d.fallsBack(a) || a.Loops && d.queue.Durable()
+	a.Final = d.fallsBack(a) || a.Loops && !d.atLeastOnce && d.queue.Durable()
 	return why
 }
 

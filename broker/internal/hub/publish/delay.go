@@ -25,9 +25,12 @@ func (p *Publisher) Delay(wait time.Duration) {
 	p.delayUntil = p.host.Node.Now() + wait.Milliseconds()
 }
 
+// IgnoreDelays has the following messages routed at once, whatever their headers say: they have waited before.
+func (p *Publisher) IgnoreDelays() { p.undelayed = true }
+
 // delayAsHeaders delays the next message as its headers say; a time that is not in the future is ignored.
 func (p *Publisher) delayAsHeaders(r *Route, m *message.Message, a router.Attributes) error {
-	if r.Delays && !p.byClient { // a due message is published by client, and not delayed again
+	if r.Delays {
 		v, _ := a.Header(object.DelayHeader)
 		if ms := milliseconds(v); ms > 0 {
 			p.Delay(time.Duration(min(ms, object.MaxMillis)) * time.Millisecond)
@@ -123,7 +126,7 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
 		}
 	}
 	p := h.NewPublisher(Options{Access: internal, Encoding: encoding})
-	p.byClient = true
+	p.byClient, p.undelayed = true, true
 	var unrouted []*shard.DueMessage
 	for i := range run {
 		if from != nil {

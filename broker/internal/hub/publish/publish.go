@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
@@ -41,6 +42,8 @@ type Publisher struct {
 	rateLimiter *throttle.Limiter             // nil: there are no rate limits
 	delayUntil  int64                         // when the next message is routed; zero is at once
 	byClient    bool                          // no-local compares the client id of the message
+	undelayed   bool                          // see IgnoreDelays
+	flags       uint8                         // of all deliveries; see SpareHeads
 	ownShare    bool                          // messages go only to the destinations of this node; see Host.serves
 	copies      *batch.Copies                 // nil unless changed copies are being added
 	match       []router.Match[*client.Queue] // scratch
@@ -142,7 +145,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 			return 0, p.refused(r, err)
 		}
 	}
-	if (r.Delays || p.host.ActiveMQ) && p.delayUntil == 0 && a != nil {
+	if (r.Delays || p.host.ActiveMQ) && p.delayUntil == 0 && a != nil && !p.undelayed {
 		if err := p.delayAsHeaders(r, m, a); err != nil {
 			return 0, p.refused(r, err)
 		}
@@ -237,7 +240,7 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 	if p.skip != nil && p.skip(d.Queue.Name()) {
 		return 0
 	}
-	qos := min(published.QoS, d.options.QoS) | d.burial // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
+	qos := min(published.QoS, d.options.QoS) | d.burial | p.flags // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
 	if p.copies != nil {
 		p.copies.Enqueue(i, d.Target, share, qos, token)
 	} else {
@@ -245,6 +248,10 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 	}
 	return 1
 }
+
+// SpareHeads has full queues refuse the following messages instead of dropping their oldest ones. The messages must go to no MQTT session
+// and to no exclusive queue.
+func (p *Publisher) SpareHeads() { p.flags |= record.FlagSparesHead }
 
 // Confirm confirms a token without a message, in the order of confirmations.
 func (p *Publisher) Confirm(token uint64) { p.batch.SetToken(token) }

@@ -32,20 +32,21 @@ type absenceWatch struct {
 
 // watchGroups has the groups of a member examined whose client has come or gone.
 func (c *Client) watchGroups() {
+	c.host.handedOver.Delete(c)
 	if !c.host.hasGroups() {
 		return
 	}
-	c.handedOver.Store(0)
 	shares := c.shares()
+	if len(c.FormerShares()) > 0 { // their groups do not list it
+		c.strands.Store(true)
+		c.sweepSoon()
+	}
 	c.host.sharing.Lock()
 	defer c.host.sharing.Unlock()
 	for _, share := range shares {
 		if g := c.host.groups[share]; g != nil {
 			g.examineAfter(absenceGrace)
 		}
-	}
-	if len(shares) > len(slices.DeleteFunc(c.Filters(), func(f string) bool { return !isShared(f) })) {
-		c.strands.Store(true) // no group lists the member of a former subscription
 	}
 }
 
@@ -91,7 +92,9 @@ func (c *Client) forwardStranded() error {
 	}
 	access, shares := c.ownerAccess(), c.shares()
 	complete := true // no message that was examined stays
-	for from, more := c.handedOver.Load(), true; more; {
+	known, _ := c.host.handedOver.Load(c)
+	from, _ := known.(uint64)
+	for more := true; more; {
 		var left []queue.Delivery
 		left, from, more = c.ListShared(from)
 		listed := len(left)
@@ -102,7 +105,7 @@ func (c *Client) forwardStranded() error {
 			return err
 		}
 		if complete = complete && n == listed; complete {
-			c.handedOver.Store(from)
+			c.host.handedOver.Store(c, from)
 		}
 	}
 	return nil

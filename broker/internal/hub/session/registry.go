@@ -45,6 +45,9 @@ type Registry struct {
 	// replica of one shard is behind that of another.
 	exclusive map[string][]*Client
 
+	// handedOver has for an absent *Client the uint64 ID below which none of its messages waits for another member; see absent.go.
+	handedOver sync.Map
+
 	// Members of shared subscriptions have a sweeper of their own: their end waits while other members cannot take their messages.
 	sweeper, memberSweeper sweeper
 	stopped                atomic.Bool // no expiry begins

@@ -35,8 +35,6 @@ type Client struct {
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
 	strands  atomic.Bool // other members may have to take its messages; see absent.go
 
-	handedOver atomic.Uint64 // the ID below which no message waits for another member; see absent.go
-
 	exchangeSteps atomic.Int32                // see memory.go
 	absent        atomic.Pointer[absentOwner] // see absentAccess
 
@@ -488,6 +486,7 @@ func (r *Registry) remove(s *Client) {
 	}
 	r.mu.Unlock()
 	s.countMemory()
+	r.handedOver.Delete(s)
 	r.unrouteAll(s.Queue())
 	r.o.Unbound()
 }

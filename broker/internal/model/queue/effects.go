@@ -20,14 +20,15 @@ type Effects struct {
 
 // rareEffects are those that most queues never have. Every idle MQTT connection has a queue.
 type rareEffects struct {
-	returned []Return    // durable items that came back, for the log
-	aside    []Aside     // durable items that were set aside or are ready again, for the log
-	evicted  []*Consumer // consumers that the queue has removed
-	received []Item      // durable items that were marked as received
-	dead     []Dead
-	fates    []fate.Fate         // see TakeFates
-	unlogged [fate.Number]uint32 // see TakeUnlogged
-	asking   []*Consumer         // consumers for which ReportCredit must report the credit
+	returned   []Return    // durable items that came back, for the log
+	aside      []Aside     // durable items that were set aside or are ready again, for the log
+	evicted    []*Consumer // consumers that the queue has removed
+	received   []Item      // durable items that were marked as received
+	dead       []Dead
+	fates      []fate.Fate         // of the first gone items
+	takenFates []fate.Fate         // see TakenFates
+	unlogged   [fate.Number]uint32 // see TakeUnlogged
+	asking     []*Consumer         // consumers for which ReportCredit must report the credit
 }
 
 // addRare returns the rare effects for a change.
@@ -57,6 +58,7 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 	e.taken, e.gone = e.gone, loan[Item]{}
 	if e.rare != nil {
 		dead, e.rare.dead = e.rare.dead, e.rare.dead[:0]
+		e.rare.takenFates, e.rare.fates = e.rare.fates, nil
 	}
 	return e.taken.all(), dead
 }
@@ -64,7 +66,7 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 // Release frees the memory of the effects that were taken, and the messages that they refer to.
 func (e *Effects) Release() {
 	e.taken.end(&itemLender)
-	if r := e.rare; r != nil && len(r.returned)+len(r.aside)+len(r.evicted)+len(r.received)+len(r.dead) == 0 && r.unlogged == [fate.Number]uint32{} {
+	if r := e.rare; r != nil && len(r.returned)+len(r.aside)+len(r.evicted)+len(r.received)+len(r.dead)+len(r.fates) == 0 && r.unlogged == [fate.Number]uint32{} {
 		if *r = (rareEffects{asking: r.asking}); len(r.asking) == 0 {
 			e.rare = nil
 		}

@@ -38,12 +38,12 @@ func (e *Effects) removeGone(i int) {
 	}
 }
 
-// TakeFates returns the fates of the first items that the last Take has returned as gone. The other items are acknowledged.
-func (e *Effects) TakeFates() (fates []fate.Fate) {
-	if e.rare != nil {
-		fates, e.rare.fates = e.rare.fates, nil
+// TakenFates returns the fates of the first items that the last Take has returned as gone. The other items are acknowledged.
+func (e *Effects) TakenFates() []fate.Fate {
+	if e.rare == nil {
+		return nil
 	}
-	return fates
+	return e.rare.takenFates
 }
 
 // CountUnlogged records the fate of an item that no log has.

@@ -192,6 +192,11 @@ func (q *Queue) Full(pending int, pendingBytes int64) bool {
 	return q.MayRefuse() && q.reachesLimit(pending, pendingBytes)
 }
 
+// WouldDrop reports whether the overflow rule drops items if so many more wait.
+func (q *Queue) WouldDrop(more int, moreBytes int64) bool {
+	return q.options.Overflow == DropHead && q.options.exceeded(q.ready+more, q.bytes+moreBytes)
+}
+
 func (q *Queue) reachesLimit(pending int, pendingBytes int64) bool {
 	aside, asideBytes := q.asideSize()
 	pending, pendingBytes = pending+aside, pendingBytes+asideBytes

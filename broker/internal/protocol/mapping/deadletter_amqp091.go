@@ -63,6 +63,14 @@ func deathFields(d *death, expiration []byte) frame.Table {
 	return fields
 }
 
+func deathsOfAMQP091(m *message.Message) []death {
+	var b frame.Basic
+	if b.Decode(m.Properties) != nil {
+		return nil
+	}
+	return readDeathHeader(b.Headers)
+}
+
 // readDeathHeader reads x-death. Older versions stored whatever a client sent under that name: invalid entries are left out.
 func readDeathHeader(headers frame.Table) (all []death) {
 	v, _ := headers.Lookup(headerDeath)
@@ -81,6 +89,13 @@ func readDeathHeader(headers frame.Table) (all []death) {
 				d.queue, _ = f.Any().(string)
 			case "reason":
 				d.reason, _ = f.Any().(string)
+			case "exchange":
+				d.exchange, _ = f.Any().(string)
+			case "routing-keys":
+				for _, key := range f.Elements() {
+					text, _ := key.Any().(string)
+					d.keys = append(d.keys, text)
+				}
 			}
 			d.fields = d.fields.With(string(name), f)
 		}

@@ -37,6 +37,11 @@ func deadLetterAMQP10(m *message.Message, d hub.Death) hub.Dead {
 	return hub.Dead{Message: &c, ExtraKeys: also, Attributes: attributesOfAMQP10(&c), Cycle: func(queue string) bool { return isCycle(deaths, queue) }}
 }
 
+func deathsOfAMQP10(m *message.Message) []death {
+	annotations, _ := frame.CutAnnotations(m.Properties)
+	return readDeaths(annotations)
+}
+
 // readDeaths reads x-opt-deaths. Older versions stored whatever a client sent under that name: invalid entries are left out.
 func readDeaths(annotations frame.Map) (all []death) {
 	v, _ := annotations.Lookup(annotationDeaths)

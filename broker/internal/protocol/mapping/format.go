@@ -2,6 +2,7 @@ package mapping
 
 import (
 	"log/slog"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -23,12 +24,14 @@ type Format struct {
 	// queue has a dead-letter routing key. Cycle reports whether the message would enter a queue for the second time without a
 	// rejection by a consumer in between: nothing would ever end that.
 	DeadLetter func(*message.Message, hub.Death) hub.Dead
+	// deaths returns the deaths that a dead letter lists, the newest first.
+	deaths func(*message.Message) []death
 }
 
 var formats = [...]Format{
-	message.MQTT:    {attributesOfMQTT, textOfHeader, groupOfHeaders, deadLetterAMQP091},
-	message.AMQP091: {attributesOfAMQP091, textOfHeader, groupOfHeaders, deadLetterAMQP091},
-	message.AMQP10:  {attributesOfAMQP10, textOfProperty, groupOfAMQP10, deadLetterAMQP10},
+	message.MQTT:    {attributesOfMQTT, textOfHeader, groupOfHeaders, deadLetterAMQP091, deathsOfAMQP091},
+	message.AMQP091: {attributesOfAMQP091, textOfHeader, groupOfHeaders, deadLetterAMQP091, deathsOfAMQP091},
+	message.AMQP10:  {attributesOfAMQP10, textOfProperty, groupOfAMQP10, deadLetterAMQP10, deathsOfAMQP10},
 }
 
 // Formats implements hub.Formats with the Format of each message. A panic leaves the message as it is, and is logged.
@@ -62,6 +65,20 @@ func (f Formats) DeadLetter(m *message.Message, d hub.Death) (dead hub.Dead) {
 	defer crash.ContainCallback(f)
 	dead.Message = m
 	return formats[m.Encoding].DeadLetter(m, d)
+}
+
+// Origin returns the exchange and key with which a dead letter came to a queue; false unless it has died there.
+func (f Formats) Origin(m *message.Message, queue string) (exchange, key string, died bool) {
+	defer crash.ContainCallback(f)
+	if !m.Dead || m.Encoding == message.MQTT {
+		return "", "", false
+	}
+	for _, d := range slices.Backward(formats[m.Encoding].deaths(m)) {
+		if d.queue == queue && len(d.keys) > 0 {
+			return d.exchange, d.keys[0], true
+		}
+	}
+	return "", "", false
 }
 
 // Annotate calls Annotated. Only consumers of AMQP 1.0 leave annotations, on messages of any encoding.

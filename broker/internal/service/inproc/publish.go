@@ -62,6 +62,12 @@ func (c *Client) NewBatch(ctx context.Context, keys message.Encoding) *Batch {
 	return b
 }
 
+// SpareHeads is hub.Publisher.SpareHeads, for AddToQueue.
+func (b *Batch) SpareHeads() { b.publisher.SpareHeads() }
+
+// IgnoreDelays is hub.Publisher.IgnoreDelays.
+func (b *Batch) IgnoreDelays() { b.publisher.IgnoreDelays() }
+
 // Len returns how many messages the batch has.
 func (b *Batch) Len() int { return b.size }
 

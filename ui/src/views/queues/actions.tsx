@@ -77,6 +77,27 @@ export function MoveMessages({ queue: { vhost, name, ready, parent } }: Props) {
   );
 }
 
+/** setAside returns how many messages a queue could not pass on. */
+export function setAside({ deadLetters = 0, subQueueMessages = 0 }: Schema["Queue"]): number {
+  return deadLetters + subQueueMessages;
+}
+
+export function ReturnMessages({ queue }: Props) {
+  const { vhost, name } = queue;
+  async function run(values: Values) {
+    const discard = values.flag("discard");
+    const { messages, problem } = await api.post("/v1/queue/return", { vhost, queue: name, discard });
+    if (problem) throw new Error(`Only ${plural(messages, "message")} could be returned: ${problem}`);
+    return `${discard ? "Discarded" : "Returned"} ${plural(messages, "message")}.`;
+  }
+  return (
+    <Action label="Return" title={`Return the messages that “${name}” has set aside?`} run={run}>
+      <p>This concerns {plural(setAside(queue), "message")}: pending dead letters, and those in the sub-queue.</p>
+      <CheckField label="Discard them instead" name="discard" />
+    </Action>
+  );
+}
+
 /** waiting returns how many messages of a queue are neither ready nor with a consumer. */
 function waiting({ scheduled = 0, deferred = 0, retrying = 0 }: Schema["Queue"]): number {
   return scheduled + deferred + retrying;
@@ -111,7 +132,7 @@ export function DeleteQueue({ queue, bindings }: Schema["QueueDetails"]) {
     <Action label="Delete" title={`Delete queue “${name}”?`} danger run={run}>
       <Owned owner={queue.owner} />
       <Consequences
-        messages={queue.messages + waiting(queue) + (queue.subQueueMessages ?? 0)}
+        messages={queue.messages + waiting(queue) + setAside(queue)}
         consumers={queue.consumers}
         bindings={bindings.filter((b) => b.source !== "").length}
       />

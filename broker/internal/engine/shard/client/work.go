@@ -2,12 +2,16 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"math"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Work has the requests about the messages of a queue that need no consumer. They work on any node. After a change of the queue's leader
@@ -40,8 +44,12 @@ type GroupLock struct {
 
 // start sends a call. The rules of a Sink apply to done, whose result is never nil.
 func (w Work) start(op shardrpc.Operation, args *shardrpc.Work, done func(*shardrpc.WorkResult, error)) {
+	w.startCall(shardrpc.Call{Operation: op, Work: args}, done)
+}
+
+func (w Work) startCall(c shardrpc.Call, done func(*shardrpc.WorkResult, error)) {
 	q := w.queue
-	q.Shard().transport().startWork(q, shardrpc.Call{Operation: op, Work: args}, func(r *shardrpc.Result) {
+	q.Shard().transport().startWork(q, c, func(r *shardrpc.Result) {
 		err := r.Err()
 		if r.Gone {
 			err = errcode.Wrapf(errcode.NotFound, ErrGone, "no queue '%s' in vhost '%s'", q.Name(), q.VirtualHost())
@@ -54,9 +62,13 @@ func (w Work) start(op shardrpc.Operation, args *shardrpc.Work, done func(*shard
 var ErrGone = errcode.Errorf(errcode.NotFound, "the queue was deleted")
 
 // call is start that waits for the result.
-func (w Work) call(op shardrpc.Operation, args *shardrpc.Work) (r *shardrpc.WorkResult, err error) {
+func (w Work) call(op shardrpc.Operation, args *shardrpc.Work) (*shardrpc.WorkResult, error) {
+	return w.await(shardrpc.Call{Operation: op, Work: args})
+}
+
+func (w Work) await(c shardrpc.Call) (r *shardrpc.WorkResult, err error) {
 	answered := make(chan struct{})
-	w.start(op, args, func(result *shardrpc.WorkResult, failure error) {
+	w.startCall(c, func(result *shardrpc.WorkResult, failure error) {
 		r, err = result, failure
 		close(answered)
 	})
@@ -181,6 +193,35 @@ func (w Work) Count() (Tally, error) {
 	r, err := w.call(shardrpc.CountAll, new(shardrpc.Work))
 	return r.Tally, err
 }
+
+// ReleasePending waits up to releaseTimeout for dead letters that are in an attempt.
+const (
+	releaseTimeout  = 5 * time.Second
+	releaseInterval = 10 * time.Millisecond
+)
+
+// ReleasePending ends the attempts to publish the queue's pending dead letters, and returns their number. A durable queue moves them to its
+// sub-queue. A transient queue discards them, or else makes them ready again.
+func (w Work) ReleasePending(ctx context.Context, discard bool) (n int, err error) {
+	if w.queue.Unwrap().Host().Store().FeatureLevel() < feature.Fates {
+		return 0, errcode.Errorf(errcode.Unavailable, "some members of the cluster have an older version: upgrade them first")
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	for left := math.MaxInt; ; { // dead letters that come meanwhile may stay
+		r, err := w.await(shardrpc.Call{Operation: shardrpc.ReleasePending, On: discard, Work: new(shardrpc.Work)})
+		if err != nil {
+			return n, err
+		}
+		n, left = n+r.Removed, min(left-r.Removed, r.Tally.Pending)
+		if left <= 0 || r.Removed == 0 && !syncs.Sleep(releaseInterval, ctx.Done()) {
+			return n, nil
+		}
+	}
+}
+
+// Parent is shard.Queue.Parent.
+func (q *Queue) Parent() *Queue { return QueueOf(q.Unwrap().Parent()) }
 
 // Use counts as a use of the queue for x-expires. It does not wait.
 func (w Work) Use() {

@@ -260,13 +260,14 @@ const (
 	CancelScheduled // IDs
 	DiscardItems    // IDs
 	CountAll
-	LockGroup     // Secret; Group if Named
-	RenewGroup    // Secret
-	UnlockGroup   // Secret
-	GetGroupState // Group, Secret
-	SetGroupState // Group, Secret, State
-	ListGroups    // From and Count of View
-	CheckLocks    // Locks
+	LockGroup      // Secret; Group if Named
+	RenewGroup     // Secret
+	UnlockGroup    // Secret
+	GetGroupState  // Group, Secret
+	SetGroupState  // Group, Secret, State
+	ListGroups     // From and Count of View
+	CheckLocks     // Locks
+	ReleasePending // none; the Call's On discards. A cluster needs feature.Fates
 
 	operations
 )

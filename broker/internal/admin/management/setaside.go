@@ -1,0 +1,155 @@
+package management
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// Return returns or discards what a queue has set aside: its pending dead letters and the messages in its sub-queue. They go back to the end
+// of that queue alone, with their first exchange and key, since the other queues of that exchange have had them. The messages of
+// object.UnroutedQueue have been in no queue, and are routed anew. It needs the permissions of Move, or to discard those of Purge.
+func (s *Service) Return(ctx context.Context, c *Caller, r client.ReturnRequest) (client.Moved, error) {
+	q, err := s.readable(c, r.VirtualHost, r.Queue)
+	if err != nil {
+		return client.Moved{}, err
+	}
+	if parent := q.Parent(); parent != nil {
+		r.Queue = parent.Name()
+		return s.Return(ctx, c, r)
+	}
+	user, err := s.client(c, r.VirtualHost)
+	if err == nil && !r.Discard {
+		err = user.NewBatch(ctx, message.AMQP091).Check("", r.Queue)
+	}
+	if err != nil {
+		return client.Moved{}, err
+	}
+	released, err := q.Work().ReleasePending(ctx, r.Discard)
+	if err != nil {
+		return client.Moved{}, err
+	}
+	if !q.Durable() {
+		s.options.logAction(c, "pending dead letters released", "vhost", q.VirtualHost(), "queue", r.Queue, "messages", released, "discarded", r.Discard)
+		return client.Moved{Messages: released}, nil
+	}
+	some, err := user.Host().Queues.AwaitSetAside(ctx, q)
+	sub := r.Queue + object.DeadLetterSuffix
+	switch {
+	case !some:
+		return client.Moved{}, err
+	case r.Discard:
+		removed, err := s.Purge(c, r.VirtualHost, sub)
+		return client.Moved{Messages: removed.Messages}, err
+	case r.Queue == object.UnroutedQueue:
+		return s.reroute(ctx, c, user, sub)
+	default:
+		return s.Move(ctx, c, client.MoveRequest{VirtualHost: r.VirtualHost, From: sub, To: r.Queue})
+	}
+}
+
+// maxUnroutable is how many messages without a route a reroute passes. It holds them until its end.
+const maxUnroutable = 10_000
+
+// reroute publishes the messages of a queue to their exchanges. Those that still go to no queue stay.
+func (s *Service) reroute(ctx context.Context, c *Caller, user *inproc.Client, from string) (out client.Moved, err error) {
+	source, err := user.Consume(from)
+	if err != nil {
+		return out, err
+	}
+	defer source.Close()
+	r := rerouting{user: user, source: source, formats: mapping.Formats{Logger: s.options.Logger}}
+	for d, err := range source.Get(ctx) {
+		if err = cmp.Or(err, c.Check()); err == nil {
+			err = r.add(ctx, &d)
+		}
+		if err != nil || r.stayed >= maxUnroutable {
+			r.problem = cmp.Or(err, r.problem)
+			break
+		}
+	}
+	r.problem = cmp.Or(r.flush(ctx), r.problem)
+	s.options.logAction(c, "messages routed anew", "vhost", user.Host().Name(), "from", from, "messages", r.routed)
+	if out.Messages = r.routed; r.problem != nil {
+		out.Problem = r.problem.Error()
+	}
+	return out, nil
+}
+
+// A rerouting is the state of one call of reroute.
+type rerouting struct {
+	user    *inproc.Client
+	source  *inproc.Consumer
+	formats mapping.Formats
+
+	batch    *inproc.Batch // nil while it has no messages
+	encoding message.Encoding
+	tags     []uint64 // of the batch's messages; zero for one without a route
+	bytes    int
+
+	routed, stayed int
+	problem        error // why the first message has stayed
+}
+
+func (r *rerouting) add(ctx context.Context, d *inproc.Delivery) error {
+	m := *d.Message
+	m.Retain, m.Expiry = false, 0
+	if len(r.tags) == maxMoveBatch || r.bytes >= maxMoveBytes || m.Encoding != r.encoding {
+		if err := r.flush(ctx); err != nil {
+			return err
+		}
+	}
+	if r.batch == nil {
+		r.batch, r.encoding = r.user.NewBatch(ctx, m.Encoding), m.Encoding
+		r.batch.IgnoreDelays()
+	}
+	queues, err := r.batch.Add(&inproc.Outgoing{Message: m, Attributes: r.formats.Attributes(&m)})
+	switch {
+	case err != nil:
+		r.stay(err)
+	case queues == 0:
+		r.stay(errcode.Errorf(errcode.NotFound, "exchange '%s' still has no queue for the key '%s': bind one", m.Exchange, m.Key))
+		r.tags = append(r.tags, 0)
+	default:
+		r.tags, r.bytes = append(r.tags, d.Tag), r.bytes+m.Size()
+	}
+	return nil
+}
+
+func (r *rerouting) stay(why error) {
+	r.stayed++
+	r.problem = cmp.Or(r.problem, why)
+}
+
+// flush publishes the batch, and settles its confirmed messages.
+func (r *rerouting) flush(ctx context.Context) error {
+	if r.batch == nil {
+		return nil
+	}
+	var confirmed []uint64
+	for i, refusal := range r.batch.Publish() {
+		if refusal != nil {
+			r.stay(refusal)
+		} else if r.tags[i] != 0 {
+			confirmed = append(confirmed, r.tags[i])
+		}
+	}
+	r.batch, r.tags, r.bytes, r.routed = nil, nil, 0, r.routed+len(confirmed)
+	return r.source.Settle(context.WithoutCancel(ctx), queue.AcceptPassedOn, confirmed...)
+}
+
+// FatesOf returns counts in the form of the admin API.
+func FatesOf(n fate.Counts) client.Fates {
+	return client.Fates{
+		Acknowledged: n[fate.Acknowledged], Expired: n[fate.Expired], Overflowed: n[fate.Overflowed], Rejected: n[fate.Rejected], Purged: n[fate.Purged],
+		PassedOn: n[fate.PassedOn], SetAside: n[fate.SetAside], Replaced: n[fate.Replaced], Filtered: n[fate.Filtered], Ended: n[fate.Ended],
+	}
+}

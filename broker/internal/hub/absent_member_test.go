@@ -1,0 +1,91 @@
+package hub_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+)
+
+// tellAll publishes stored messages with a QoS to the topic t.
+func (b *bench) tellAll(qos uint8, bodies []string) {
+	p := b.publisher(message.MQTT)
+	for _, body := range bodies {
+		m := durable(body)
+		m.QoS = qos
+		p.send("amq.topic", "t", m)
+	}
+	p.settle()
+}
+
+// acknowledgeAll acknowledges the deliveries of a session until no more come.
+func acknowledgeAll(s *hub.Session, got *sink) []string {
+	for n := -1; n < len(got.all()); time.Sleep(200 * time.Millisecond) {
+		n = len(got.all())
+		s.Settle(queue.Accept, hub.Range{From: 1, To: uint64(n)})
+	}
+	return got.all()
+}
+
+func TestAbsentSessionHasNoLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		s, _ := b.session("absent", false, newSink())
+		b.subscribes(s, "t", 1)
+		check(t, leave(s))
+		const n = 101_000
+		for range n / 1000 {
+			b.tellAll(1, numbered(1000))
+		}
+		synctest.Wait()
+		if got := s.Backlog(); got != n {
+			t.Errorf("%d of %d messages wait", got, n)
+		}
+	})
+}
+
+func TestSharedMessagesDoNotWaitForAnAbsentMember(t *testing.T) {
+	for _, qos := range []uint8{1, 2} {
+		onEveryTopology(t, func(b *bench) {
+			absent, _ := b.session("absent", false, newSink())
+			b.subscribes(absent, "$share/g/t", 2)
+			check(b.T, leave(absent))
+			want := numbered(1500) // more than one step takes
+			b.tellAll(qos, want)
+			time.Sleep(time.Minute)
+
+			got := newSink()
+			present, _ := b.session("present", false, got)
+			b.subscribes(present, "$share/g/t", 2)
+			time.Sleep(5 * time.Second)
+			if all := acknowledgeAll(present, got); !slices.Equal(all, want) || absent.Backlog() != 0 {
+				b.Errorf("QoS %d: the connected member has %d of %d messages, and %d wait for the other", qos, len(all), len(want), absent.Backlog())
+			}
+		})
+	}
+}
+
+// A message of QoS 2 that was sent stays with its member. [MQTT5-4.8.2-5]
+func TestUnacknowledgedSharedMessagesGoToAnotherMember(t *testing.T) {
+	for qos, want := range map[uint8][]string{1: {"x"}, 2: nil} {
+		onEveryTopology(t, func(b *bench) {
+			leaving, _ := b.session("leaving", false, newSink())
+			b.subscribes(leaving, "$share/g/t", 2)
+			b.tellAll(qos, []string{"x"})
+			got := newSink()
+			staying, _ := b.session("staying", true, got)
+			b.subscribes(staying, "$share/g/t", 2)
+			time.Sleep(time.Minute)
+			check(b.T, leave(leaving))
+			time.Sleep(5 * time.Second)
+			if !slices.Equal(got.all(), want) || leaving.Backlog() != 1-len(want) {
+				b.Errorf("QoS %d: got %q, and %d wait", qos, got.all(), leaving.Backlog())
+			}
+		})
+	}
+}
