@@ -232,7 +232,7 @@ type Limits struct {
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	SessionQueueMessages *int64 `json:"sessionQueueMessages,omitempty"`
-	// SessionQueueBytes that wait for one MQTT session.
+	// SessionQueueBytes of one MQTT session. Default: no limit.
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	SessionQueueBytes *int64 `json:"sessionQueueBytes,omitempty"`

@@ -88,6 +88,11 @@ type QueueSettings struct {
 	// DeadLetter is the exchange for messages that expire, overflow, are rejected or exceed the delivery limit.
 	// +optional
 	DeadLetter *DeadLetter `json:"deadLetter,omitempty"`
+	// DeadLetterStrategy at-most-once deletes messages that cannot be passed on; unset, they are kept.
+	// With at-least-once, kept dead letters count against the queue's limits.
+	// +kubebuilder:validation:Enum=at-most-once;at-least-once
+	// +optional
+	DeadLetterStrategy string `json:"deadLetterStrategy,omitempty"`
 	// DeliveryLimit is the number of redeliveries of a message; -1 is no limit.
 	// +kubebuilder:validation:Minimum=-1
 	// +kubebuilder:validation:Maximum=4294967295

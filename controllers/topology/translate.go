@@ -233,6 +233,9 @@ func settings(a object.Arguments, s v1alpha1.QueueSettings) {
 		a["x-dead-letter-exchange"] = d.Exchange
 		setValue(a, "x-dead-letter-routing-key", d.RoutingKey)
 	}
+	if s.DeadLetterStrategy != "" {
+		a[object.DeadLetterStrategy] = s.DeadLetterStrategy
+	}
 	workSettings(a, s.WorkSettings)
 }
 

@@ -274,6 +274,10 @@ func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Ar
 	if x := takeText(rest, "x-dead-letter-exchange"); x != nil {
 		s.DeadLetter = &v1alpha1.DeadLetter{Exchange: *x, RoutingKey: takeText(rest, "x-dead-letter-routing-key")}
 	}
+	if strategy, _ := rest[object.DeadLetterStrategy].(string); strategy == object.AtMostOnce || strategy == object.AtLeastOnce {
+		s.DeadLetterStrategy = strategy
+		delete(rest, object.DeadLetterStrategy)
+	}
 	s.WorkSettings = takeWorkSettings(rest)
 	return s, rest
 }

@@ -98,6 +98,13 @@ groups:
     annotations:
       summary: Broker {{ $labels.namespace }}/{{ $labels.broker }} drops messages because queues are full
       description: "{{ $value | humanize }} messages per second are dropped because a queue, or the queue of an MQTT session, is full."
+  - alert: TurnstoneMessagesSetAside
+    expr: sum by (namespace, broker) (turnstone_messages_set_aside + turnstone_dead_letters_pending) > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: Broker {{ $labels.namespace }}/{{ $labels.broker }} has set messages aside
+      description: "{{ $value | humanize }} messages could not be passed on, and wait until they are returned or discarded."
   - alert: TurnstoneCertificateEnds
     expr: turnstone_tls_certificate_not_after_seconds > 0 and turnstone_tls_certificate_not_after_seconds - time() < 7 * 86400
     for: 1h

@@ -197,6 +197,21 @@ tests:
       exp_annotations:
         summary: 'Broker n/b drops messages because queues are full'
         description: '1 messages per second are dropped because a queue, or the queue of an MQTT session, is full.'
+- name: TurnstoneMessagesSetAside
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_messages_set_aside{namespace="n",broker="b",pod="b-0"}', values: '2x20 0x20'}
+  - {series: 'turnstone_dead_letters_pending{namespace="n",broker="b",pod="b-0"}', values: '3x20 0x20'}
+  alert_rule_test:
+  - {eval_time: 8m, alertname: TurnstoneMessagesSetAside, exp_alerts: []}
+  - {eval_time: 30m, alertname: TurnstoneMessagesSetAside, exp_alerts: []}
+  - eval_time: 15m
+    alertname: TurnstoneMessagesSetAside
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, severity: warning}
+      exp_annotations:
+        summary: 'Broker n/b has set messages aside'
+        description: '5 messages could not be passed on, and wait until they are returned or discarded.'
 - name: TurnstoneCertificateEnds
   interval: 1m
   input_series:

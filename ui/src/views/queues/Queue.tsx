@@ -15,7 +15,7 @@ import { Consumers } from "../connections/Consumers";
 import { Bind, Bindings } from "../exchanges/Bindings";
 import { PublishAmqp } from "../messages/Publish";
 import { AppliedPolicy } from "../policies/AppliedPolicy";
-import { DeleteQueue, GetMessages, MoveMessages, Purge } from "./actions";
+import { DeleteQueue, GetMessages, MoveMessages, Purge, ReturnMessages, setAside } from "./actions";
 import { QueueFlags } from "./columns";
 import { Work } from "./work";
 
@@ -65,6 +65,7 @@ export function Queue() {
                 <Bindings bindings={bindings} show="source" />
               </Card>
             </div>
+            <Fates fates={queue.fates} />
             {permitted.includes("read") && <Work queue={queue} />}
             <Card title="Consumers">
               <Consumers consumers={consumers} show="connection" />
@@ -84,6 +85,7 @@ function Actions(details: Schema["QueueDetails"]) {
       {reads && <GetMessages queue={queue} />}
       {permitted.includes("publish") && <PublishAmqp vhost={queue.vhost} exchange="" queue={queue.name} />}
       {reads && (permitted.includes("publish") || !!queue.parent) && <MoveMessages queue={queue} />}
+      {reads && setAside(queue) > 0 && <ReturnMessages queue={queue} />}
       {reads && <Purge queue={queue} />}
       {permitted.includes("delete") && <DeleteQueue {...details} />}
     </>
@@ -125,6 +127,29 @@ function Charts({ queue }: { queue: Schema["Queue"] }) {
         />
       </Card>
     </div>
+  );
+}
+
+const fateLabels: Record<keyof Schema["Fates"], string> = {
+  acknowledged: "Acknowledged",
+  passedOn: "Passed on",
+  setAside: "Set aside",
+  expired: "Expired",
+  overflowed: "Dropped for lack of room",
+  rejected: "Rejected",
+  purged: "Purged",
+  replaced: "Replaced",
+  filtered: "Filtered out",
+  ended: "Ended with a connection",
+};
+
+function Fates({ fates }: { fates: Schema["Fates"] }) {
+  const occurred = (Object.keys(fateLabels) as (keyof Schema["Fates"])[]).filter((fate) => fates[fate] > 0);
+  if (occurred.length === 0) return null;
+  return (
+    <Card title="Messages that have left">
+      <Facts of={Object.fromEntries(occurred.map((fate) => [fateLabels[fate], count(fates[fate])]))} />
+    </Card>
   );
 }
 

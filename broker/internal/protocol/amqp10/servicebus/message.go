@@ -214,6 +214,8 @@ func appendReason(properties frame.Map, reason string, count uint32) frame.Map {
 		name, description = "ForwardingFailed", "The entity to which the message was forwarded is missing or full."
 	case queue.Looped.String():
 		name, description = "MaxTransferHopCountExceeded", "The message was forwarded in a circle."
+	case queue.FilterFailed.String():
+		name, description = "FilterEvaluationFailed", "The filter or the action of a rule failed on the message."
 	default:
 		return properties
 	}
