@@ -38,8 +38,7 @@ func (c *Client) watchGroups() {
 	}
 	shares := c.shares()
 	if len(c.FormerShares()) > 0 { // their groups do not list it
-		c.strands.Store(true)
-		c.sweepSoon()
+		crash.AfterFunc(absenceGrace, c.sweepStranded)
 	}
 	c.host.sharing.Lock()
 	defer c.host.sharing.Unlock()
@@ -78,10 +77,15 @@ func (g *Group) examine() {
 			continue
 		}
 		g.examineAfter(min(2*interval, maxAbsenceInterval))
-		if c.Queue().Stats().Ready > 0 {
-			c.strands.Store(true)
-			c.sweepSoon()
-		}
+		c.sweepStranded()
+	}
+}
+
+// sweepStranded has forwardStranded called for a session that is absent and has messages.
+func (c *Client) sweepStranded() {
+	if !c.host.stopping() && !c.IsConnected() && c.Queue().Stats().Ready > 0 {
+		c.strands.Store(true)
+		c.sweepSoon()
 	}
 }
 

@@ -1,0 +1,106 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// state returns a queue of the default virtual host.
+func (b *managed) state(queue string) client.Queue {
+	return must(b.root.Queue(b.t.Context(), "", queue)).Queue
+}
+
+// origin returns the exchange and the key of the first message of a queue.
+func (b *managed) origin(queue string) []string {
+	m := must(b.root.Get(b.t.Context(), client.GetRequest{Queue: queue}))[0]
+	return []string{m.Exchange, m.RoutingKey}
+}
+
+func TestMoveSparesAFullTarget(t *testing.T) {
+	for _, isDurable := range []bool{true, false} {
+		b, ctx := startManaged(t), t.Context()
+		b.put(object.KindQueue, "/", "from", durable)
+		must(b.root.DeclareQueue(ctx, "", "small", object.QueueSpec{Durable: isDurable, Arguments: object.Arguments{"x-max-length": 3}}))
+		b.fill("from", 5)
+
+		if moved := must(b.root.Move(ctx, client.MoveRequest{From: "from", To: "small"})); moved.Messages != 3 || moved.Problem == "" {
+			t.Errorf("move into a queue that drops its head: %+v", moved)
+		}
+		equal(t, "target", b.payloads("small", 9, ""), "0 1 2")
+		equal(t, "source", b.payloads("from", 9, ""), "3 4")
+
+		equal(t, "move that may overflow", must(b.root.Move(ctx, client.MoveRequest{From: "from", To: "small", Overflow: true})), client.Moved{Messages: 2})
+		equal(t, "target after it", b.payloads("small", 9, ""), "2 3 4")
+		eventually(t, "the fates are counted", func() bool {
+			return b.state("from").Fates == client.Fates{PassedOn: 5} && b.state("small").Fates == client.Fates{Overflowed: 2}
+		})
+	}
+}
+
+func TestMoveRestoresTheOriginOfADeadLetter(t *testing.T) {
+	b, ctx := startManaged(t), t.Context()
+	b.put(object.KindQueue, "/", "dead", durable)
+	b.put(object.KindQueue, "/", "work", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}})
+	must(b.root.Bind(ctx, "", toQueue("amq.direct", "work", "orders")))
+	must(b.root.Publish(ctx, client.PublishRequest{Exchange: "amq.direct", RoutingKey: "orders", Payload: "a"}))
+	equal(t, "rejected", b.payloads("work", 1, client.Reject), "a")
+	eventually(t, "the dead letter arrives", func() bool { return b.state("dead").Ready == 1 })
+
+	must(b.root.Move(ctx, client.MoveRequest{From: "dead", To: "work"}))
+	equal(t, "exchange and key", b.origin("work"), []string{"amq.direct", "orders"})
+}
+
+func TestReturnOfPendingDeadLetters(t *testing.T) {
+	for _, isDurable := range []bool{true, false} {
+		b, ctx := startManaged(t), t.Context()
+		must(b.root.DeclareQueue(ctx, "", "work", object.QueueSpec{Durable: isDurable, Arguments: object.Arguments{"x-dead-letter-exchange": "missing"}}))
+		b.put(object.KindQueue, "/", "other", durable)
+		for _, queue := range []string{"work", "other"} {
+			must(b.root.Bind(ctx, "", toQueue("amq.direct", queue, "orders")))
+		}
+		for _, payload := range []string{"a", "b"} {
+			must(b.root.Publish(ctx, client.PublishRequest{Exchange: "amq.direct", RoutingKey: "orders", Payload: payload}))
+		}
+		rejectAll := func() {
+			equal(t, "rejected", b.payloads("work", 9, client.Reject), "a b")
+			eventually(t, "the dead letters are pending", func() bool { return b.state("work").DeadLetters == 2 })
+		}
+
+		rejectAll()
+		equal(t, "return without a permission", statusOf(b.as("ann").Return(ctx, client.ReturnRequest{Queue: "work"})), 403)
+		equal(t, "return", must(b.root.Return(ctx, client.ReturnRequest{Queue: "work"})), client.Moved{Messages: 2})
+		equal(t, "exchange and key", b.origin("work"), []string{"amq.direct", "orders"})
+		equal(t, "another queue of the exchange", b.payloads("other", 9, ""), "a b")
+
+		rejectAll()
+		equal(t, "discard", must(b.root.Return(ctx, client.ReturnRequest{Queue: "work", Discard: true})), client.Moved{Messages: 2})
+		eventually(t, "nothing is left", func() bool {
+			q := b.state("work")
+			return q.Messages+q.DeadLetters+q.SubQueueMessages == 0
+		})
+		equal(t, "return of nothing", must(b.root.Return(ctx, client.ReturnRequest{Queue: "work"})), client.Moved{})
+	}
+}
+
+func TestReturnOfUnroutedMessages(t *testing.T) {
+	b, ctx := startManaged(t), t.Context()
+	b.put(object.KindExchange, "/", "later", object.ExchangeSpec{Type: "x-delayed-message", Durable: true, Arguments: object.Arguments{"x-delayed-type": "direct"}})
+	for _, key := range []string{"lonely", "wanted"} {
+		delayed := client.Properties{DeliveryMode: 2, Headers: object.Arguments{object.DelayHeader: 1}}
+		must(b.root.Publish(ctx, client.PublishRequest{Exchange: "later", RoutingKey: key, Payload: key, Properties: &delayed}))
+	}
+	eventually(t, "the due messages are set aside", func() bool {
+		details, err := b.root.Queue(ctx, "", object.UnroutedQueue)
+		return err == nil && details.Queue.SubQueueMessages == 2
+	})
+
+	b.put(object.KindQueue, "/", "work", durable)
+	must(b.root.Bind(ctx, "", toQueue("later", "work", "wanted")))
+	if routed := must(b.root.Return(ctx, client.ReturnRequest{Queue: object.UnroutedQueue})); routed.Messages != 1 || routed.Problem == "" {
+		t.Errorf("return with one binding: %+v", routed)
+	}
+	equal(t, "routed", b.payloads("work", 9, ""), "wanted")
+	equal(t, "still set aside", b.payloads(object.UnroutedQueue+object.DeadLetterSuffix, 9, ""), "lonely")
+}
