@@ -1032,7 +1032,7 @@ spec:
                         minimum: 1
                         type: integer
                       sessionQueueBytes:
-                        description: SessionQueueBytes that wait for one MQTT session.
+                        description: 'SessionQueueBytes of one MQTT session. Default: no limit.'
                         minimum: 1
                         pattern: ^(\d{1,18}|\d{1,6}(\.\d{1,3})?([kMGT]|[KMGT]i))$
                         x-kubernetes-int-or-string: true
@@ -1040,7 +1040,7 @@ spec:
                         - message: must be whole bytes, written like 4096, 64Ki or 1Gi, at least 1
                           rule: type(self) == int || self.matches('^[0-9]+$|[ikMGT]$') && [quantity(self)].all(v, !v.isLessThan(quantity('1')))
                       sessionQueueMessages:
-                        description: SessionQueueMessages that wait for one MQTT session; the oldest goes first.
+                        description: 'SessionQueueMessages of one MQTT session; the oldest goes first. Default: no limit.'
                         format: int64
                         minimum: 1
                         type: integer

@@ -139,6 +139,12 @@ spec:
               deadLetterQueue:
                 description: DeadLetterQueue gives the queue the sub-queue NAME/$DeadLetterQueue for the dead letters that no exchange takes.
                 type: boolean
+              deadLetterStrategy:
+                description: DeadLetterStrategy at-most-once deletes messages that cannot be passed on; unset, they are kept. With at-least-once, kept dead letters count against the queue's limits.
+                enum:
+                - at-most-once
+                - at-least-once
+                type: string
               delayedRetry:
                 description: DelayedRetry lets a message that comes back wait before it is delivered again.
                 properties:
