@@ -102,5 +102,8 @@ func TestReturnOfUnroutedMessages(t *testing.T) {
 		t.Errorf("return with one binding: %+v", routed)
 	}
 	equal(t, "routed", b.payloads("work", 9, ""), "wanted")
-	equal(t, "still set aside", b.payloads(object.UnroutedQueue+object.DeadLetterSuffix, 9, ""), "lonely")
+	const subQueue = object.UnroutedQueue + object.DeadLetterSuffix
+	equal(t, "still set aside", b.payloads(subQueue, 9, client.Ack), "lonely")
+	eventually(t, "the sub-queue is empty", func() bool { return b.state(object.UnroutedQueue).SubQueueMessages == 0 })
+	equal(t, "get from the emptied sub-queue", b.payloads(subQueue, 9, client.Ack), "")
 }

@@ -48,13 +48,13 @@ func (qs *Queues) subQueueSettings(parent *Queue) shard.Settings {
 	}
 }
 
-// SubQueue returns the sub-queue of a queue, which may be nil. It returns nil unless the queue has the setting, or has left messages in
-// its sub-queue. It may wait for a shard.
+// SubQueue returns the sub-queue of a queue, which may be nil. It returns nil unless the queue has the setting, or has ever set a
+// message aside. It may wait for a shard.
 func (qs *Queues) SubQueue(parent *Queue) *Queue {
 	if parent == nil || !parent.Durable() {
 		return nil
 	}
-	if has, _, _ := qs.PoliciesOf(parent).Arguments.Bool(object.DeadLetterQueue); has || usedSubQueue(parent) != nil {
+	if has, _, _ := qs.PoliciesOf(parent).Arguments.Bool(object.DeadLetterQueue); has || parent.Unwrap().ExistingSubQueue() != nil {
 		return parent.SubQueue()
 	}
 	return nil
