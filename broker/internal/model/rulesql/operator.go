@@ -2,7 +2,6 @@ package rulesql
 
 import (
 	"bytes"
-	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 )
@@ -71,25 +70,27 @@ func compareConverted(e *Evaluator, o outcome, a, b value) value {
 	return o.has(e.compareNumbers(a, b))
 }
 
-// compareTerms compares in the Message grammar: a string beside a number must be one, a Boolean or null beside a string is its name, and
-// other values of different kinds have the order of their kinds.
+// compareTerms compares in the Message grammar: a string beside a number must be one, and a Boolean or null equals its name. Other values
+// of different kinds are unequal, and have no order.
 func compareTerms(e *Evaluator, o outcome, a, b value) value {
 	isWord := func(v value) bool { return v.kind == boolean || v.kind == null }
 	switch {
 	case a.kind == undefined || b.kind == undefined:
-		return booleanOf(a.kind == b.kind && o&same != 0)
+		return booleanOf(a.kind == b.kind && o == same)
 	case (a.isNumber() || a.kind == text) && (b.isNumber() || b.kind == text) && (a.kind != text || b.kind != text):
 		if a, b = e.toNumber(a), e.toNumber(b); a.kind == undefined || b.kind == undefined {
 			return e.wrong("cannot compare a number with a string that is no number")
 		}
 		return o.has(e.compareNumbers(a, b))
+	case a.kind != b.kind && !o.isEquality():
+		return booleanOf(false)
 	case (isWord(a) || a.kind == text) && (isWord(b) || b.kind == text):
 		if !e.spend(min(len(a.bytes()), len(b.bytes()))) {
 			return value{}
 		}
 		return o.has(bytes.Compare(e.toText(a).bytes(), e.toText(b).bytes()))
 	case a.kind != b.kind:
-		return o.has(cmp.Compare(a.kind, b.kind))
+		return booleanOf(o != same)
 	case o.isEquality():
 		return booleanOf(e.equal(a, b) == (o == same))
 	}

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// A kind is the type of a value. The order is that of the Message grammar's comparisons.
+// A kind is the type of a value.
 type kind uint8
 
 const (
