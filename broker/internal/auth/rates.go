@@ -37,12 +37,24 @@ func (a *Access) userLimits() object.UserLimits {
 
 // UserLimiter returns the limiter that the peer shares with all peers of the same user. It is the same from the beginning of
 // the connection to its end.
-func (a *Access) UserLimiter() *rate.Limiter { return a.account }
+func (a *Access) UserLimiter() *rate.Limiter {
+	limiter, _ := a.accountOrLookup()
+	return limiter
+}
+
+// accountOrLookup also serves an access that no login has made, such as that of a link.
+func (a *Access) accountOrLookup() (_ *rate.Limiter, hasName bool) {
+	if a.account == nil {
+		return a.authority.limiterOf(a.principal)
+	}
+	return a.account, a.hasAccount
+}
 
 // Account returns the name that the UserLimiter has on every node; it is empty for anonymous clients, unless they are a user.
 func (a *Access) Account() string {
+	_, hasName := a.accountOrLookup()
 	switch {
-	case !a.hasAccount:
+	case !hasName:
 		return ""
 	case a.principal.kind == theGuest:
 		return GuestName

@@ -153,8 +153,9 @@ type decodedHostSpec struct {
 	spec    object.VirtualHostSpec
 }
 
-// NewRateLimiter makes the rate limiter of one connection.
+// NewRateLimiter makes the rate limiter of one connection, or of a client in the process.
 func (h *Hub) NewRateLimiter(o RateLimiterOptions) *RateLimiter {
+	h.node.Usage().ShareRates(o.Access.Account(), o.Access.UserLimiter())
 	return throttle.New(h.authority, h.Stats(), o)
 }
 

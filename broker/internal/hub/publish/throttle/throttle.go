@@ -38,7 +38,8 @@ type Limiter struct {
 type Options struct {
 	Access *auth.Access
 	// MayDrop reports whether a message may be dropped: its publisher gets an error, or does not ask for a
-	// confirmation. Other publishers are slowed down where their rate says drop.
+	// confirmation. Other publishers are slowed down where their rate says drop. It is nil for a service of the broker, which has no
+	// connection to end, and is slowed down whatever its rate says.
 	MayDrop func(m *message.Message) bool
 	// Blockage shows that the connection waits for a rate; it may be nil.
 	Blockage *counters.Blockage
@@ -155,7 +156,7 @@ func (l *Limiter) Count(policy *Meter, m *message.Message) error {
 
 // strict reports whether a message over the rate is refused instead of delayed.
 func (l *Limiter) strict(g *Meter, m *message.Message) bool {
-	return g.excess == object.Disconnect || g.excess == object.Drop && l.mayDrop(m)
+	return l.mayDrop != nil && (g.excess == object.Disconnect || g.excess == object.Drop && l.mayDrop(m))
 }
 
 // refund returns the tokens of a refused message to the meters that had room for it.
