@@ -141,6 +141,8 @@ type parameter struct {
 	Value       json.RawMessage `json:"value"`
 	// User is the user of a link; RabbitMQ passes it over.
 	User string `json:"turnstone_user,omitempty"`
+	// KeepsKeys marks the shovel of a link without object.LinkSpec.AsClient.
+	KeepsKeys bool `json:"turnstone_keeps_keys,omitempty"`
 }
 
 type policy struct {

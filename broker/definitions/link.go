@@ -65,7 +65,7 @@ func ComponentOf(spec object.LinkSpec) string {
 }
 
 // ParameterOf is the reverse of LinkOf, for a link that has a component. The value has the secrets that the spec has, and URIs of this
-// broker name the User if it is set. Exact reports whether the value has all settings, apart from the user and the sets of an upstream.
+// broker name the User if it is set. Exact reports whether the value has all settings, apart from the user, AsClient and the sets of an upstream.
 func ParameterOf(vhost string, spec object.LinkSpec) (value Pairs, exact bool) {
 	component := ComponentOf(spec)
 	switch component {
@@ -86,9 +86,10 @@ func ParameterOf(vhost string, spec object.LinkSpec) (value Pairs, exact bool) {
 	return value, err == nil && bytes.Equal(meaningOf(vhost, back), meaningOf(vhost, spec))
 }
 
-// meaningOf returns equal bytes for two links that differ only in their user, their sets and the spelling of defaults.
+// meaningOf returns equal bytes for two links that differ only in their user, AsClient, their sets and the spelling of defaults.
 func meaningOf(vhost string, s object.LinkSpec) []byte {
 	s.User, s.Federation.Sets, s.Mode = "", nil, cmp.Or(s.Mode, object.LinkMove)
+	s.AsClient = false
 	for _, e := range []*object.LinkEnd{&s.Source, &s.Target} {
 		if e.Protocol = e.Speaks(); e.Protocol == object.LinkLocal {
 			e.VirtualHost = cmp.Or(e.VirtualHost, vhost)

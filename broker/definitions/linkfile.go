@@ -37,6 +37,7 @@ func (i *importer) link(at string, p parameter, origin string) {
 		i.translate(at, "%s", w)
 	}
 	spec.User = cmp.Or(spec.User, p.User)
+	spec.AsClient = spec.AsClient && !p.KeepsKeys
 	i.out.links[k] = parameterLink{component: p.Component, userless: spec.User == ""}
 	i.add(at, k.Kind, k.VirtualHost, k.Name, spec)
 }
@@ -232,6 +233,7 @@ func (d *document) putLinks(objects []object.Object, vhost string) error {
 		}
 		d.putParameter(ComponentOf(spec), in, o.Name, value)
 		d.Parameters[len(d.Parameters)-1].User = user
+		d.Parameters[len(d.Parameters)-1].KeepsKeys = ComponentOf(spec) == Shovel && !spec.AsClient
 		if upstreams[in] == nil {
 			upstreams[in] = make(map[string]object.LinkSpec)
 		}

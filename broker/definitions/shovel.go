@@ -18,6 +18,7 @@ const queueLength = "queue-length"
 var amqp10Properties = []string{"content_encoding", "content_type", "correlation_id", "message_id", "reply_to"}
 
 func (t *translation) shovel() {
+	t.spec.AsClient = true
 	t.shovelSource()
 	t.shovelTarget()
 	t.changes()

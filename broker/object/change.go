@@ -58,6 +58,8 @@ type Change struct {
 	Object
 	Delete Deletion `json:"delete,omitempty"`
 	Adopt  Adoption `json:"adopt,omitempty"`
+	// Discard allows the deletion or the change of a link or a rule although that loses messages which wait for it.
+	Discard bool `json:"discard,omitempty"`
 	// IfRevision is the revision that the object must have; zero if it must not exist. A request with such a change is made as a whole or not
 	// at all. It may have users, permissions, roles, rules and global parameters, and no deletion on a condition.
 	IfRevision *uint64 `json:"ifRevision,omitempty"`
@@ -85,7 +87,7 @@ const (
 	ReasonInvalid      Reason = "Invalid"      // the spec breaks a rule
 	ReasonMissing      Reason = "Missing"      // something that it refers to is not there (yet)
 	ReasonInequivalent Reason = "Inequivalent" // it exists with properties that cannot be changed in place
-	ReasonNotEmpty     Reason = "NotEmpty"     // the queue holds messages
+	ReasonNotEmpty     Reason = "NotEmpty"     // the queue holds messages, or messages wait for the link or the rule
 	ReasonInUse        Reason = "InUse"        // the queue has consumers, the exchange bindings, the user connections
 	ReasonProtected    Reason = "Protected"    // the default exchange, amq.*, the last administrator, a protected virtual host
 	ReasonOwned        Reason = "Owned"        // a conflict: another owner has it

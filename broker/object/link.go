@@ -23,11 +23,17 @@ type LinkSpec struct {
 	Selector string `json:"selector,omitempty"`
 	// Paused stops the link and keeps its messages.
 	Paused bool `json:"paused,omitempty"`
+	// StandbyFor is a web address that answers GET with 200 for as long as another broker does the work of this link. Meanwhile the paused
+	// link keeps only the last seconds of the messages that it gathers at its source, so it can take over without repeating the others.
+	StandbyFor LinkEnd `json:"standbyFor,omitzero"`
+	// AsClient has the link publish as any client would, and as a shovel does: a message for a queue gets the queue's name as its key, and
+	// hops are counted only if MaxHops is set.
+	AsClient bool `json:"asClient,omitempty"`
 
 	// MaxInFlight is how many messages may be taken from the source and not yet confirmed; zero is DefaultLinkInFlight.
 	MaxInFlight int `json:"maxInFlight,omitempty"`
 	// MaxHops is how many links a message may pass, this one included; zero is DefaultLinkHops, or 1 for LinkFederate. A message that
-	// has passed as many is rejected at the source.
+	// has passed as many is set aside, unless DeadLetterQueue or DropRefused says otherwise.
 	MaxHops int `json:"maxHops,omitempty"`
 	// MaxMessages is how many messages a link of mode LinkOnce moves; zero is those that wait when it starts.
 	MaxMessages int64 `json:"maxMessages,omitempty"`
@@ -260,6 +266,19 @@ func (s *LinkSpec) Hops() int {
 		return cmp.Or(s.MaxHops, 1)
 	}
 	return cmp.Or(s.MaxHops, DefaultLinkHops)
+}
+
+// CountsHops reports whether the link adds a hop to its messages. A link that moves messages only to consumers makes no loop, and
+// federation has a header of its own.
+func (s *LinkSpec) CountsHops() bool {
+	return s.Mode != LinkFederate && s.Mode != LinkFollowConsumers && (!s.AsClient || s.MaxHops > 0)
+}
+
+// NeedsRoute reports whether a message has arrived only when a queue or a subscriber of the target has taken it. A bridge between topics
+// and a federated exchange offer their messages to whoever has subscribed.
+func (s *LinkSpec) NeedsRoute() bool {
+	t := &s.Target
+	return s.Mode != LinkFederate && (len(s.Topics) == 0 || t.Queue+t.Exchange+t.RoutingKey != "")
 }
 
 // Retry returns RetrySeconds or its default.

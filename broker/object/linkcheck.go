@@ -46,7 +46,7 @@ func (s *LinkSpec) Check() error {
 		between("maxInFlight", s.MaxInFlight, maxLinkInFlight), between("maxHops", s.MaxHops, maxLinkHops),
 		between("retrySeconds", s.RetrySeconds, maxLinkSeconds), between("maxAttempts", s.MaxAttempts, math.MaxInt32),
 		between("maxMessages", s.MaxMessages, math.MaxInt64),
-		s.checkMode(), s.checkSource(), s.checkTarget(), s.checkTopics(), s.checkRefusals(), s.Set.check(),
+		s.checkMode(), s.checkSource(), s.checkTarget(), s.checkTopics(), s.checkRefusals(), s.checkStandby(), s.Set.check(),
 	)
 }
 
@@ -150,6 +150,27 @@ func (s *LinkSpec) checkRefusals() error {
 		return errors.New("deadLetterQueue must not be the source's queue")
 	}
 	return short("deadLetterQueue", s.DeadLetterQueue)
+}
+
+func (s *LinkSpec) checkStandby() error {
+	e := &s.StandbyFor
+	switch {
+	case reflect.ValueOf(*e).IsZero():
+		return nil
+	case len(e.URLs) != 1 || e.Speaks() != LinkHTTP || !reflect.ValueOf(e.HTTP).IsZero():
+		return errors.New("standbyFor needs one http or https URL, and has no other fields than username, password and tls")
+	case !s.GathersAtPeer():
+		return errors.New("standbyFor needs a source that is an exchange of another broker")
+	}
+	if err := e.check(); err != nil {
+		return fmt.Errorf("standbyFor.%w", err)
+	}
+	return nil
+}
+
+// GathersAtPeer reports whether the link keeps queues of its own at a source of AMQP 0-9-1.
+func (s *LinkSpec) GathersAtPeer() bool {
+	return s.Source.Speaks() == LinkAMQP091 && (s.Source.Exchange != "" || s.Mode == LinkFederate)
 }
 
 func count(conditions ...bool) (n int) {

@@ -36,6 +36,7 @@ func (e LinkEnd) Secrets() map[string]string {
 func (s *LinkSpec) HideSecrets() {
 	s.Source.hideSecrets()
 	s.Target.hideSecrets()
+	s.StandbyFor.hideSecrets()
 }
 
 func (e *LinkEnd) hideSecrets() {
@@ -50,6 +51,9 @@ func (s *LinkSpec) RestoreSecrets(stored LinkSpec) error {
 	}
 	if err := s.Target.restoreSecrets(&stored.Target, s.User == stored.User); err != nil {
 		return fmt.Errorf("target.%w", err)
+	}
+	if err := s.StandbyFor.restoreSecrets(&stored.StandbyFor, s.User == stored.User); err != nil {
+		return fmt.Errorf("standbyFor.%w", err)
 	}
 	return nil
 }

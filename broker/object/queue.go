@@ -51,5 +51,6 @@ const (
 	AtLeastOnce = "at-least-once"
 )
 
-// UnroutedQueue is the queue whose sub-queue has the delayed messages that found no queue when they were due. The broker makes it for the first one.
+// UnroutedQueue is the queue whose sub-queue has the delayed messages that found no queue when they were due, and the looped messages that
+// links have taken from other brokers. The broker makes it for the first one.
 const UnroutedQueue = "turnstone.unrouted"

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -24,12 +23,14 @@ type RuleSpec struct {
 	Queue string `json:"queue,omitempty"`
 	// IngestTopic is a topic for this rule alone. The rule takes the messages below it whatever FROM says, and sees only their further levels.
 	IngestTopic string `json:"ingestTopic,omitempty"`
-	// QueueArguments replace arguments of the rule's own queue; see BufferArguments.
+	// QueueArguments are the arguments of the rule's own queue, which has no limit without them.
 	QueueArguments Arguments `json:"queueArguments,omitempty"`
 
 	Actions []RuleAction `json:"actions,omitempty"`
 	// ErrorAction runs once for a message whose statement or actions have failed. Its payload is a report unless it has a template.
 	ErrorAction *RuleAction `json:"errorAction,omitempty"`
+	// DropFailed rejects the messages that no error action takes, and those over MaxHops. They are otherwise set aside.
+	DropFailed bool `json:"dropFailed,omitempty"`
 
 	// Disabled stops the rule. It gathers no new messages, and keeps those that wait.
 	Disabled bool `json:"disabled,omitempty"`
@@ -49,8 +50,6 @@ type RuleSpec struct {
 const (
 	DefaultRuleAttempts    = 3
 	DefaultRuleConcurrency = 8
-	DefaultRuleQueueLength = 100_000
-	DefaultRuleQueueBytes  = 64 << 20
 
 	MaxRuleActions     = 16
 	maxRuleConcurrency = 64
@@ -199,14 +198,6 @@ func (s *RuleSpec) Attempts() int {
 		return cmp.Or(s.MaxAttempts, DefaultRuleAttempts)
 	}
 	return s.MaxAttempts
-}
-
-// BufferArguments returns the arguments of the rule's own queue. When it is full it drops its oldest messages, so that a slow rule
-// delays no publisher.
-func (s *RuleSpec) BufferArguments() Arguments {
-	all := Arguments{"x-max-length": int64(DefaultRuleQueueLength), "x-max-length-bytes": int64(DefaultRuleQueueBytes)}
-	maps.Copy(all, s.QueueArguments)
-	return all
 }
 
 // RuleQueuePrefix begins the name of a rule's own queue, and the rule's name follows. LinkOwner owns these queues too.

@@ -179,6 +179,10 @@ func (p *provisioner) applyDeclared(ctx context.Context) error {
 		case object.Conflict:
 			return fmt.Errorf("%s: %s exists already and differs: rename it in the file, or start without the file and delete it", d.Owner, r.Key)
 		case object.Refused:
+			if r.Reason == object.ReasonNotEmpty { // the broker must run for the messages to leave
+				p.server.logger.Warn("a link stays as it was, although its file has changed", "error", r.Message)
+				continue
+			}
 			return fmt.Errorf("%s: %s: %s", d.Owner, r.Key, r.Message)
 		}
 	}

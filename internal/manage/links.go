@@ -80,6 +80,7 @@ func showLink() verb {
 				{"Source", source}, {"Target", target}, {"State", l.State}, {"Node", l.Node},
 				{"Moved", l.Moved}, {"Rate", l.Rate}, {"Lag", l.Lag}, {"Refused", l.Refused}, {"Looped", l.Looped},
 			}
+			fields = appendAside(fields, l.Aside)
 			if l.Remaining != nil {
 				fields = append(fields, field{"Remaining", *l.Remaining})
 			}
@@ -89,6 +90,13 @@ func showLink() verb {
 			return cmp.Or(c.describe(l, fields...), flowTable.section(c.printer, "Flows", l.Flows))
 		},
 	}
+}
+
+func appendAside(fields []field, a client.Aside) []field {
+	if a.SetAside == 0 {
+		return fields
+	}
+	return append(fields, field{"Set aside", a.SetAside}, field{"Set aside in", strings.Join(a.SetAsideIn, ", ")})
 }
 
 // linkFlags are the flags that make a link, or change its spec.
@@ -117,6 +125,7 @@ func putLink() verb {
 			set.StringArrayVar(&f.topics, "topic", nil, "read the topics of `FILTER` at the source; repeatable")
 			set.StringVar(&f.user, "link-user", "", "act with the permissions of the user `NAME` (default that of SPEC, or the one who logs in)")
 			set.BoolVar(&f.once, "once", false, "move the messages that wait, and then delete the link")
+			e.addDiscard(set)
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {

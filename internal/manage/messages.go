@@ -249,6 +249,7 @@ func properties(m client.Message) []console.Property {
 	add("redelivered", m.Redelivered)
 	add("delivery-count", m.DeliveryCount)
 	add("death-reason", m.DeathReason)
+	add("error", m.Error)
 	add("retain", m.Retain)
 	if m.Protocol == protocolMQTT {
 		p := cmp.Or(m.MQTT, &client.MQTTProperties{})

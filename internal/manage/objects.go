@@ -106,7 +106,12 @@ func (k *kindFlag) names(ctx context.Context, c *call, q client.Query) ([]string
 }
 
 // An edit has the flags of a command that changes the catalogue.
-type edit struct{ dryRun, force, ifExists bool }
+type edit struct{ dryRun, force, ifExists, discard bool }
+
+// addDiscard adds the flag for a command that deletes or replaces a link or a rule.
+func (e *edit) addDiscard(set *pflag.FlagSet) {
+	set.BoolVar(&e.discard, "discard", false, "also if that loses messages that wait for it")
+}
 
 func (e *edit) addFlags(set *pflag.FlagSet) {
 	set.BoolVar(&e.dryRun, "dry-run", false, "print the effect, and change nothing")
@@ -136,6 +141,9 @@ func deleteObject(k *kindFlag, argument, short string, aliases ...string) verb {
 			if object.DeleteIfUnused.Check(k.kind()) == nil {
 				set.BoolVar(&ifUnused, "if-unused", false, "fail if it is in use")
 			}
+			if k.kind() == object.KindLink || k.kind() == object.KindRule {
+				e.addDiscard(set)
+			}
 			set.BoolVar(&e.ifExists, "if-exists", false, "succeed if it does not exist")
 			e.addFlags(set)
 		},
@@ -156,6 +164,9 @@ func deleteObject(k *kindFlag, argument, short string, aliases ...string) verb {
 
 // apply sends changes as one commit, and prints their results.
 func (e *edit) apply(ctx context.Context, c *call, changes ...object.Change) error {
+	for i := range changes {
+		changes[i].Discard = e.discard
+	}
 	request, send := client.ApplyRequest{Changes: changes}, c.Client.Apply
 	if e.force {
 		request.Owner = anyOwner
@@ -184,6 +195,8 @@ func (e *edit) report(c *call, r object.Result, deletion bool) error {
 	switch {
 	case r.Reason == object.ReasonOwned:
 		return fmt.Errorf("%s belongs to %q, which may undo a change: change it there, or add --force", nameOf(r.Key), r.Owner)
+	case r.Reason == object.ReasonNotEmpty && strings.HasSuffix(r.Message, " discard"):
+		return errors.New(strings.TrimSuffix(r.Message, "discard") + "--discard")
 	case r.Outcome == object.Refused, r.Outcome == object.Conflict:
 		if strings.Contains(r.Message, `"`+r.Name+`"`) || strings.Contains(r.Message, "'"+r.Name+"'") { // it names the object
 			return errors.New(r.Message)

@@ -37,7 +37,7 @@ func sqlRules() verb {
 	return subject("rules", "List, make and test rules, which select and reshape messages with SQL",
 		ruleTable.list("rules", listed[client.Rule]("rules"), nil), showRule(), putRule(), testRule(),
 		switchRule("disable", "Stop a rule; it gathers no messages meanwhile", disabled), switchRule("enable", "Start a disabled rule", enabled),
-		deleteObject(ofKind(object.KindRule), "RULE", "Delete a rule, and the messages that wait for it", "rm"))
+		deleteObject(ofKind(object.KindRule), "RULE", "Delete a rule", "rm"))
 }
 
 func lookUpRule(ctx context.Context, c *call, name string) (_ client.Rule, found bool, err error) {
@@ -77,6 +77,7 @@ func showRule() verb {
 				{"Queue", cmp.Or(r.Spec.Queue, object.RuleQueuePrefix+r.Name)}, {"State", r.State}, {"Node", r.Node}, {"Rate", r.Rate}, {"Lag", r.Lag},
 				{"Matched", r.Matched}, {"Selected", r.Selected}, {"Failed", r.Failed}, {"Unhandled", r.Unhandled}, {"Looped", r.Looped}, {"Dropped", r.Dropped},
 			}
+			fields = appendAside(fields, r.Aside)
 			if r.Error != "" {
 				fields = append(fields, field{"Last error", r.Error}, field{"Last error at", r.ErrorAt})
 			}
@@ -149,6 +150,7 @@ func putRule() verb {
 		flags: func(set *pflag.FlagSet) {
 			f.add(set)
 			set.StringVar(&user, "rule-user", "", "act with the permissions of the user `NAME` (default that of SPEC, or the one who logs in)")
+			e.addDiscard(set)
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {

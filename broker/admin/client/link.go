@@ -39,7 +39,15 @@ type Link struct {
 	Node string `json:"node,omitempty"`
 	// LinkProgress has the sums of the flows, and the state and the error of the worst flow.
 	LinkProgress
+	Aside
 	Flows []LinkFlow `json:"flows"`
+}
+
+// Aside has the messages that a link or a rule could not pass on, and that wait for a decision.
+type Aside struct {
+	SetAside int `json:"setAside,omitempty"`
+	// SetAsideIn are the queues that have set them aside; see Client.Return.
+	SetAsideIn []string `json:"setAsideIn,omitempty"`
 }
 
 // A LinkFlow is one stream of messages in a link: a direction, or a federated exchange or queue.

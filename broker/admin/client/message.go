@@ -113,6 +113,7 @@ type Message struct {
 	DeliveryCount   uint32          `json:"deliveryCount,omitempty"` // failed deliveries, in a queue that counts them
 	Remaining       int             `json:"remaining,omitempty"`     // messages behind it in its queue
 	DeathReason     string          `json:"deathReason,omitempty"`   // why it is in a sub-queue
+	Error           string          `json:"error,omitempty"`         // of the link or the rule that has set it aside
 }
 
 // An AckMode is the settlement of the messages of a get.

@@ -43,6 +43,7 @@ type Rule struct {
 	Rate float64 `json:"rate"`
 	Lag  int     `json:"lag"`
 	RuleCounts
+	Aside
 }
 
 // RuleCounts count messages. They begin when a node starts the rule.
@@ -55,7 +56,7 @@ type RuleCounts struct {
 	Unhandled uint64 `json:"unhandled"`
 	// Looped counts the messages over maxHops.
 	Looped uint64 `json:"looped"`
-	// Dropped counts the messages that the rule's own queue has lost because it was full. It begins again with another leader of that queue.
+	// Dropped counts the messages that the rule's own queue has lost because of a limit that its user has set. It begins again with another leader of that queue.
 	Dropped uint64 `json:"dropped"`
 	// Actions are in the order of the spec, and the error action is last.
 	Actions []RuleActionCounts `json:"actions"`

@@ -183,6 +183,11 @@ func rules(b broker) {
 	c.expect("alarm/visit", `{"clientid": "cook"}`)
 	b.call("DELETE /rules/hot", "", 204, "")
 	b.call("GET /rules/hot", "", 404, `{"code": "NOT_FOUND"}`)
+
+	b.call("POST /rules", `{"id": "broken", "sql": "SELECT payload.c + 1 AS c FROM \"broken\""}`, 201, "")
+	c.publish("broken", "no JSON")
+	b.call("DELETE /rules/broken", "", 400, "")
+	b.call("DELETE /rules/broken?discard=true", "", 204, "")
 }
 
 func webhooks(b broker) {

@@ -115,8 +115,8 @@ func ruleReportsErrors(b *broker) {
 	b.awaitRule("checked", "has three failures", func(r client.Rule) bool {
 		return r.Failed == 3 && r.Unhandled == 0 && strings.Contains(r.Error, "republish")
 	})
-	b.awaitRule("unchecked", "has lost one", func(r client.Rule) bool {
-		return r.Matched == 4 && r.Unhandled == 1 && strings.Contains(r.Error, "not JSON")
+	b.awaitRule("unchecked", "has set one aside", func(r client.Rule) bool {
+		return r.Matched == 4 && r.SetAside == 1 && r.Unhandled == 1 && strings.Contains(r.Error, "not JSON")
 	})
 }
 

@@ -121,8 +121,11 @@ func TestLoopsEndAtMaxHops(t *testing.T) {
 	here.link("ab", client.LinkRunning, `"source": {"queue": "a"}, "target": {"queue": "b"}, "maxHops": 4`)
 	here.link("ba", client.LinkRunning, `"source": {"queue": "b"}, "target": {"queue": "a"}, "maxHops": 4`)
 	here.publish("", "a", 0, 10)
-	here.awaitLink("ab", "has ended the loop", func(l client.Link) bool { return l.Looped == 10 && l.Moved == 20 })
+	here.awaitLink("ab", "has ended the loop", func(l client.Link) bool { return l.Looped == 10 && l.Moved == 20 && l.SetAside == 10 })
 	here.awaitQueue("a", 0)
+	here.delete(object.KindLink, "ba")
+	here.giveBack("a", 10)
+	here.awaitQueue("b", 10)
 }
 
 func TestALinkHasTheRightsOfItsUser(t *testing.T) {

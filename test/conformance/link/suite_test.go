@@ -70,6 +70,12 @@ func (b *broker) delete(kind object.Kind, name string) {
 	b.apply(object.Change{Object: object.Object{Key: object.Key{Kind: kind, VirtualHost: "/", Name: name}}, Delete: object.DeleteAlways})
 }
 
+// discard deletes a link or a rule with its messages.
+func (b *broker) discard(kind object.Kind, name string) {
+	b.Helper()
+	b.apply(object.Change{Object: object.Object{Key: object.Key{Kind: kind, VirtualHost: "/", Name: name}}, Delete: object.DeleteAlways, Discard: true})
+}
+
 func (b *broker) apply(c object.Change) {
 	b.Helper()
 	answer, err := b.admin.Apply(b.Context(), client.ApplyRequest{Changes: []object.Change{c}})

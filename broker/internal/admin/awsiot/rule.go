@@ -35,7 +35,7 @@ const (
 	ingestPrefix = reservedPrefix + "rules/"
 	sqlVersion   = "2016-03-23"
 
-	createdNote = "created"
+	createdNote = management.CreatedNote
 	tagNote     = "tag:" // and the key
 )
 
@@ -99,7 +99,7 @@ func createRule(r *call) (any, error) {
 		return nil, invalid("tags must have the form KEY=VALUE&KEY=VALUE")
 	}
 	s := &object.RuleSpec{
-		Grammar: object.GrammarPayload, IngestTopic: ingestPrefix + name, MaxAttempts: object.DefaultRuleAttempts,
+		Grammar: object.GrammarPayload, IngestTopic: ingestPrefix + name,
 		Annotations: map[string]string{createdNote: time.Now().UTC().Format(time.RFC3339)},
 	}
 	for key := range tags {
@@ -117,6 +117,9 @@ func switchRule(disabled bool) func(*call) (any, error) {
 	return func(r *call) (any, error) {
 		return nil, r.changeRule(r.args[0], func(s *object.RuleSpec) error {
 			s.Disabled = disabled
+			if _, exists := r.fleets.Hub().Catalog().Get(object.Key{Kind: object.KindUser, Name: s.User}); !exists { // a rule outlasts its key
+				s.User = r.Access.User()
+			}
 			return nil
 		})
 	}
@@ -236,7 +239,7 @@ func (r *call) changeRule(name string, change func(*object.RuleSpec) error) erro
 
 // storeRule replaces a revision of a rule; nil deletes it.
 func (r *call) storeRule(name string, revision uint64, s *object.RuleSpec) error {
-	err := management.PutRule(r.ctx, r.fleets.Hub(), r.Access, r.Actor, r.ruleKey(name), revision, s)
+	err := management.PutRule(r.ctx, r.fleets.Hub(), r.Access, r.Actor, r.ruleKey(name), revision, s, r.query.Get("discard") == "true")
 	if errcode.CodeOf(err) == errcode.Precondition {
 		return &exception{"ConflictingResourceUpdateException", http.StatusConflict, err}
 	}

@@ -186,6 +186,9 @@ func deletion(k object.Key) object.Change {
 
 // apply makes changes as the caller. It leaves objects alone that have an owner, such as the operator.
 func (r *request) apply(changes ...object.Change) error {
+	for i := range changes {
+		changes[i].Discard = changes[i].Kind == object.KindRule && r.query.Get("discard") == "true"
+	}
 	results, err := r.service.Apply(r.Context(), r.caller, "", changes, hub.ApplyOptions{})
 	return cmp.Or(err, management.RefusalIn(results))
 }

@@ -23,7 +23,7 @@ import (
 type rule = entry[object.RuleSpec]
 
 // The annotations of a rule.
-const nameNote, createdNote = "name", "created"
+const nameNote, createdNote = "name", management.CreatedNote
 
 func isRule(e rule) bool { return e.spec.Grammar != object.GrammarPayload && e.spec.Queue == "" }
 
@@ -167,7 +167,7 @@ func createRule(r *request) (any, error) {
 	if err == nil {
 		return nil, exists("rule", in.ID)
 	}
-	e.spec = object.RuleSpec{User: r.caller.User(), MaxAttempts: object.DefaultRuleAttempts, Annotations: map[string]string{createdNote: date(time.Now())}}
+	e.spec = object.RuleSpec{User: r.caller.User(), Annotations: map[string]string{createdNote: date(time.Now())}}
 	shown, err := r.store(e, &in)
 	return created(shown), err
 }

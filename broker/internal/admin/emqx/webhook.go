@@ -127,8 +127,9 @@ func headersOf(w *object.RuleWebhook) map[string]string {
 	return headers
 }
 
-// retries is the only max_retries of an action. It is EMQX's default.
-const retries = object.DefaultRuleAttempts - 1
+// retries is the only max_retries of an action. It is EMQX's default, which counts only the attempts at one connection: there
+// as here, a request waits for a service that is away.
+const retries = 2
 
 // partSettings are the fields of both parts.
 type partSettings struct {

@@ -140,15 +140,19 @@ func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []
 		return nil, err
 	}
 	o.KeepGuest = true
-	return ApplyAs(ctx, s.hub, c.actor, owner, changes, o)
+	return applyGuarded(ctx, c.actor, &guard{hub: s.hub, owner: owner, changes: changes, options: o, running: s.Cluster.runningLinks})
 }
 
-// ApplyAs is hub.Hub.Apply with records in the audit log. It checks no caller.
+// ApplyAs is hub.Hub.Apply with records in the audit log, and with a guard for the messages of links and rules. It checks no caller.
 func ApplyAs(ctx context.Context, h *hub.Hub, by audit.Actor, owner string, changes []object.Change, o hub.ApplyOptions) ([]object.Result, error) {
-	results, err := h.Apply(ctx, owner, changes, o)
-	if !o.DryRun {
-		by.Applied(changes, results, err)
-		prepareRules(ctx, h, results)
+	return applyGuarded(ctx, by, &guard{hub: h, owner: owner, changes: changes, options: o})
+}
+
+func applyGuarded(ctx context.Context, by audit.Actor, g *guard) ([]object.Result, error) {
+	results, err := g.apply(ctx)
+	if !g.options.DryRun {
+		by.Applied(g.changes, results, err)
+		prepareRules(ctx, g.hub, results)
 	}
 	return results, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -38,7 +39,7 @@ var linkTable = table[linkRow, client.Link]{
 
 // Links lists the links with their status, whichever node runs them. It needs the tag Monitoring, or Policymaker in their virtual host.
 func (s *Service) Links(c *Caller, q Query) (List[client.Link], error) {
-	rows, err := describeRunning(s, c, q, object.KindLink, s.Cluster.runningLinks, describeLink)
+	rows, err := describeRunning(s, c, q, object.KindLink, s.Cluster.runningLinks, s.describeLink)
 	if err != nil {
 		return List[client.Link]{}, err
 	}
@@ -61,7 +62,7 @@ func describeRunning[T any](s *Service, c *Caller, q Query, kind object.Kind, st
 }
 
 // describeLink joins a link with the status that a node has reported, unless that belongs to an earlier revision.
-func describeLink(o object.Object, l client.Link) client.Link {
+func (s *Service) describeLink(o object.Object, l client.Link) client.Link {
 	spec := catalog.Stored[object.LinkSpec](&o)
 	spec.HideSecrets()
 	if l.Revision != o.Revision {
@@ -71,6 +72,7 @@ func describeLink(o object.Object, l client.Link) client.Link {
 		l.State = client.LinkPaused
 	}
 	l.VirtualHost, l.Name, l.Owner, l.Revision, l.Spec = o.VirtualHost, o.Name, o.Owner, o.Revision, spec
+	l.Aside = link.AsideOf(s.hub, &o)
 	return l
 }
 

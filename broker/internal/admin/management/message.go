@@ -254,6 +254,7 @@ func (s *Service) Get(ctx context.Context, c *Caller, r client.GetRequest) ([]cl
 		m := render.describe(d.Message)
 		m.Redelivered, m.DeliveryCount, m.Remaining = d.Returned, d.Count, d.Remaining
 		m.DeathReason = deathReason(source.Queue(), &d.Delivery)
+		m.Error = mapping.ErrorIn(d.Annotations)
 		messages, tags = append(messages, m), append(tags, d.Tag)
 		if bytes += len(m.Payload) + len(d.Message.Properties); len(messages) >= min(r.Count, maxGetCount) || bytes >= maxGetBytes {
 			break

@@ -59,6 +59,9 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 		return client.Moved{}, err
 	}
 	defer m.source.Close()
+	if m.source.Queue().Parent() == m.target {
+		m.batch.KeepSenders()
+	}
 	if m.left, err = m.source.Ready(); r.Count > 0 {
 		m.left = min(m.left, r.Count)
 	}
@@ -138,6 +141,9 @@ func (m *move) gather(ctx context.Context) (tags []uint64, problem error) {
 		moved.Retain = false // or it would replace the retained message of its topic
 		if m.source.Queue().IsSubQueue() && moved.Expiry <= time.Now().UnixMilli() {
 			moved.Expiry = 0 // or it would die again at once
+		}
+		if m.source.Queue().IsSubQueue() {
+			mapping.ForgetHops(&moved) // or it would count as looped again
 		}
 		// A target that has seen the message's ID would drop the message and confirm it.
 		if window > 0 && len(m.formats.ID(&moved)) > 0 && !m.formats.SetID(&moved, rand.Text()) {

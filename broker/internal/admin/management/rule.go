@@ -48,7 +48,7 @@ var ruleTable = table[ruleRow, client.Rule]{
 
 // Rules lists the rules with their status, whichever node runs them. It needs what Links needs.
 func (s *Service) Rules(c *Caller, q Query) (List[client.Rule], error) {
-	rows, err := describeRunning(s, c, q, object.KindRule, s.Cluster.runningRules, describeRule)
+	rows, err := describeRunning(s, c, q, object.KindRule, s.Cluster.runningRules, s.describeRule)
 	if err != nil {
 		return List[client.Rule]{}, err
 	}
@@ -56,7 +56,7 @@ func (s *Service) Rules(c *Caller, q Query) (List[client.Rule], error) {
 }
 
 // describeRule joins a rule with the status that a node has reported, unless that belongs to an earlier revision.
-func describeRule(o object.Object, r client.Rule) client.Rule {
+func (s *Service) describeRule(o object.Object, r client.Rule) client.Rule {
 	spec := catalog.Stored[object.RuleSpec](&o)
 	spec.HideSecrets()
 	if r.Revision != o.Revision {
@@ -66,6 +66,7 @@ func describeRule(o object.Object, r client.Rule) client.Rule {
 		r.State = client.RuleDisabled
 	}
 	r.VirtualHost, r.Name, r.Owner, r.Revision, r.Spec = o.VirtualHost, o.Name, o.Owner, o.Revision, spec
+	r.Aside = link.AsideOf(s.hub, &o)
 	return r
 }
 
@@ -96,8 +97,8 @@ func prepareRules(ctx context.Context, h *hub.Hub, results []object.Result) {
 
 // PutRule replaces a revision of a rule for the API of a dialect, whose caller may change rules. Zero is the revision of a rule that does
 // not exist, and a nil spec deletes the rule. The error has the code errcode.Precondition if the rule has another revision, or an owner.
-func PutRule(ctx context.Context, h *hub.Hub, access *auth.Access, by audit.Actor, key object.Key, revision uint64, s *object.RuleSpec) (err error) {
-	change := object.Change{Object: object.Object{Key: key}, IfRevision: &revision}
+func PutRule(ctx context.Context, h *hub.Hub, access *auth.Access, by audit.Actor, key object.Key, revision uint64, s *object.RuleSpec, discard bool) (err error) {
+	change := object.Change{Object: object.Object{Key: key}, IfRevision: &revision, Discard: discard}
 	if s == nil {
 		change.Delete = object.DeleteAlways
 	} else if change.Object, err = object.New(key.Kind, key.VirtualHost, key.Name, s); err == nil && !slices.Contains(access.Tags(), string(Administrator)) {

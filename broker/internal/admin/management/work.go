@@ -96,6 +96,7 @@ func (s *Service) Peek(c *Caller, r client.PeekRequest) (out client.QueuedMessag
 // queued adds to the description of a message what its queue knows of it.
 func queued(q *hub.Queue, p *queue.Peeked, m client.Message) client.QueuedMessage {
 	m.Redelivered, m.DeliveryCount, m.DeathReason = p.Returned, p.Count, deathReason(q, &p.Delivery)
+	m.Error = mapping.ErrorIn(p.Annotations)
 	out := client.QueuedMessage{Message: m, Sequence: p.ID, State: client.MessageState(p.State.String())}
 	if p.Due != 0 {
 		out.Due = timeOf(p.Due)

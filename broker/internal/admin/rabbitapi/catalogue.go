@@ -146,6 +146,9 @@ func deletionOf(k object.Key) object.Change {
 
 // apply makes changes as a person does: objects keep their owners. The error is the refusal of the first refused change.
 func (c *catalogue) apply(r *request, changes ...object.Change) ([]object.Result, error) {
+	for i := range changes {
+		changes[i].Discard = changes[i].Kind == object.KindLink && r.URL.Query().Get("discard") == "true"
+	}
 	results, err := c.service.Apply(r.Context(), r.caller, management.AnyOwner, changes, hub.ApplyOptions{})
 	if err != nil {
 		return nil, err

@@ -43,6 +43,7 @@ type Publisher struct {
 	delayUntil  int64                         // when the next message is routed; zero is at once
 	byClient    bool                          // no-local compares the client id of the message
 	undelayed   bool                          // see IgnoreDelays
+	unstamped   bool                          // see KeepSenders
 	flags       uint8                         // of all deliveries; see SpareHeads
 	ownShare    bool                          // messages go only to the destinations of this node; see Host.serves
 	copies      *batch.Copies                 // nil unless changed copies are being added

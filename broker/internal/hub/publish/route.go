@@ -49,6 +49,11 @@ type Route struct {
 	to         []destination
 }
 
+// Reaches reports whether every message of the route goes to a queue.
+func (r *Route) Reaches(queue string) bool {
+	return !r.perMessage && slices.ContainsFunc(r.to, func(d destination) bool { return d.Queue.Name() == queue })
+}
+
 // A version identifies the bindings and permissions from which a route was made. No state has the zero version.
 type version struct{ router, authority uint64 }
 

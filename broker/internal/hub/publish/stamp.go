@@ -39,9 +39,12 @@ func (p *Publisher) sender() *stamper {
 	return s
 }
 
+// KeepSenders leaves the following messages the senders that they have: they return to the queue in which they have been.
+func (p *Publisher) KeepSenders() { p.unstamped = true }
+
 // stamp gives a message of the batch its sender. The broker's own publishers pass on what a message has.
 func (p *Publisher) stamp(m *message.Message) {
-	if p.access == internal {
+	if p.access == internal || p.unstamped {
 		return
 	}
 	s, now := p.sender(), p.host.Node.Now()

@@ -79,8 +79,63 @@ func (d *Draft) admitLink(o *object.Object) error {
 	if err := s.RestoreSecrets(stored); err != nil {
 		return err
 	}
+	if way := d.wayBack(o.VirtualHost, &s); way != "" && !s.Paused {
+		return fmt.Errorf("the link would feed its own source, since %s: name another target, such as a target.queue", way)
+	}
 	o.Spec = encode(s)
 	return s.Check() // a new certificate may not fit the stored key
+}
+
+// wayBack describes how the messages of a link in a virtual host would return to its source; empty if they would not.
+func (d *Draft) wayBack(vhost string, s *object.LinkSpec) string {
+	from, to := &s.Source, &s.Target
+	host := cmp.Or(from.VirtualHost, vhost)
+	switch {
+	case s.Mode == object.LinkFederate || !slices.Equal(from.URLs, to.URLs) || host != cmp.Or(to.VirtualHost, vhost):
+	case from.Queue != "" && from.Queue == to.Queue, from.Address != "" && from.Address == to.Address:
+		return "both ends are the same queue"
+	case to.Queue != "" || to.Address != "":
+	case len(s.Topics) > 0:
+		return wayBackOfTopics(s)
+	case to.Exchange+to.RoutingKey+to.Topic == "":
+		return "each message keeps its exchange and its key"
+	case from.Exchange != "" && from.Exchange == to.Exchange && (to.RoutingKey == "" || to.RoutingKey == from.RoutingKey):
+		return fmt.Sprintf("it reads and writes exchange %q with the same keys", to.Exchange)
+	case len(from.URLs) == 0 && d.routes(host, to, from.Queue):
+		return fmt.Sprintf("queue %q is bound to exchange %q", from.Queue, to.Exchange)
+	}
+	return ""
+}
+
+func wayBackOfTopics(s *object.LinkSpec) string {
+	if s.Target.Exchange+s.Target.RoutingKey != "" {
+		return ""
+	}
+	for _, written := range s.Topics {
+		output := cmp.Or(s.Target.Topic, written.TargetPrefix+written.Filter)
+		for _, read := range s.Topics {
+			isForward := written.Goes(object.LinkForward) && read.Goes(object.LinkForward)
+			isReverse := written.Goes(object.LinkReverse) && read.Goes(object.LinkReverse)
+			if isForward && topic.Overlap(output, read.SourcePrefix+read.Filter) ||
+				isReverse && topic.Overlap(written.SourcePrefix+written.Filter, read.TargetPrefix+read.Filter) {
+				return fmt.Sprintf("it publishes topics that its filter %q matches", read.Filter)
+			}
+		}
+	}
+	return ""
+}
+
+// routes reports whether a binding leads a target's messages to a queue. The link finds longer ways when it runs.
+func (d *Draft) routes(vhost string, to *object.LinkEnd, queue string) bool {
+	exchange := d.get(object.Key{Kind: object.KindExchange, VirtualHost: vhost, Name: to.Exchange})
+	isFanout := exchange != nil && Stored[object.ExchangeSpec](exchange).Type == object.ExchangeFanout
+	return slices.ContainsFunc(d.childrenOf(object.Key{Kind: object.KindQueue, VirtualHost: vhost, Name: queue}), func(k object.Key) bool {
+		if k.Kind != object.KindBinding || d.get(k) == nil {
+			return false
+		}
+		b := Stored[object.BindingSpec](d.get(k))
+		return b.Source == to.Exchange && len(b.Arguments) == 0 && (isFanout || to.RoutingKey == "" || to.RoutingKey == b.RoutingKey)
+	})
 }
 
 // pauseLinks pauses the links of a deleted user. A running link would act as the next user with the same name, and deleting the link

@@ -175,6 +175,46 @@ func Match(filter, name string) bool {
 	}
 }
 
+// Covers reports whether a filter matches every topic that a narrower one matches.
+func Covers(filter, narrower string) bool {
+	if !Overlap(filter, narrower) {
+		return false
+	}
+	for {
+		f, filterRest, _ := cut(filter, '/')
+		n, narrowerRest, more := cut(narrower, '/')
+		switch {
+		case f == "#":
+			return true
+		case n == "#" || f != "+" && f != n:
+			return false
+		case !more:
+			return true
+		}
+		filter, narrower = filterRest, narrowerRest
+	}
+}
+
+// Overlap reports whether some topic matches two filters.
+func Overlap(a, b string) bool {
+	if a == "" || b == "" || a[0] == '$' && wildcard(b[0]) || b[0] == '$' && wildcard(a[0]) {
+		return false
+	}
+	for {
+		x, restOfA, moreOfA := cut(a, '/')
+		y, restOfB, moreOfB := cut(b, '/')
+		switch {
+		case x == "#" || y == "#":
+			return true
+		case x != y && x != "+" && y != "+":
+			return false
+		case !moreOfA || !moreOfB:
+			return moreOfA == moreOfB || restOfA+restOfB == "#"
+		}
+		a, b = restOfA, restOfB
+	}
+}
+
 // wildcard reports whether a filter that begins with c begins with a wildcard: in a valid filter those are whole levels.
 func wildcard(c byte) bool { return c == '+' || c == '#' }
 

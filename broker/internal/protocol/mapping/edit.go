@@ -7,12 +7,48 @@ import (
 
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
 // HeaderHops counts the links that a message has passed. It is a user property in MQTT, and an annotation in AMQP 1.0.
 const HeaderHops = "x-link-hops"
+
+// HeaderError has the reason for which a link or a rule has given a message up. In a sub-queue it is an annotation.
+const HeaderError = "x-link-error"
+
+// ErrorAnnotation returns the annotations that have a reason as HeaderError.
+func ErrorAnnotation(reason string) frame.Map {
+	return frame.AppendString(frame.AppendSymbol(nil, HeaderError), Text(reason))
+}
+
+// ErrorIn returns the reason of ErrorAnnotation; empty for none.
+func ErrorIn(annotations frame.Map) string {
+	v, _ := annotations.Lookup(HeaderError)
+	reason, _ := v.Bytes()
+	return string(reason)
+}
+
+// ForgetHops lets a message pass as many links and rules as a new one. The bytes that it had stay as they are.
+func ForgetHops(m *message.Message) {
+	if Hops(m) == 0 {
+		return
+	}
+	switch m.Encoding {
+	case message.MQTT:
+		m.Properties = packet.Properties(bytes.Clone(m.Properties)).Keep(func(id packet.PropertyID, v packet.Value) bool {
+			return id != packet.UserProperty || string(v.Name) != HeaderHops
+		})
+	case message.AMQP10:
+		annotations, rest := frame.CutAnnotations(m.Properties)
+		m.Properties = append(frame.AppendAnnotated(nil, annotations, HeaderHops, "0"), rest...)
+	default:
+		b := basicOf(m.Properties)
+		b.Headers = b.Headers.Without(HeaderHops)
+		m.Properties = b.Append(nil)
+	}
+}
 
 // AppendHop appends the properties of a message with one more hop, in its own encoding, and returns the hops before that. A count
 // that is no number is zero.
@@ -48,6 +84,17 @@ func Hops(m *message.Message) int {
 	var room [256]byte
 	_, before := AppendHop(room[:0], m)
 	return before
+}
+
+// Rejections returns how often consumers have rejected a message, as far as its header x-death tells.
+func Rejections(m *message.Message) (n uint64) {
+	_, properties, _ := AMQP091(m, nil, maxProperties)
+	for _, d := range readDeathHeader(basicOf(properties).Headers) {
+		if d.reason == hub.ReasonRejected {
+			n += d.count
+		}
+	}
+	return n
 }
 
 func hopsOf(value any) int {

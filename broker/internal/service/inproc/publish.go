@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
@@ -27,6 +28,21 @@ func (c *Client) Publish(ctx context.Context, o *Outgoing) (queues int, err erro
 		return 0, err
 	}
 	return queues, b.Publish()[0]
+}
+
+// SetAside is Publish for a message that waits in the sub-queue of object.UnroutedQueue until it is returned. The user must be allowed to
+// publish it.
+func (c *Client) SetAside(ctx context.Context, m *message.Message, why queue.DeathReason) error {
+	b := c.NewBatch(ctx, m.Encoding)
+	_, err := b.route(m.Exchange, m.Key, nil)
+	if err == nil {
+		err = b.publisher.SetAside(m, why, 1)
+	}
+	if err != nil {
+		return err
+	}
+	b.size++
+	return b.Publish()[0]
 }
 
 // CheckAlarms returns an error of code errcode.Unavailable while the publishers of the virtual host are blocked. A connection would
@@ -64,6 +80,9 @@ func (c *Client) NewBatch(ctx context.Context, keys message.Encoding) *Batch {
 
 // SpareHeads is hub.Publisher.SpareHeads, for AddToQueue.
 func (b *Batch) SpareHeads() { b.publisher.SpareHeads() }
+
+// KeepSenders is hub.Publisher.KeepSenders.
+func (b *Batch) KeepSenders() { b.publisher.KeepSenders() }
 
 // IgnoreDelays is hub.Publisher.IgnoreDelays.
 func (b *Batch) IgnoreDelays() { b.publisher.IgnoreDelays() }

@@ -32,9 +32,11 @@ type StreamOptions struct {
 	Logger *slog.Logger
 }
 
-// A Stream is a consumer that gets the messages of a queue as they come, for a service that keeps many in flight.
+// A Stream is a consumer that gets the messages of a queue as they come, for a service that keeps many in flight. Their locks last
+// until they are settled.
 type Stream struct {
 	consumer *hub.Consumer
+	locks    *locks
 	ranges   []hub.Range // scratch
 }
 
@@ -53,7 +55,8 @@ func (c *Client) Stream(name string, o StreamOptions) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Stream{consumer: consumer}, nil
+	s.locks.setQueue(consumer.Queue())
+	return &Stream{consumer: consumer, locks: &s.locks}, nil
 }
 
 // Resume begins the deliveries, and continues them after a pause. Any goroutine may call it.
@@ -64,11 +67,18 @@ func (s *Stream) SetLimit(n int) { s.consumer.SetLimit(n) }
 
 // Settle settles the deliveries with some tags, which rise. It does not wait for the log.
 func (s *Stream) Settle(o queue.Outcome, tags []uint64) {
+	s.locks.remove(tags)
 	s.ranges = s.ranges[:0]
 	for _, tag := range tags {
 		s.ranges = unacked.AppendRange(s.ranges, hub.Range{From: tag, To: tag})
 	}
 	s.consumer.Settle(o, s.ranges...)
+}
+
+// SetAside is Settle with the outcome queue.SetAside for one delivery, whose message keeps some annotations.
+func (s *Stream) SetAside(tag uint64, annotations []byte) {
+	s.locks.remove([]uint64{tag})
+	s.consumer.SettleAnnotated(queue.SetAside, hub.Range{From: tag, To: tag}, annotations)
 }
 
 // Stop ends new deliveries. None comes after it has returned.
@@ -82,6 +92,7 @@ func (s *Stream) Close(ctx context.Context) {
 	case <-settled: // a lost settlement causes only a redelivery
 	case <-ctx.Done():
 	}
+	s.locks.setQueue(nil)
 	s.consumer.Close()
 }
 
@@ -90,6 +101,7 @@ type streamSink struct {
 	options   StreamOptions
 	queue     string
 	selector  *filter.Set
+	locks     locks
 	access    *auth.Access
 	authority *auth.Authority
 	checked   uint64 // the generation of the authority in which the user could last read the queue
@@ -105,6 +117,7 @@ func (s *streamSink) Deliver(_ *hub.Consumer, ds []queue.Delivery) (hasRoom bool
 		}
 		s.checked = now
 	}
+	s.locks.add(ds)
 	return s.options.OnDeliver(ds)
 }
 

@@ -9,9 +9,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 )
 
-// headerRefusal has the reason for which a message is in a link's dead-letter queue.
-const headerRefusal = "x-link-error"
-
 // deadLetters puts messages into a link's dead-letter queue, one at a time.
 type deadLetters struct {
 	queue    end.End
@@ -32,12 +29,7 @@ func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) 
 		}
 		d.target = target
 	}
-	mapping.Edit(&m, func(b *frame.Basic) {
-		b.DeliveryMode, b.Expiration = frame.Persistent, nil
-		b.Headers = b.Headers.Without(mapping.HeaderHops).Without(headerRefusal).With(headerRefusal, shorten(reason))
-	})
-	m.Expiry = 0 // also one that no property shows
-	d.userIDs.restrict(&m)
+	makeDeadLetter(&m, reason, d.userIDs)
 	d.outcomes.Expect(1)
 	for err = d.target.Send(ctx, []*message.Message{&m}); err == nil; {
 		var answers []error
@@ -52,6 +44,16 @@ func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) 
 	}
 	d.close()
 	return err
+}
+
+// makeDeadLetter gives a message a reason, makes it durable, and removes its expiry and its hops.
+func makeDeadLetter(m *message.Message, reason error, allowed userIDs) {
+	mapping.Edit(m, func(b *frame.Basic) {
+		b.DeliveryMode, b.Expiration = frame.Persistent, nil
+		b.Headers = b.Headers.Without(mapping.HeaderHops).Without(mapping.HeaderError).With(mapping.HeaderError, shorten(reason))
+	})
+	m.Expiry = 0 // also one that no property shows
+	allowed.restrict(m)
 }
 
 func (d *deadLetters) close() {

@@ -34,14 +34,18 @@ type flow struct {
 	prepare  prepareFunc
 	mayAct   func() bool // precedes each connection and each batch
 	demand   demand      // nil for a flow that always moves
+	standby  *standby    // nil unless the link is paused and has StandbyFor
 	dead     end.End     // takes refused messages; nil without a dead-letter queue
 	userIDs  userIDs     // that it takes
+	shelf    *shelf      // nil for a flow that sets aside only at its source
 	budget   *budget.Budget
 	logger   *slog.Logger
 	progress progress
 	opposite *flow // may share its connection with this one; nil for none
 	// isPatient means that the target says itself why it keeps an answer.
 	isPatient bool
+	// setsAside means that a message which the target refuses for good does not hold up the others.
+	setsAside bool
 
 	stop     context.CancelCauseFunc
 	running  sync.WaitGroup
@@ -62,6 +66,9 @@ func (r *run) newFlow(key flowKey, from, to end.End) *flow {
 	}
 	if r.spec.DeadLetterQueue != "" {
 		f.dead, f.userIDs = r.localEnd(object.LinkEnd{Queue: r.spec.DeadLetterQueue}), r.userIDs()
+	}
+	if r.spec.Paused && len(r.spec.StandbyFor.URLs) > 0 && key.queue == "" { // a federated queue is not the link's own
+		f.standby = &standby{isServed: r.isServedElsewhere}
 	}
 	if r.spec.MaxMessages > 0 {
 		f.remaining = r.spec.MaxMessages

@@ -59,6 +59,7 @@ func (p *directions) follow(ctx context.Context) error {
 	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
 		if reads(&p.spec, d) {
 			f := p.newFlow(flowKey{direction: d}, source, target)
+			f.shelf = p.newShelf(d)
 			if f.prepare, err = p.newPreparer(d); err != nil {
 				return err
 			}
@@ -174,7 +175,11 @@ func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 			return nil, err
 		}
 		retains := other.Speaks().IsMQTT() && !other.MQTT.NoRetain || other.Speaks() == object.LinkLocal && other.Queue+other.Exchange+other.RoutingKey == ""
-		return local.New(local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: bufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}), nil
+		settings := local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: bufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}
+		if other.Speaks() == object.LinkLocal && cmp.Or(other.VirtualHost, r.object.VirtualHost) == access.VirtualHost() && len(r.spec.Topics) == 0 {
+			settings.SourceQueue = cmp.Or(other.Queue, bufferOf(o.Link, &r.spec, opposite(d)).Name)
+		}
+		return local.New(settings), nil
 	case object.LinkAMQP091:
 		return amqp091.New(o), nil
 	case object.LinkAMQP10:

@@ -24,7 +24,7 @@ type verdict uint8
 const (
 	send   verdict = iota
 	skip           // it is not for the link, and is accepted at the source
-	looped         // it has passed too many links, and is rejected at the source
+	looped         // it has passed too many links, and is set aside
 )
 
 // A prepareFunc judges a delivery, and turns a copy of its message into the one to send. It belongs to one flow.
@@ -35,7 +35,7 @@ type preparer struct {
 	topics   []topicRule
 	echo     string // the publisher of the messages that the opposite flow has written here
 	selector *filter.Set
-	maxHops  int // zero for a link that moves messages only to consumers, and so makes no loop
+	maxHops  int // zero for a link that counts none
 	changes  *changes
 	toMQTT   bool
 	byTopic  bool // the target needs the topic, the QoS and the retain flag of an MQTT message
@@ -72,7 +72,7 @@ func (r *run) newPreparer(d object.LinkDirection) (_ prepareFunc, err error) {
 	if len(p.topics) > 0 && from.Speaks() == object.LinkLocal {
 		p.echo = r.identity(d)
 	}
-	if s.Mode != object.LinkFederate && s.Mode != object.LinkFollowConsumers {
+	if s.CountsHops() {
 		p.maxHops = s.Hops()
 	}
 	if !s.Set.IsZero() {
@@ -91,8 +91,9 @@ func (p *preparer) prepare(m *message.Message, _ bool) verdict {
 	if p.echo != "" && m.ClientID() == p.echo || !p.selects(m) || len(p.topics) > 0 && !p.rename(m) {
 		return skip
 	}
-	if p.maxHops > 0 && p.hop(m) > p.maxHops {
-		return looped
+	v := send
+	if p.maxHops > 0 && isLoop(m, p.hop(m), p.maxHops) {
+		v = looped
 	}
 	p.userIDs.restrict(m)
 	if p.changes != nil {
@@ -104,7 +105,13 @@ func (p *preparer) prepare(m *message.Message, _ bool) verdict {
 			m.QoS = before.QoS
 		}
 	}
-	return send
+	return v
+}
+
+// isLoop reports whether a message has more hops than it may. Each rejection by a consumer forgives one, since a link that carries dead
+// letters back to their queue makes no loop.
+func isLoop(m *message.Message, hops, maxHops int) bool {
+	return hops > maxHops && uint64(hops-maxHops) > mapping.Rejections(m)
 }
 
 // userIDs are the values of the property user-id that a link may publish. Consumers rely on their broker's check of it.

@@ -84,12 +84,20 @@ func (p *progress) fail(err error) {
 	p.warned = p.noteLocked("fails, and tries again", err) || p.warned
 }
 
-// giveUp counts a message that was dead-lettered or dropped.
+// giveUp counts a message that was set aside, dead-lettered or dropped.
 func (p *progress) giveUp(refusal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now.Refused++
 	p.noteLocked("gives up messages that its target refuses", refusal)
+}
+
+// loop counts messages that have passed too many links.
+func (p *progress) loop(messages int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.now.Looped += uint64(messages)
+	p.noteLocked("stops messages in a loop", errLooped)
 }
 
 // note records the failure of a message that a rule's error action has taken.

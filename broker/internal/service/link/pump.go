@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -16,10 +17,12 @@ import (
 
 // A pump is the goroutine that moves a flow's messages. Its invariants:
 //
-//   - A delivery is settled only when the target or the dead-letter queue has confirmed it, or the spec says to leave it out.
+//   - A delivery is settled only when the target or the dead-letter queue has confirmed it, the spec says to leave it out, or
+//     it is set aside.
 //   - Deliveries are settled in their order. Messages are sent in that order, also when they are sent again.
 //   - The source is opened only while the target is open. When the target fails, the source stays open, and its messages wait in the
 //     window. Giving them back would count against the source queue's delivery limit with each attempt, and end in their loss.
+//   - When the source ends that wait, as after its consumer timeout, it stays closed until the target has taken a copy of the first message.
 //   - When a volatile source fails, its messages are still sent. It opens again after the last of them.
 //   - After a refusal nothing is sent until all answers are in, and a pause has passed. Then the refused message goes alone.
 //
@@ -42,6 +45,8 @@ type pump struct {
 	retryAt time.Time // nothing is opened or sent before
 	failing bool      // the last attempt has failed
 	blocked bool      // the window has an unreadable message
+	diverts bool      // the window may have diverted messages
+	probing bool      // the window has only a copy of a message that is back at its source
 	refused bool      // nothing is sent until all answers are in
 
 	wish     wish
@@ -55,6 +60,7 @@ type pump struct {
 	batch      []*message.Message
 	answers    []error
 	tags       []uint64
+	skips      []uint64
 }
 
 const (
@@ -99,6 +105,7 @@ func (p *pump) run(ctx, draining context.Context) {
 			if !ending {
 				p.open(ctx)
 			}
+			p.divert(draining)
 			p.send(draining)
 		}
 		quiet := p.source == nil || p.stopped && len(p.awaited) == 0 && len(p.settled()) == 0
@@ -107,7 +114,7 @@ func (p *pump) run(ctx, draining context.Context) {
 			p.finished.Store(p.isDone())
 			return
 		}
-		if quiet && !p.hasOrphans() {
+		if quiet && !p.hasOrphans() && (!p.blocked || p.source != gone{}) {
 			p.closeSource()
 		}
 		p.report()
@@ -135,8 +142,10 @@ func (p *pump) untilDue() time.Duration {
 		return wait
 	case p.demand != nil && p.target != nil:
 		return time.Until(p.askAt)
-	case !p.declared || !p.spec.Paused && (p.target == nil || p.source == nil):
+	case !p.declared || !p.spec.Paused && (p.target == nil || p.source == nil && len(p.awaited) == 0):
 		return 0
+	case p.standby != nil:
+		return time.Until(p.standby.due)
 	case p.memory != nil:
 		return trimTimeout
 	}
@@ -146,7 +155,8 @@ func (p *pump) untilDue() time.Duration {
 // trim frees the memory of a pump that has no messages.
 func (p *pump) trim() {
 	if len(p.entries) == 0 {
-		p.entries, p.memory, p.deliveries, p.batch, p.answers, p.tags = nil, nil, nil, nil, nil, nil
+		p.entries, p.memory, p.deliveries, p.batch, p.answers = nil, nil, nil, nil, nil
+		p.tags, p.skips = nil, nil
 	}
 }
 
@@ -179,6 +189,9 @@ func (p *pump) open(ctx context.Context) {
 	}
 	if err == nil && p.wish == move {
 		what, err = "source", p.openSource(ctx)
+	}
+	if err == nil && p.standby != nil {
+		what, err = "standbyFor", p.standby.trim(ctx, p.flow)
 	}
 	if p.demand != nil && p.source == nil {
 		p.demand.released()
@@ -236,7 +249,7 @@ func (p *pump) ask(ctx context.Context) (err error) {
 }
 
 func (p *pump) openSource(ctx context.Context) error {
-	if p.source != nil || p.remaining == 0 {
+	if p.source != nil || p.remaining == 0 || len(p.awaited) > 0 { // a target that owes answers takes no further messages
 		return nil
 	}
 	limit := p.spec.InFlight()
@@ -296,10 +309,10 @@ func (p *pump) admit() {
 		}
 		switch p.prepare(&e.message, d.Redelivered) {
 		case skip:
-			e.state = accepted
+			e.state = skipped
 			continue
 		case looped:
-			e.state = rejected
+			p.putAside(e, errLooped)
 			loops++
 		}
 		if p.remaining > 0 {
@@ -307,7 +320,7 @@ func (p *pump) admit() {
 		}
 	}
 	if clear(p.deliveries); loops > 0 {
-		p.progress.update(func(c *client.LinkProgress) { c.Looped += uint64(loops) })
+		p.progress.loop(loops)
 	}
 }
 
@@ -332,6 +345,7 @@ func (p *pump) send(ctx context.Context) {
 	p.answered.CompareAndSwap(0, time.Now().UnixNano())
 	p.unasked += len(p.batch)
 	p.outcomes.Expect(len(p.batch))
+	p.inbox.Watch(p.entries[0].original)
 	p.report() // Send may take long
 	if err := p.target.Send(ctx, p.batch); err != nil {
 		p.failing = true // the next report comes before the failure is taken
@@ -390,7 +404,9 @@ func (p *pump) giveUp(ctx context.Context, e *entry, err error) error {
 		return err
 	case p.spec.DropRefused:
 		e.state = rejected
-	case p.dead == nil:
+	case p.setsAside:
+		p.putAside(e, err)
+	case p.spec.DeadLetterQueue == "":
 		return fmt.Errorf("%w; the messages behind it wait until the link has a deadLetterQueue or dropRefused", err)
 	default:
 		if failed := p.letters.put(ctx, e.message, err); failed != nil {
@@ -408,12 +424,25 @@ func (p *pump) settle(ctx context.Context) {
 		if done[0].state == rejected {
 			how = end.Reject
 		}
-		p.tags = p.tags[:0]
+		keeper, isKeeper := p.source.(end.Keeper)
+		p.tags, p.skips = p.tags[:0], p.skips[:0]
 		for i := range done {
-			p.tags, bytes = append(p.tags, done[i].tag), bytes+done[i].size
+			e := &done[i]
+			bytes += e.size
+			switch {
+			case e.state == setAside:
+				keeper.SetAside(e.tag, shorten(e.reason))
+			case e.state == skipped && isKeeper:
+				p.skips = append(p.skips, e.tag)
+			default:
+				p.tags = append(p.tags, e.tag)
+			}
 		}
 		p.remove(len(done))
-		p.inbox.Release(len(p.tags), bytes)
+		p.inbox.Release(len(done), bytes)
+		if len(p.skips) > 0 {
+			keeper.Skip(p.skips)
+		}
 		if err := p.source.Settle(ctx, p.tags, how); err != nil {
 			p.failSource(ctx, err)
 		}
@@ -446,13 +475,30 @@ func (p *pump) failSource(ctx context.Context, err error) {
 		p.source, p.stopped = gone{}, true
 		source.Close()
 	} else {
-		p.closeSource()
+		p.closeKeepingProbe()
 	}
 	p.declared = false
 	p.fail("source", err)
 }
 
-// gone stands in for a volatile source that has failed, while its messages are sent.
+// closeKeepingProbe closes the source. If a message holds up the others, it keeps a copy, with which it learns when they can move again.
+func (p *pump) closeKeepingProbe() {
+	first := slices.IndexFunc(p.entries, func(e entry) bool { return e.state == unsent || e.state == unreadable })
+	if first < 0 || !p.failing && !p.blocked {
+		p.closeSource()
+		return
+	}
+	stuck := p.entries[first]
+	p.closeSource()
+	p.account = p.budget.Open(budget.Connections, p.spec.User)
+	p.source, p.inbox, p.stopped = gone{}, end.NewInbox(1, p.account, p.wake), true
+	probe := end.Delivery{Message: stuck.original}
+	p.inbox.Put(probe)
+	*p.add(probe) = stuck
+	p.probing, p.blocked = true, stuck.state == unreadable
+}
+
+// gone stands in for a source that has failed, while its messages are sent.
 type gone struct{}
 
 func (gone) Settle(context.Context, []uint64, end.Settlement) error { return nil }
@@ -473,7 +519,7 @@ func (p *pump) closeSource() {
 		p.remaining += int64(len(p.entries))
 	}
 	source := p.source
-	p.source, p.stopped, p.blocked = nil, false, false
+	p.source, p.stopped, p.blocked, p.probing = nil, false, false, false
 	p.remove(len(p.entries))
 	defer p.account.Close()
 	if source.Close(); p.demand != nil {

@@ -24,9 +24,9 @@ const ruleInFlight = 4000
 
 // linkOfRule returns the link that a rule is, without its topics.
 func linkOfRule(s *object.RuleSpec) object.LinkSpec {
-	l := object.LinkSpec{User: s.User, Paused: s.Disabled, MaxHops: s.MaxHops, MaxInFlight: ruleInFlight, DropRefused: true}
+	l := object.LinkSpec{User: s.User, Paused: s.Disabled, MaxHops: s.MaxHops, MaxInFlight: ruleInFlight, DropRefused: s.DropFailed}
 	if l.Source = (object.LinkEnd{Queue: s.Queue, Predeclared: true}); s.Queue == "" {
-		l.Source = object.LinkEnd{QueueArguments: s.BufferArguments()}
+		l.Source = object.LinkEnd{QueueArguments: s.QueueArguments}
 	}
 	return l
 }
@@ -55,11 +55,12 @@ func (p *rulePlanner) follow(ctx context.Context) error {
 		return err
 	}
 	f.to, f.isPatient, f.mayAct = target, true, func() bool { return p.mayAct() && p.isCurrent() }
+	f.setsAside = true
 	f.prepare = func(m *message.Message, _ bool) verdict {
 		v := send
 		if !target.Takes(m) {
 			v = skip
-		} else if mapping.Hops(m) >= p.spec.Hops() {
+		} else if isLoop(m, mapping.Hops(m)+1, p.spec.Hops()) {
 			v = looped
 			target.Trace(m, "it has passed maxHops rules and links")
 		}

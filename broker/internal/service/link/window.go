@@ -9,11 +9,13 @@ import (
 
 // An entry is a delivery that is not settled yet.
 type entry struct {
-	message  message.Message // as it is sent
+	message  message.Message  // as it is sent
+	original *message.Message // as it has come
 	tag      uint64
 	size     int64
 	state    entryState
 	attempts int
+	reason   error // for which it is set aside
 }
 
 type entryState uint8
@@ -22,9 +24,20 @@ const (
 	unsent entryState = iota
 	sent
 	unreadable // nothing behind it is sent or settled
-	accepted   // by the target or the dead-letter queue, or skipped
+	diverted   // it waits for a place where it is set aside
+	accepted   // by the target, or by that place
+	skipped    // the link has not selected it
 	rejected
+	setAside // at its source
 )
+
+// settlement returns the state with which entries are settled together.
+func (s entryState) settlement() entryState {
+	if s == skipped {
+		return accepted
+	}
+	return s
+}
 
 // A window has the deliveries of one source from their arrival to their settlement, in their order. It does no I/O.
 type window struct {
@@ -47,7 +60,7 @@ func (w *window) add(d end.Delivery) *entry {
 		w.entries = w.memory[:copy(w.memory, w.entries)]
 		clear(w.memory[n:])
 	}
-	w.entries = append(w.entries, entry{message: *d.Message, tag: d.Tag, size: d.Size()})
+	w.entries = append(w.entries, entry{message: *d.Message, original: d.Message, tag: d.Tag, size: d.Size()})
 	return &w.entries[len(w.entries)-1]
 }
 
@@ -70,7 +83,10 @@ func (w *window) appendUnsent(batch []*message.Message) []*message.Message {
 // again unless refused changes that. It returns how many messages the target has confirmed.
 func (w *window) answer(answers []error, refused func(*entry, error)) (confirmed int) {
 	for i, refusal := range answers {
-		at := w.awaited[i]
+		at, done := w.awaited[i], accepted
+		if errors.Is(refusal, end.ErrFiltered) {
+			refusal, done = nil, skipped
+		}
 		if refusal == nil {
 			confirmed++
 		}
@@ -78,7 +94,7 @@ func (w *window) answer(answers []error, refused func(*entry, error)) (confirmed
 			continue // its source has ended, and delivers it again
 		}
 		e := &w.entries[at-w.base]
-		if e.state = accepted; refusal == nil {
+		if e.state = done; refusal == nil {
 			continue
 		}
 		e.state, w.next = unsent, min(w.next, int(at-w.base))
@@ -110,10 +126,10 @@ func (w *window) abandon() {
 	w.awaited, w.next = w.awaited[:0], 0
 }
 
-// settled returns the oldest entries that have one final state.
+// settled returns the oldest entries that have one settlement.
 func (w *window) settled() []entry {
 	n := 0
-	for n < len(w.entries) && w.entries[n].state >= accepted && w.entries[n].state == w.entries[0].state {
+	for n < len(w.entries) && w.entries[n].state >= accepted && w.entries[n].state.settlement() == w.entries[0].state.settlement() {
 		n++
 	}
 	return w.entries[:n]

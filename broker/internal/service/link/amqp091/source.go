@@ -156,7 +156,10 @@ func (s *source) put() (hasRoom bool) {
 
 // endRead waits while the inbox is full. After Stop it discards the further messages instead, because the peer's answer is behind them.
 func (s *source) endRead(c *stream.Conn) {
-	if !s.put() {
+	hasRoom := s.put()
+	if err := s.inbox.Err(); errors.Is(err, end.ErrLockEnded) {
+		c.Stop(err)
+	} else if !hasRoom {
 		c.Pause(func() { s.discards = !s.inbox.AwaitRoom(s.wanted.Done()) })
 	}
 }

@@ -23,9 +23,11 @@ var errNack = errors.New("the broker has not taken the message: a queue is full 
 
 // A target publishes with confirms. The peer numbers them as end.Outcomes does.
 type target struct {
-	conn     *conn
-	end      *object.LinkEnd
-	outcomes *end.Outcomes
+	conn       *conn
+	end        *object.LinkEnd
+	outcomes   *end.Outcomes
+	needsRoute bool
+	returns    returns
 
 	publish frame.BasicPublish // scratch
 	scratch []byte
@@ -38,7 +40,7 @@ func (e *End) OpenTarget(ctx context.Context, outcomes *end.Outcomes) (_ end.Tar
 			return nil, err
 		}
 	}
-	t := &target{end: e.End, outcomes: outcomes}
+	t := &target{end: e.End, outcomes: outcomes, needsRoute: e.Spec.NeedsRoute()}
 	if t.conn, err = e.dial(ctx, t); err != nil {
 		return nil, err
 	}
@@ -60,6 +62,9 @@ func (t *target) fail(err error) {
 func (t *target) endRead(*stream.Conn) {}
 
 func (t *target) handle(id frame.ID, f frame.Frame) (handled bool, err error) {
+	if t.returns.awaited != 0 {
+		return true, t.returns.read(f, t.outcomes)
+	}
 	switch id {
 	case frame.BasicAckID:
 		var m frame.BasicAck
@@ -72,10 +77,7 @@ func (t *target) handle(id frame.ID, f frame.Frame) (handled bool, err error) {
 			t.answer(m.DeliveryTag, m.Multiple, errNack)
 		}
 	case frame.BasicReturnID: // it comes before the message's basic.ack
-		var m frame.BasicReturn
-		if err = m.Decode(f.Payload); err == nil {
-			err = end.NoQueue(m.RoutingKey)
-		}
+		err = t.returns.begin(f.Payload)
 	default:
 		return false, nil
 	}
@@ -83,6 +85,7 @@ func (t *target) handle(id frame.ID, f frame.Frame) (handled bool, err error) {
 }
 
 func (t *target) answer(tag uint64, multiple bool, refusal error) {
+	t.returns.forget(tag, multiple)
 	switch {
 	case multiple && tag == 0: // §1.8.3.13
 		t.outcomes.AnswerRange(1, math.MaxUint64, refusal)
@@ -97,6 +100,8 @@ func (t *target) answer(tag uint64, multiple bool, refusal error) {
 func (t *target) Send(_ context.Context, messages []*message.Message) (err error) {
 	defer t.conn.Flush()
 	t.conn.Append(func(dst []byte) []byte {
+		t.returns.mu.Lock()
+		defer t.returns.mu.Unlock()
 		for _, m := range messages {
 			if dst, err = t.appendMessage(dst, m); err != nil {
 				break
@@ -118,10 +123,14 @@ func (t *target) appendMessage(dst []byte, m *message.Message) ([]byte, error) {
 	if t.end.Queue == "" {
 		exchange = end.Exchange(t.end, m, "amq.topic")
 	}
+	key = cmp.Or(t.end.Queue, t.end.RoutingKey, key)
+	payload := mapping.Payload(m)
 	t.publish.Exchange = append(t.publish.Exchange[:0], exchange...)
-	t.publish.RoutingKey = append(t.publish.RoutingKey[:0], cmp.Or(t.end.Queue, t.end.RoutingKey, key)...)
-	t.publish.Mandatory = exchange == ""
-	return frame.AppendContent(frame.AppendPublish(dst, channel, &t.publish), channel, p, mapping.Payload(m), t.conn.frameMax), nil
+	t.publish.RoutingKey = append(t.publish.RoutingKey[:0], key...)
+	// RabbitMQ's exchange for delayed messages keeps a message and returns it too.
+	t.publish.Mandatory = exchange == "" || t.needsRoute && !bytes.Contains(p, []byte("\x07x-delay"))
+	t.returns.addLocked(published{exchange: exchange, key: key, payload: payload})
+	return frame.AppendContent(frame.AppendPublish(dst, channel, &t.publish), channel, p, payload, t.conn.frameMax), nil
 }
 
 // acceptable removes the header CC if the link chooses the key, since the peer would route by that header once more.

@@ -189,6 +189,9 @@ func (s *source) onDrained() error {
 	clear(s.batch)
 	s.batch, s.scanned = s.batch[:0], frame.Message{}
 	s.keeper.Done()
+	if err := s.inbox.Err(); err != nil {
+		return err
+	}
 	if !hasRoom {
 		s.stream.Pause(func() { s.inbox.AwaitRoom(s.wanted.Done()) })
 	}

@@ -29,3 +29,8 @@ func Exchange(e *object.LinkEnd, m *message.Message, ofTopics string) string {
 func NoQueue(name string) error {
 	return &Refusal{Err: fmt.Errorf("the target has no queue %q: declare it, or name it as target.queue", name)}
 }
+
+// NoRoute returns the refusal of a message that no queue and no subscriber of the target has taken.
+func NoRoute(exchange, key string) error {
+	return &Refusal{Err: fmt.Errorf("exchange %q of the target has no queue or subscriber for the key %.200q: bind one, or name a target.queue", exchange, key)}
+}

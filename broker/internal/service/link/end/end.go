@@ -28,7 +28,8 @@ type End interface {
 
 // A Source delivers messages in their order, and keeps each until it is settled. Its methods belong to one goroutine.
 type Source interface {
-	// Settle ends the oldest unsettled deliveries, whose tags are in the order of their arrival. It does not retain the slice.
+	// Settle ends the oldest unsettled deliveries, whose tags are in the order of their arrival. It does not retain the slice, which is
+	// empty only for a Keeper.
 	Settle(ctx context.Context, tags []uint64, s Settlement) error
 	// Stop ends new deliveries, so that the link can settle all that it has before Close. The inbox gets none after Stop has returned.
 	Stop(ctx context.Context) error
@@ -43,6 +44,17 @@ type Volatile interface {
 	Source
 	// IsVolatile only marks the type.
 	IsVolatile()
+}
+
+// A Keeper is a Source that records the fates of its messages, and can keep one which the link cannot pass on.
+type Keeper interface {
+	Source
+	// Skip is Settle for messages that the link has not selected. Those before them may be settled afterwards.
+	Skip(tags []uint64)
+	// CanSetAside reports whether SetAside may be called.
+	CanSetAside() bool
+	// SetAside is Settle for the oldest delivery, whose message stays beside the source's queue with a reason.
+	SetAside(tag uint64, reason string)
 }
 
 // A Settlement is the end of a delivery at its source.

@@ -1,8 +1,12 @@
 package end
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -49,6 +53,8 @@ type Inbox struct {
 	bytes     int64
 	full      bool
 	err       error
+	oldest    *message.Message // see Watch
+	watched   time.Time
 }
 
 // NewInbox returns an inbox for a number of unsettled deliveries, whose memory counts in an account. It raises a signal when Take has news.
@@ -73,11 +79,42 @@ func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
 	in.account.Add(bytes)
 	in.mu.Lock()
 	defer in.mu.Unlock()
+	if in.err == nil && slices.ContainsFunc(deliveries, in.repeatsOldestLocked) {
+		in.err = ErrLockEnded
+	}
 	in.waiting = append(in.waiting, deliveries...)
 	in.unsettled, in.bytes = in.unsettled+len(deliveries), in.bytes+bytes
 	in.full = in.full || !fits && in.unsettled > 0 || in.overLimitLocked()
 	in.wake.Raise()
 	return !in.full
+}
+
+// ErrLockEnded ends a source that delivers a message again while the link still has it. Each such round would count as a failed delivery.
+var ErrLockEnded = errors.New("the locks of messages have ended while they waited for the target")
+
+// repeatTimeout is how long the oldest delivery must have waited before an equal message counts as its repetition.
+const repeatTimeout = 500 * time.Millisecond
+
+// Watch names the oldest unsettled message, until the next Release. Its lock is the first to end.
+func (in *Inbox) Watch(oldest *message.Message) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.oldest != oldest {
+		in.oldest, in.watched = oldest, time.Now()
+	}
+}
+
+func (in *Inbox) repeatsOldestLocked(d Delivery) bool {
+	return d.Redelivered && in.oldest != nil && d.Message.Key == in.oldest.Key && bytes.Equal(d.Message.Payload, in.oldest.Payload) &&
+		time.Since(in.watched) >= repeatTimeout
+}
+
+// Err returns the error of Fail, or ErrLockEnded. A source asks after Put and then ends its connection, since the engine may be waiting for
+// the target.
+func (in *Inbox) Err() error {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.err
 }
 
 func (in *Inbox) overLimitLocked() bool { return in.unsettled > in.limit || in.bytes >= maxInboxBytes }
@@ -126,7 +163,7 @@ func (in *Inbox) Release(deliveries int, bytes int64) {
 	in.account.Add(-bytes)
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.unsettled, in.bytes = in.unsettled-deliveries, in.bytes-bytes
+	in.unsettled, in.bytes, in.oldest = in.unsettled-deliveries, in.bytes-bytes, nil
 	if in.full && !in.overLimitLocked() && (in.unsettled == 0 || in.account.Fits(in.bytes)) {
 		in.full = false
 		in.room.Raise()

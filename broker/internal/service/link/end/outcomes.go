@@ -24,6 +24,9 @@ func Final(err error) error { return &Refusal{Err: err, Final: true} }
 // ErrSkipped is the answer for a message that was not tried, because earlier ones were refused or took long. It counts as no attempt.
 var ErrSkipped = errors.New("the message was not tried")
 
+// ErrFiltered is the answer for a message that the target is done with, because it has not selected it.
+var ErrFiltered = errors.New("the message was not selected")
+
 // Outcomes carries the answers of one Target to the engine, in the order of the messages. The answers may come in any order, and the
 // first for a message counts. Answers for messages that were never sent are ignored. The methods are safe for concurrent use, and none blocks.
 type Outcomes struct {

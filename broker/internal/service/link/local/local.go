@@ -28,6 +28,8 @@ type Options struct {
 	Access *auth.Access
 	// Buffer is the name of the end's buffer; empty if it has none.
 	Buffer string
+	// SourceQueue is the queue in the end's virtual host from which the link takes the messages for this end; empty for none.
+	SourceQueue string
 	// SendsRetained means that a source of topics begins with their retained messages.
 	SendsRetained bool
 	// StartsSlowly means that a source takes only as many messages as are settled soon; see prefetch.

@@ -9,6 +9,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -17,7 +19,7 @@ import (
 // retainedTag is the tag of the deliveries that are retained messages. They come before all others, and need no settlement.
 const retainedTag = 0
 
-// A source consumes the end's queue.
+// A source consumes the end's queue. It implements end.Keeper.
 type source struct {
 	end      *End
 	inbox    *end.Inbox
@@ -125,6 +127,38 @@ func (s *source) deliver(ds []queue.Delivery) (hasRoom bool) {
 
 // Settle implements end.Source.
 func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) error {
+	outcome := queue.AcceptPassedOn
+	if how == end.Reject {
+		outcome = queue.Reject
+	}
+	if tags = s.count(tags); len(tags) > 0 {
+		s.stream.Settle(outcome, tags)
+	}
+	if s.paused.Load() && s.inbox.HasRoom() {
+		s.stream.Resume()
+	}
+	return nil
+}
+
+// Skip implements end.Keeper.
+func (s *source) Skip(tags []uint64) {
+	if tags = s.count(tags); len(tags) > 0 {
+		s.stream.Settle(queue.AcceptFiltered, tags)
+	}
+}
+
+// CanSetAside implements end.Keeper.
+func (s *source) CanSetAside() bool { return !s.end.Hub.Node().AwaitsLevel(feature.Fates) }
+
+// SetAside implements end.Keeper. A retained message stays with its topic.
+func (s *source) SetAside(tag uint64, reason string) {
+	if len(s.count([]uint64{tag})) > 0 {
+		s.stream.SetAside(tag, mapping.ErrorAnnotation(reason))
+	}
+}
+
+// count counts the settlements of some deliveries, and returns the tags of those that come from the queue.
+func (s *source) count(tags []uint64) []uint64 {
 	first := slices.IndexFunc(tags, func(tag uint64) bool { return tag != retainedTag })
 	if first < 0 {
 		first = len(tags)
@@ -132,20 +166,10 @@ func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) er
 	if first > 0 {
 		s.settledRetained(first)
 	}
-	outcome := queue.Accept
-	if how == end.Reject {
-		outcome = queue.Reject
-	}
 	if s.prefetch != nil && s.prefetch.settled(len(tags), time.Now()) {
 		s.stream.SetLimit(s.prefetch.limit)
 	}
-	if first < len(tags) {
-		s.stream.Settle(outcome, tags[first:])
-	}
-	if s.paused.Load() && s.inbox.HasRoom() {
-		s.stream.Resume()
-	}
-	return nil
+	return tags[first:]
 }
 
 // Stop implements end.Source.

@@ -3,6 +3,7 @@ package local
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -24,6 +25,7 @@ type target struct {
 
 	pipeline *inproc.Pipeline // nil before the first Send, whose context ends its waits
 	client   *inproc.Client
+	number   uint64 // of the last message
 	scratch  message.Message
 }
 
@@ -55,6 +57,7 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 	defer t.pipeline.Flush()
 	for _, m := range messages {
 		t.scratch = *m
+		t.number++
 		if err := t.publish(&t.scratch); err != nil {
 			return err
 		}
@@ -73,6 +76,9 @@ func (t *target) publish(m *message.Message) error {
 	if t.byTopic && errcode.CodeOf(err) == errcode.Refused && t.pipeline.MayWrite(t.end.Hub.Configuration().MQTT.Exchange) {
 		err = errcode.Wrap(errcode.BadTopic, err.Error(), err) // the refusal concerns this topic alone
 	}
+	if queue := t.end.SourceQueue; err == nil && queue != "" && route.Reaches(queue) {
+		err = fmt.Errorf("the link would feed its own source, since exchange %q routes the key %.200q to queue %q: change the target or the binding", route.Exchange, route.Key, queue)
+	}
 	if err != nil {
 		t.pipeline.Refuse(err)
 		return nil
@@ -84,6 +90,8 @@ func (t *target) publish(m *message.Message) error {
 		err = end.NoQueue(route.Key)
 		t.outcomes.Fail(err) // before the confirmation, which then counts for nothing
 		return err
+	case queues == 0 && !m.Retain && t.end.Spec.NeedsRoute():
+		t.outcomes.Answer(t.number, end.NoRoute(route.Exchange, route.Key))
 	}
 	return nil
 }
@@ -94,7 +102,10 @@ func (t *target) route(m *message.Message) (*hub.Route, router.Attributes, error
 	if size := int64(len(m.Payload)); size > c.Limits.MessageBytes {
 		return nil, nil, errcode.Errorf(errcode.Invalid, "message of %d bytes is larger than limits.messageBytes", size)
 	}
-	if e.Queue != "" { // the message keeps its own exchange and key
+	if e.Queue != "" {
+		if t.end.Spec.AsClient { // other links keep the message's own exchange and key
+			readdress(m, e.Queue)
+		}
 		m.Retain = false
 		route, err := t.pipeline.Route("", e.Queue, nil)
 		return route, nil, err
@@ -122,6 +133,12 @@ func (t *target) route(m *message.Message) (*hub.Route, router.Attributes, error
 	m.Exchange, m.Retain = end.Exchange(e, m, c.MQTT.Exchange), false
 	route, err := t.pipeline.Route(m.Exchange, cmp.Or(e.RoutingKey, m.RoutingKey()), extraKeys)
 	return route, attributes, err
+}
+
+// readdress gives a message the exchange and the key of one that a client has sent to a queue.
+func readdress(m *message.Message, queue string) {
+	m.Exchange = ""
+	end.SetTopic(m, m.Mapping.Topic(queue))
 }
 
 func (t *target) confirmed(c hub.Confirmation) {

@@ -3,6 +3,7 @@ package mqtt
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -27,10 +28,14 @@ const (
 	window311 = 20
 )
 
+var errNoSubscriber = errors.New("the peer has no subscriber for the message's topic: subscribe there, with a session that lasts")
+
 // A flight is a packet identifier in use.
 type flight struct {
 	number uint64      // of the message in its Outcomes; zero for a packet of the end's own
 	awaits packet.Type // zero while the identifier is free
+	// needsRoute means that the message must reach a subscriber, and isUnrouted that the peer has said it has not.
+	needsRoute, isUnrouted bool
 }
 
 // A lane has the packet identifiers of one QoS, and gives them out in turn.
@@ -94,15 +99,15 @@ func (o *outgoing) hasRoom(qos uint8) bool {
 }
 
 // take returns the packet identifier for a message that has room.
-func (o *outgoing) take(qos uint8, number uint64) uint16 {
+func (o *outgoing) take(qos uint8, number uint64, needsRoute bool) uint16 {
 	switch qos {
 	case 0:
 		return 0
 	case 1:
-		return o.qos1.take(flight{number, packet.TypePuback})
+		return o.qos1.take(flight{number: number, awaits: packet.TypePuback, needsRoute: needsRoute})
 	}
 	o.unreleased++
-	return o.qos2.take(flight{number, packet.TypePubrec})
+	return o.qos2.take(flight{number: number, awaits: packet.TypePubrec, needsRoute: needsRoute})
 }
 
 func (c *connection) attachTarget(outcomes *end.Outcomes) bool {
@@ -124,7 +129,7 @@ func (c *connection) reportStateLocked(state string) {
 	if c.out.hasRoom(1) {
 		flags.QoS = min(1, c.maxQoS)
 	}
-	id := c.out.take(flags.QoS, 0)
+	id := c.out.take(flags.QoS, 0, false)
 	c.stream.Append(func(dst []byte) []byte {
 		return packet.AppendPublish(dst, c.client.version, flags, c.client.End.MQTT.StateTopic, id, nil, []byte(state))
 	})
@@ -158,12 +163,17 @@ func (c *connection) handleAck(t packet.Type, frame []byte) (err error) {
 		o.unreleased--
 	}
 	o.room.Raise()
+	f.isUnrouted = f.isUnrouted || f.needsRoute && p.Reason == packet.NoMatchingSubscribers
 	if t == packet.TypePubrec && p.Reason < packet.Failure {
 		f.awaits = packet.TypePubcomp
 		return c.stream.Reply(func(dst []byte) []byte { return (&packet.Pubrel{PacketID: p.PacketID}).Append(dst, c.client.version) })
 	}
+	answer := refusal(p.Reason, p.Properties)
+	if f.isUnrouted {
+		answer = errNoSubscriber
+	}
 	if f.number != 0 && o.outcomes != nil {
-		o.outcomes.Answer(f.number, refusal(p.Reason, p.Properties))
+		o.outcomes.Answer(f.number, answer)
 	}
 	*f = flight{}
 	l.used--
@@ -224,7 +234,7 @@ func (t *target) publish(ctx context.Context, m *message.Message) error {
 	if err := t.lockWhen(ctx, func() bool { return t.out.hasRoom(flags.QoS) }); err != nil {
 		return err
 	}
-	id := t.out.take(flags.QoS, t.number)
+	id := t.out.take(flags.QoS, t.number, !flags.Retain && t.client.Spec.NeedsRoute())
 	t.mu.Unlock()
 	if flags.QoS == 0 {
 		t.unwritten = append(t.unwritten, t.number)

@@ -71,6 +71,7 @@ type round struct {
 	input    rulesql.Input
 	current  *message.Message // of the input
 	tasks    []task
+	filtered []int // indexes of the messages that have not passed WHERE
 	calls    int
 	maxBytes int     // of outputs, after which it takes no further message
 	awaited  []*task // see publisher.publish
@@ -129,6 +130,9 @@ func (t *target) runRound(ctx context.Context, r *round, messages []*message.Mes
 			return 0, err
 		}
 	}
+	for _, n := range r.filtered {
+		t.outcomes.Answer(t.answered+1+uint64(n), end.ErrFiltered)
+	}
 	t.outcomes.AnswerRange(t.answered+1, t.answered+uint64(b.messages), nil)
 	return b.messages, nil
 }
@@ -144,7 +148,7 @@ func failuresIn(tasks []task) []task {
 
 // evaluate makes the tasks of the first messages.
 func (t *target) evaluate(r *round, messages []*message.Message) (b batch) {
-	r.tasks, r.calls = r.tasks[:0], 0
+	r.tasks, r.filtered, r.calls = r.tasks[:0], r.filtered[:0], 0
 	begun, maxCalls, traced := time.Now(), maxLaneCalls*t.concurrency(), t.Host.Traces.On()
 	for n := 0; n == 0 || n < len(messages) && len(r.tasks) < maxRoundTasks && r.calls < maxCalls && r.hasRoom(begun); n++ {
 		m := messages[n]
@@ -162,6 +166,8 @@ func (t *target) evaluate(r *round, messages []*message.Message) (b batch) {
 				k := &r.tasks[len(r.tasks)-1]
 				r.begin(k, r.runner.Fill(a, &k.Output))
 			}
+		} else {
+			r.filtered = append(r.filtered, n)
 		}
 	}
 	b.tasks = r.tasks

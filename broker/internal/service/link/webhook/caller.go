@@ -2,6 +2,9 @@ package webhook
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
@@ -27,3 +30,25 @@ func (c *Caller) Post(ctx context.Context, id string, lines []string, body []byt
 
 // Close closes the idle connections.
 func (c *Caller) Close() { c.service.Close() }
+
+// Exists reports whether the only URL of an end answers GET with 200. Any answer but that and 404 is an error.
+func Exists(ctx context.Context, o end.Options) (bool, error) {
+	s := newService(o, nil)
+	defer s.Close()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, o.End.URLs[0], nil)
+	if err != nil {
+		return false, errors.New("cannot make a request: its URL is invalid")
+	}
+	if o.End.Username != "" {
+		request.SetBasicAuth(o.End.Username, o.End.Password)
+	}
+	response, err := s.transport.RoundTrip(request)
+	if err != nil {
+		return false, fmt.Errorf("request to %s: %w", o.End.Location(), s.withoutEcho(ctx, err))
+	}
+	response.Body.Close()
+	if status := response.StatusCode; status != http.StatusOK && status != http.StatusNotFound {
+		return false, fmt.Errorf("%s has answered %d %s", o.End.Location(), status, http.StatusText(status))
+	}
+	return response.StatusCode == http.StatusOK, nil
+}
