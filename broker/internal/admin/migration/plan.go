@@ -163,6 +163,16 @@ func withPaused(link object.Object, paused bool) (_ object.Object, was bool) {
 	return mustNew(link.Key, link.Ref, spec), was
 }
 
+// takingOver returns a suspended link as it runs in place of the old broker's.
+func takingOver(link object.Object) object.Object {
+	spec, err := object.Decode[object.LinkSpec](link)
+	if err != nil {
+		return link // the broker refuses it with the reason
+	}
+	spec.Paused, spec.StandbyFor = false, object.LinkEnd{}
+	return mustNew(link.Key, link.Ref, spec)
+}
+
 // imports returns the creation of the missing objects, with those that the links need, and notes about the objects that stay as they are.
 func (p *plan) imports(present inventory) (changes []object.Change, notes []note) {
 	for _, o := range p.objects {
@@ -265,7 +275,13 @@ func (p *plan) resumable(present inventory) (keys []object.Key) {
 }
 
 func deletion(o object.Object, on object.Deletion) object.Change {
-	return object.Change{Object: object.Object{Key: o.Key}, Delete: on}
+	c := object.Change{Object: object.Object{Key: o.Key}, Delete: on}
+	if o.Kind == object.KindLink {
+		spec, _ := object.Decode[object.LinkSpec](o) // the catalogue has checked it
+		// These have only copies of messages: the bridge to Mosquitto after its quiet period, and a standby.
+		c.Discard = o.Ref == refTemporary && len(spec.Topics) > 0 || len(spec.StandbyFor.URLs) > 0
+	}
+	return c
 }
 
 // removals returns the deletions of the imported objects of a kind. They spare messages, and the objects of others that a deletion
@@ -314,7 +330,7 @@ func releases(present inventory) (changes []object.Change, notes []note) {
 			notes = append(notes, note{o.Key.String(), "it stays, because it has messages or is in use by something that stays: delete it if you do not need it"})
 		case o.Ref != refSuspended:
 		case slices.Contains(present.state.Resume, o.Key):
-			o, _ = withPaused(o, false)
+			o = takingOver(o)
 			notes = append(notes, note{o.Key.String(), "it runs in Turnstone from now on"})
 		default:
 			notes = append(notes, note{o.Key.String(), `it stays paused, because the old broker may still run it: afterwards, type "turnstone links resume NAME"`})

@@ -36,7 +36,7 @@ var root = mustNew(object.Key{Kind: object.KindUser, Name: "root"}, "", object.U
 
 func planShop(s rabbitSurvey, present inventory) *plan {
 	s.definitions = []byte(shop)
-	return must(planRabbitMQ(s, object.LinkEnd{URLs: []string{"amqp://old"}, Username: "root", Password: "hunter2"}, present))
+	return must(planRabbitMQ(s, object.LinkEnd{URLs: []string{"amqp://old"}, Username: "root", Password: "hunter2"}, object.LinkEnd{URLs: []string{"http://old/api/"}}, present))
 }
 
 // after returns an inventory after changes of the migration.

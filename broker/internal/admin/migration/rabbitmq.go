@@ -42,9 +42,14 @@ func RabbitMQ(a Address) (OldBroker, error) {
 
 func (r *rabbitMQ) Close() { r.http.CloseIdleConnections() }
 
+// api returns the URL of the management API, with a slash at its end.
+func (r *rabbitMQ) api() string {
+	return strings.TrimSuffix(strings.TrimSuffix(r.url.String(), "/"), "/api") + "/api/"
+}
+
 // get decodes the answer for a path below /api/.
 func (r *rabbitMQ) get(ctx context.Context, path string, into any) error {
-	address := strings.TrimSuffix(strings.TrimSuffix(r.url.String(), "/"), "/api") + "/api/" + path
+	address := r.api() + path
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return err
@@ -150,7 +155,7 @@ func (r *rabbitMQ) survey(ctx context.Context, present inventory) (*plan, error)
 	if address == "" {
 		return nil, errors.New("RabbitMQ has no AMQP listener that matches the scheme of the URL: name one with --link-url")
 	}
-	return planRabbitMQ(s, r.end(address, present), present)
+	return planRabbitMQ(s, r.end(address, present), r.end(r.api(), present), present)
 }
 
 // listener returns the URL for AMQP at the host of the management API. It has TLS if the API has, or if there is no other.

@@ -18,8 +18,8 @@ var rabbitAdvice = []note{
 	{"retained messages of MQTT", "RabbitMQ cannot list them: publish them again"},
 }
 
-// planRabbitMQ returns the plan for a RabbitMQ that the links reach as an end without a virtual host.
-func planRabbitMQ(s rabbitSurvey, old object.LinkEnd, present inventory) (*plan, error) {
+// planRabbitMQ returns the plan for a RabbitMQ that the links reach as an end without a virtual host. Api is its management API.
+func planRabbitMQ(s rabbitSurvey, old, api object.LinkEnd, present inventory) (*plan, error) {
 	imported, err := definitions.Import(s.definitions, "")
 	if err != nil {
 		return nil, fmt.Errorf("read RabbitMQ's definitions: %w", err)
@@ -36,6 +36,9 @@ func planRabbitMQ(s rabbitSurvey, old object.LinkEnd, present inventory) (*plan,
 			omitted[o.Key] = true
 			continue
 		}
+		if o.Kind == object.KindLink {
+			o = withStandby(o, api)
+		}
 		if p.objects = append(p.objects, o); o.Kind == object.KindQueue {
 			end := old
 			end.URLs = []string{p.LinkURL + "/" + url.PathEscape(o.VirtualHost)}
@@ -44,6 +47,18 @@ func planRabbitMQ(s rabbitSurvey, old object.LinkEnd, present inventory) (*plan,
 	}
 	p.notes = slices.Concat(p.notes, p.missingRights(old.Username), s.queueNotes(p.routes), s.subscriberNotes(), onlyHere(present, known))
 	return p, nil
+}
+
+// withStandby has the copy of a shovel or an upstream discard the messages that the original has moved, for as long as that exists.
+func withStandby(link object.Object, api object.LinkEnd) object.Object {
+	spec, err := object.Decode[object.LinkSpec](link)
+	component := definitions.ComponentOf(spec)
+	if err != nil || !spec.GathersAtPeer() || component == "" || spec.Paused {
+		return link
+	}
+	api.URLs = []string{api.URLs[0] + "parameters/" + component + "/" + url.PathEscape(link.VirtualHost) + "/" + url.PathEscape(link.Name)}
+	spec.StandbyFor = api
+	return mustNew(link.Key, link.Ref, spec)
 }
 
 // isTemporary reports whether an object is a temporary queue, or a binding to one of the temporary queues before it. Such a queue
