@@ -49,8 +49,9 @@ async function apply(change: Schema["Change"], dryRun: boolean): Promise<Schema[
   return accepted(results[0]);
 }
 
-export function saveObject<K extends Kind>({ kind, vhost, name }: Key<K>, spec: Specs[K]) {
-  return apply({ kind, vhost, name, spec }, false);
+/** saveObject writes an object. With discard, a link or a rule may lose the messages that wait for it. */
+export function saveObject<K extends Kind>({ kind, vhost, name }: Key<K>, spec: Specs[K], discard = false) {
+  return apply({ kind, vhost, name, spec, discard: discard || undefined }, false);
 }
 
 /** createObject is saveObject that does not overwrite an object of the same name. */
@@ -60,6 +61,6 @@ export async function createObject<K extends Kind>(key: Key<K>, spec: Specs[K]) 
   return saveObject(key, spec);
 }
 
-export function deleteObject({ kind, vhost, name }: Key, { dryRun = false } = {}) {
-  return apply({ kind, vhost, name, spec: {}, delete: "Always" }, dryRun);
+export function deleteObject({ kind, vhost, name }: Key, { dryRun = false, discard = false } = {}) {
+  return apply({ kind, vhost, name, spec: {}, delete: "Always", discard: discard || undefined }, dryRun);
 }

@@ -1,7 +1,9 @@
 import { deleteObject, type Key } from "../api/objects";
 import { plural } from "../lib/format";
 import { usePoll } from "../lib/poll";
+import type { Values } from "../lib/values";
 import { Action } from "./Action";
+import { CheckField } from "./fields";
 import { Loaded } from "./Loaded";
 import { Notice } from "./Notice";
 import { Text } from "./Text";
@@ -11,16 +13,19 @@ interface Counts {
   consumers?: number;
   bindings?: number;
   connections?: number;
+  warning?: string;
 }
 
 /** Consequences lists the items that a deletion takes with it. */
-export function Consequences({ messages, consumers, bindings, connections, also }: Counts & { also?: string }) {
+export function Consequences(counts: Counts & { also?: string }) {
+  const { messages, consumers, bindings, connections, warning, also } = counts;
   const effects = [
     messages && `Deletes ${plural(messages, "message")}.`,
     consumers && `Cancels ${plural(consumers, "consumer")}.`,
     bindings && `Removes ${plural(bindings, "binding")}.`,
     connections && `Closes ${plural(connections, "connection")}.`,
     also,
+    warning && `Note that ${warning}.`,
   ].filter(Boolean);
   return (
     <Notice tone="warn">
@@ -51,6 +56,13 @@ export function Owned({ owner }: { owner?: string }) {
   ) : null;
 }
 
+/** DiscardField asks for the word without which the broker keeps the messages that wait for a link or a rule. */
+export function DiscardField() {
+  return <CheckField label="Discard waiting messages if this loses them" name="discard" />;
+}
+
+const gathers = ({ kind }: Key) => kind === "Link" || kind === "Rule";
+
 interface DeleteProps {
   object: Key & { owner?: string };
   noun: string;
@@ -62,8 +74,8 @@ interface DeleteProps {
 
 /** DeleteObject deletes an object of the catalogue, after showing the result of a dry run. */
 export function DeleteObject({ object, noun, also, look, onDeleted }: DeleteProps) {
-  async function run() {
-    await deleteObject(object);
+  async function run(values: Values) {
+    await deleteObject(object, { discard: values.flag("discard") });
     onDeleted?.();
     return `Deleted ${noun} “${object.name}”.`;
   }
@@ -71,11 +83,12 @@ export function DeleteObject({ object, noun, also, look, onDeleted }: DeleteProp
     <Action label="Delete" title={`Delete ${noun} “${object.name}”?`} look={look} danger run={run}>
       <Owned owner={object.owner} />
       <DryRun object={object} also={also} />
+      {gathers(object) && <DiscardField />}
     </Action>
   );
 }
 
 function DryRun({ object, also }: Pick<DeleteProps, "object" | "also">) {
-  const result = usePoll(() => deleteObject(object, { dryRun: true }), []);
+  const result = usePoll(() => deleteObject(object, { dryRun: true, discard: gathers(object) }), []);
   return <Loaded from={result}>{(counts) => <Consequences {...counts} also={also} />}</Loaded>;
 }

@@ -55,7 +55,7 @@ export function VirtualHosts() {
                     object={{ kind: "VirtualHost", name: v.name, owner: v.owner }}
                     noun="virtual host"
                     look="quiet"
-                    also={`Deletes ${plural(listedQueues(v.totals), "queue")}, and its exchanges, sessions, policies and permissions.`}
+                    also={`Deletes ${plural(listedQueues(v.totals), "queue")}, and its exchanges, sessions, devices, links, rules, policies and permissions.`}
                   />
                 </>
               ),

@@ -61,6 +61,7 @@ export function Link() {
                     Source: sourceOf(l.spec),
                     Target: targetOf(l.spec),
                     Remaining: l.remaining === undefined ? undefined : count(l.remaining),
+                    "Set aside": l.setAside ? `${count(l.setAside)} in ${l.setAsideIn?.join(", ")}` : undefined,
                     "Stopped loops": l.looped > 0 ? count(l.looped) : undefined,
                     "Last error": l.error,
                     "Time of the error": l.errorAt && `${age(l.errorAt)} ago`,

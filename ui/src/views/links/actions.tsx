@@ -4,7 +4,7 @@ import type { Schema } from "../../api/client";
 import { createObject, saveObject } from "../../api/objects";
 import { useApp } from "../../app/context";
 import { Action } from "../../components/Action";
-import { Owned } from "../../components/Consequences";
+import { DiscardField, Owned } from "../../components/Consequences";
 import { JsonField, NameField, TextField, VhostField } from "../../components/fields";
 import type { Values } from "../../lib/values";
 
@@ -76,6 +76,7 @@ export function EditLink({ link }: { link?: Link }) {
         source: endOf(values, "source", settings.source),
         target: endOf(values, "target", settings.target),
       },
+      values.flag("discard"),
     );
     return `Saved link “${name}”.`;
   }
@@ -110,6 +111,7 @@ export function EditLink({ link }: { link?: Link }) {
         placeholder='{"topics": [{"filter": "plant/#"}]}'
         hint="JSON with other fields of the spec, such as mode, topics, source.exchange and target.tls."
       />
+      {link && <DiscardField />}
     </Action>
   );
 }

@@ -22,6 +22,7 @@ export function Message({ message }: Props) {
         of={{
           ...address,
           "Dead letter": message.deathReason,
+          Error: message.error,
           Properties: Object.keys(all).length > 0 ? <Pairs of={all} /> : undefined,
           Headers: headers && <Pairs of={headers} />,
           Payload: (

@@ -44,7 +44,7 @@ export function Rule() {
             <DeleteObject
               object={{ kind: "Rule", vhost, name, owner: rule.data.owner }}
               noun="rule"
-              also="The messages that wait in its own queue are deleted too."
+              also="Its own queue is deleted too."
               onDeleted={() => navigate("rules")}
             />
           </>
@@ -80,6 +80,7 @@ function Details({ of: r }: { of: Schema["Rule"] }) {
               Node: r.node,
               "Failed without error action": unlessZero(r.unhandled),
               "Dropped from its queue": unlessZero(r.dropped),
+              "Set aside": r.setAside ? `${count(r.setAside)} in ${r.setAsideIn?.join(", ")}` : undefined,
               "Stopped loops": unlessZero(r.looped),
               "Last error": r.error,
               "Time of the error": r.errorAt && `${age(r.errorAt)} ago`,

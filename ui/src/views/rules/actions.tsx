@@ -4,7 +4,7 @@ import type { Schema } from "../../api/client";
 import { createObject, saveObject } from "../../api/objects";
 import { useApp } from "../../app/context";
 import { Action } from "../../components/Action";
-import { Owned } from "../../components/Consequences";
+import { DiscardField, Owned } from "../../components/Consequences";
 import { AreaField, JsonField, NameField, SelectField, VhostField } from "../../components/fields";
 import type { Values } from "../../lib/values";
 import { SampleFields, trySample } from "./sample";
@@ -42,6 +42,7 @@ export function EditRule({ rule }: { rule?: Rule }) {
     await (rule ? saveObject : createObject)(
       { kind: "Rule", vhost: rule?.vhost ?? values.text("vhost"), name },
       specOf(values),
+      values.flag("discard"),
     );
     return `Saved rule “${name}”.`;
   }
@@ -85,6 +86,7 @@ export function EditRule({ rule }: { rule?: Rule }) {
         placeholder='{"actions": [{"republish": {"topic": "alerts/${clientid}"}}]}'
         hint="JSON with other fields of the spec, such as actions, errorAction and queue."
       />
+      {rule && <DiscardField />}
       <SampleFields />
     </Action>
   );
