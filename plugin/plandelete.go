@@ -72,7 +72,7 @@ func askDeletion(ctx context.Context, a *cluster.Admin, rows []*planned, users m
 			continue
 		}
 		asked = append(asked, r)
-		changes = append(changes, object.Change{Object: r.wanted, Delete: how})
+		changes = append(changes, object.Change{Object: r.wanted, Delete: how, Discard: topology.Discards(r.source)})
 	}
 	if len(asked) == 0 {
 		return nil

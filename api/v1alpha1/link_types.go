@@ -59,6 +59,9 @@ type LinkSpec struct {
 	// Paused stops the link and keeps its messages.
 	// +optional
 	Paused bool `json:"paused,omitempty"`
+	// AsClient publishes as a shovel does: a message for a queue gets the queue's name as its key, and hops count only with maxHops.
+	// +optional
+	AsClient bool `json:"asClient,omitempty"`
 	// MaxInFlight is how many messages may be taken from the source and not yet confirmed; unset, 1000.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
@@ -95,9 +98,10 @@ type LinkSpec struct {
 	// Federation configures a link of mode federate.
 	// +optional
 	Federation *LinkFederation `json:"federation,omitempty"`
-	// DeletionPolicy is the action in the broker when this object is deleted.
-	// +kubebuilder:default=Delete
-	// +kubebuilder:validation:Enum=Retain;Delete
+	// DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until no messages wait for it, and so
+	// does a change that would lose them. With Delete both discard the messages.
+	// +kubebuilder:default=DeleteIfEmpty
+	// +kubebuilder:validation:Enum=Retain;Delete;DeleteIfEmpty
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
 }

@@ -54,7 +54,7 @@ type RuleSpec struct {
 	// IngestTopic is a topic for this rule alone. The rule takes the messages below it, and sees only their further levels.
 	// +optional
 	IngestTopic string `json:"ingestTopic,omitempty"`
-	// QueueArguments apply to the rule's own queue, which otherwise holds 100,000 messages or 64 MiB, and then drops the oldest.
+	// QueueArguments apply to the rule's own queue, which has no limit without them.
 	// +kubebuilder:validation:MaxProperties=64
 	// +optional
 	QueueArguments map[string]apiextensionsv1.JSON `json:"queueArguments,omitempty"`
@@ -66,6 +66,9 @@ type RuleSpec struct {
 	// ErrorAction runs once for a message whose statement or actions have failed. Its payload is a report unless it has a template.
 	// +optional
 	ErrorAction *RuleAction `json:"errorAction,omitempty"`
+	// DropFailed rejects the messages that no error action takes, and those over maxHops. They are otherwise set aside.
+	// +optional
+	DropFailed bool `json:"dropFailed,omitempty"`
 	// Disabled stops the rule. It gathers no new messages, and keeps those that wait.
 	// +optional
 	Disabled bool `json:"disabled,omitempty"`
@@ -86,9 +89,10 @@ type RuleSpec struct {
 	// Annotations are kept in the broker for tools, and have no effect.
 	// +optional
 	Annotations map[string]string `json:"annotations,omitempty"`
-	// DeletionPolicy is the action in the broker when this object is deleted.
-	// +kubebuilder:default=Delete
-	// +kubebuilder:validation:Enum=Retain;Delete
+	// DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until no messages wait for it, and so
+	// does a change that would lose them. With Delete both discard the messages.
+	// +kubebuilder:default=DeleteIfEmpty
+	// +kubebuilder:validation:Enum=Retain;Delete;DeleteIfEmpty
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
 }

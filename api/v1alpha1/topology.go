@@ -63,7 +63,7 @@ const (
 	DeletionRetain DeletionPolicy = "Retain"
 	// DeletionDelete deletes it, with its contents.
 	DeletionDelete DeletionPolicy = "Delete"
-	// DeletionDeleteIfEmpty waits until a queue, or all of a virtual host, holds no messages.
+	// DeletionDeleteIfEmpty waits until a queue, or all of a virtual host, holds no messages, or until none wait for a link or a rule.
 	DeletionDeleteIfEmpty DeletionPolicy = "DeleteIfEmpty"
 	// DeletionDeleteIfUnused waits until a queue has no consumers, an exchange nothing bound from it, a virtual host and a user
 	// no connections, and a policy applies to nothing.

@@ -472,12 +472,14 @@ spec:
                 minimum: 0
                 type: integer
               deletionPolicy:
-                default: Delete
-                description: DeletionPolicy is the action in the broker when this
-                  object is deleted.
+                default: DeleteIfEmpty
+                description: |-
+                  DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until no messages wait for it, and so
+                  does a change that would lose them. With Delete both discard the messages.
                 enum:
                 - Retain
                 - Delete
+                - DeleteIfEmpty
                 type: string
               description:
                 description: Description is for people.
@@ -496,6 +498,10 @@ spec:
                 - Report
                 - Ignore
                 type: string
+              dropFailed:
+                description: DropFailed rejects the messages that no error action
+                  takes, and those over maxHops. They are otherwise set aside.
+                type: boolean
               errorAction:
                 description: ErrorAction runs once for a message whose statement or
                   actions have failed. Its payload is a report unless it has a template.
@@ -858,8 +864,8 @@ spec:
               queueArguments:
                 additionalProperties:
                   x-kubernetes-preserve-unknown-fields: true
-                description: QueueArguments apply to the rule's own queue, which otherwise
-                  holds 100,000 messages or 64 MiB, and then drops the oldest.
+                description: QueueArguments apply to the rule's own queue, which has
+                  no limit without them.
                 maxProperties: 64
                 type: object
               sql:

@@ -110,6 +110,26 @@ var _ = Describe("A Link", func() {
 		Eventually(stored, waitTimeout).Should(BeEmpty())
 	})
 
+	It("keeps its waiting messages through a change and a deletion, unless its policy is Delete", func(ctx SpecContext) {
+		b := newBroker(ctx)
+		startOperator(nil)
+		l := newLink(b, b.namespace, "gathers")
+		l.Spec.Source = v1alpha1.LinkEnd{Exchange: "amq.fanout"}
+		create(ctx, l)
+		expectReason(ctx, condition.Synced, l)
+		buffer, err := object.New(object.KindQueue, "/", "link:gathers", object.QueueSpec{Durable: true})
+		Expect(err).NotTo(HaveOccurred())
+		Expect(b.node.Apply(ctx, object.LinkOwner, object.Change{Object: buffer})).To(HaveExactElements(HaveField("Outcome", object.Created)))
+		Expect(b.node.Put(ctx, "/", buffer.Name)).To(Succeed())
+
+		merge(ctx, l, `{"spec":{"source":{"exchange":null,"queue":"from"}}}`)
+		Eventually(status(ctx, l), waitTimeout).Should(ContainSubstring("deletionPolicy: Delete allows that"))
+		Expect(api.Delete(ctx, l)).To(Succeed())
+		expectReason(ctx, condition.DeletionBlocked, l)
+		merge(ctx, l, `{"spec":{"deletionPolicy":"Delete"}}`)
+		Eventually(func() []object.Object { return b.node.Objects(object.KindLink) }, waitTimeout).Should(BeEmpty())
+	})
+
 	It("acts in a restricted namespace only as its own User and in its own virtual hosts", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "tenant-"}}

@@ -79,7 +79,7 @@ func (r *Reconciler) ask(ctx context.Context, s *scope, planned []*entry) error 
 	}
 	var successors []*entry
 	for i, e := range asked {
-		if r.takesOverDeletion(s, e, response.Results[i]) {
+		if r.takesOverDeletion(s, e, response.Results[i]) || e.beginsToDiscard(response.Results[i]) {
 			successors = append(successors, e)
 			continue
 		}

@@ -74,6 +74,7 @@ type entry struct {
 	follows    *entry // the owner of the resource that this one shares
 	left       *entry // this one is deleted, and leaves its resource to that one
 	instead    string // ref of the broker's resource in place of the deleted one: no other entry deletes it
+	discards   bool   // its change may lose the messages of a link or a rule
 	vanished   bool   // it was deleted before it had a finalizer
 	plan       *v1alpha1.Plan
 }

@@ -247,14 +247,14 @@ func (r *Reconciler) send(ctx context.Context, s *scope, batch []*entry) error {
 	var successors []*entry
 	for i, e := range asked {
 		r.index.result(s.brokerState, e, response.Results[i], response.Revision)
-		if r.takesOverDeletion(s, e, response.Results[i]) {
+		if r.takesOverDeletion(s, e, response.Results[i]) || e.beginsToDiscard(response.Results[i]) {
 			successors = append(successors, e)
 			continue
 		}
 		e.result(response.Results[i])
 	}
 	if len(successors) > 0 {
-		return r.send(ctx, s, successors) // each of them once: see takesOverDeletion
+		return r.send(ctx, s, successors) // each of them once: see takesOverDeletion and beginsToDiscard
 	}
 	return nil
 }
@@ -262,7 +262,24 @@ func (r *Reconciler) send(ctx context.Context, s *scope, batch []*entry) error {
 // Deletion returns the condition of the deletion of an object's resource; deletes is false when its deletionPolicy retains it.
 func Deletion(o v1alpha1.Topology) (how object.Deletion, deletes bool) {
 	how, deletes = deletions[o.Deletion()]
+	if _, isRunner := o.(v1alpha1.Runner); isRunner && deletes { // the broker keeps their messages unless a change says otherwise
+		how = object.DeleteAlways
+	}
 	return how, deletes
+}
+
+// Discards reports whether an object is a Link or a Rule whose waiting messages may be lost.
+func Discards(o v1alpha1.Topology) bool {
+	_, isRunner := o.(v1alpha1.Runner)
+	return isRunner && o.Deletion() == v1alpha1.DeletionDelete
+}
+
+// beginsToDiscard reports whether a refused change is sent again with object.Change.Discard. A broker of the previous release neither
+// refuses such a change nor knows the field.
+func (e *entry) beginsToDiscard(r object.Result) bool {
+	begins := !e.discards && r.Reason == object.ReasonNotEmpty && Discards(e.object)
+	e.discards = e.discards || begins
+	return begins
 }
 
 var deletions = map[v1alpha1.DeletionPolicy]object.Deletion{
@@ -271,7 +288,7 @@ var deletions = map[v1alpha1.DeletionPolicy]object.Deletion{
 
 // change returns the change to send to the broker for an entry; ask is false when there is none.
 func (e *entry) change() (c object.Change, ask bool, err error) {
-	c.Object = e.wanted
+	c.Object, c.Discard = e.wanted, e.discards
 	if e.deleting {
 		c.Delete, ask = Deletion(e.object)
 		switch {
@@ -330,6 +347,8 @@ func (e *entry) refused(r object.Result) {
 		e.decide(condition.Waiting(condition.Missing, r.Message))
 	case object.ReasonUnavailable:
 		e.decide(condition.Waiting(condition.BrokerUnavailable, r.Message))
+	case object.ReasonNotEmpty:
+		e.decide(condition.Waiting(condition.Pending, r.Message+"; spec.deletionPolicy: Delete allows that"))
 	case object.ReasonInequivalent:
 		e.decide(condition.Stuck(condition.Inequivalent, r.Message))
 	default:

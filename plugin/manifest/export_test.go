@@ -89,7 +89,7 @@ func sample(t *testing.T) []object.Object {
 			MaxInFlight: 5, MaxHops: 2, RetrySeconds: 9, MaxAttempts: 3, DeadLetterQueue: "dead", Set: object.LinkChanges{Headers: object.Arguments{"n": int64(1)}, Trace: true},
 		}),
 		make2(t, object.KindLink, "/", "Once", object.LinkSpec{
-			User: "admin", Mode: object.LinkOnce, MaxMessages: 7, DropRefused: true, Source: object.LinkEnd{Queue: "orders"}, Target: object.LinkEnd{VirtualHost: "Tenant A", Queue: "orders"},
+			User: "admin", Mode: object.LinkOnce, MaxMessages: 7, DropRefused: true, AsClient: true, Source: object.LinkEnd{Queue: "orders"}, Target: object.LinkEnd{VirtualHost: "Tenant A", Queue: "orders"},
 		}),
 		make2(t, object.KindLink, "/", "upstream", object.LinkSpec{
 			User: "app", Mode: object.LinkFederate, Source: object.LinkEnd{URLs: []string{"amqp://far.example/v"}}, Federation: object.LinkFederation{Sets: []string{"a", "b"}},
@@ -104,7 +104,7 @@ func sample(t *testing.T) []object.Object {
 			ErrorAction: &object.RuleAction{Queue: &object.RuleEnqueue{Name: "dead"}}, Disabled: true, MaxAttempts: 2, MaxHops: 3, Concurrency: 4,
 			Annotations: map[string]string{"a": "b"},
 		}),
-		make2(t, object.KindRule, "/", "drain", object.RuleSpec{User: "admin", SQL: "SELECT *", Queue: "orders"}),
+		make2(t, object.KindRule, "/", "drain", object.RuleSpec{User: "admin", SQL: "SELECT *", Queue: "orders", DropFailed: true}),
 	}
 }
 
@@ -137,7 +137,7 @@ func TestSampleIsWhole(t *testing.T) {
 	for kind, spec := range specs {
 		for i := range spec.NumField() {
 			name, _, _ := strings.Cut(spec.Field(i).Tag.Get("json"), ",")
-			if _, ok := had[kind][name]; !ok && !(kind == object.KindUser && slices.Contains(secret, name)) && name != "noAccess" { // see the next test
+			if _, ok := had[kind][name]; !ok && !(kind == object.KindUser && slices.Contains(secret, name)) && name != "noAccess" && name != "standbyFor" { // see the next tests
 				t.Errorf("no sample of %s has %s", kind, name)
 			}
 		}
@@ -147,6 +147,16 @@ func TestSampleIsWhole(t *testing.T) {
 func TestTopicPermissionsAloneGetNoManifest(t *testing.T) {
 	alone := make2(t, object.KindPermission, "/", "app", object.PermissionSpec{NoAccess: true, TopicPermissions: []object.TopicPermission{{Exchange: "x"}}})
 	if made, skipped := Export(sources([]object.Object{alone}), Target{}); len(made) != 0 || len(skipped) != 1 {
+		t.Errorf("made %v, and skipped %v", made, skipped)
+	}
+}
+
+func TestStandbysGetNoManifest(t *testing.T) {
+	standby := make2(t, object.KindLink, "/", "news", object.LinkSpec{
+		User: "app", Source: object.LinkEnd{URLs: []string{"amqp://far.example"}, Exchange: "news"}, Target: object.LinkEnd{Queue: "news"},
+		Paused: true, StandbyFor: object.LinkEnd{URLs: []string{"http://old.example/"}},
+	})
+	if made, skipped := Export(sources([]object.Object{standby}), Target{}); len(made) != 0 || len(skipped) != 1 {
 		t.Errorf("made %v, and skipped %v", made, skipped)
 	}
 }

@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"cmp"
+	"errors"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -19,6 +20,9 @@ func link(o object.Object, s object.LinkSpec) (v1alpha1.Topology, error) {
 
 // Link returns the Kubernetes object for the spec of a link, without its passwords, keys and certificates.
 func Link(vhost string, s object.LinkSpec) (*v1alpha1.Link, error) {
+	if len(s.StandbyFor.URLs) > 0 {
+		return nil, errors.New("a Link has no standbyFor: finish the migration, or remove that field")
+	}
 	out := &v1alpha1.Link{}
 	err := convert(s, &out.Spec)
 	out.Spec.VHost = vhost

@@ -78,6 +78,9 @@ spec:
               adopt:
                 description: Adopt takes over a resource that exists in the broker with another owner or other settings, and updates it. Settings that cannot change in place are reported in the condition Ready. A resource without an owner and with equal settings is taken over without this field.
                 type: boolean
+              asClient:
+                description: 'AsClient publishes as a shovel does: a message for a queue gets the queue''s name as its key, and hops count only with maxHops.'
+                type: boolean
               brokerRef:
                 description: BrokerRef names the broker.
                 properties:
@@ -113,11 +116,12 @@ spec:
                 maxLength: 255
                 type: string
               deletionPolicy:
-                default: Delete
-                description: DeletionPolicy is the action in the broker when this object is deleted.
+                default: DeleteIfEmpty
+                description: 'DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until no messages wait for it, and so does a change that would lose them. With Delete both discard the messages.'
                 enum:
                 - Retain
                 - Delete
+                - DeleteIfEmpty
                 type: string
               driftPolicy:
                 default: Correct

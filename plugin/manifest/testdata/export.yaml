@@ -383,6 +383,7 @@ kind: Link
 metadata:
   name: once
 spec:
+  asClient: true
   brokerRef:
     name: broker
   dropRefused: true
@@ -458,6 +459,7 @@ metadata:
 spec:
   brokerRef:
     name: broker
+  dropFailed: true
   queue: orders
   sql: SELECT *
   user: admin

@@ -25,6 +25,7 @@ kind: Link
 metadata:
   name: away
 spec:
+  asClient: true
   brokerRef:
     name: b
   source:

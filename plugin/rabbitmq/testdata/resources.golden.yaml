@@ -191,6 +191,7 @@ metadata:
   name: away
   namespace: shop
 spec:
+  asClient: true
   brokerRef:
     name: rabbit
   maxInFlight: 50
