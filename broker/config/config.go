@@ -3,24 +3,18 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"path/filepath"
-	"reflect"
-	"strings"
 	"time"
 
-	goyaml "go.yaml.in/yaml/v2"
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/textfile"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
 // Config is the whole configuration. The zero value of each field means its default (see Default); keys tagged
@@ -442,12 +436,8 @@ func unchanged(c Config) Config { return c }
 // ParseWith is Parse for a file that the command line may complete, for example with the certificates of its listeners: the file
 // must be valid by itself or after override. The result is the file's own configuration.
 func ParseWith(file []byte, override func(Config) Config) (Config, error) {
-	text, err := textfile.Decode(file)
-	if err != nil {
-		return Config{}, err
-	}
 	c := DefaultHere()
-	if err := c.decode(text); err != nil {
+	if err := spec.Decode(file, &c); err != nil {
 		return Config{}, err
 	}
 	if c.Validate() == nil {
@@ -457,55 +447,6 @@ func ParseWith(file []byte, override func(Config) Config) (Config, error) {
 		return Config{}, err
 	}
 	return c, nil
-}
-
-// decode reads a text of YAML over the configuration.
-func (c *Config) decode(text []byte) error {
-	if err := yaml.UnmarshalStrict(text, c); err != nil {
-		return explain(err)
-	}
-	documents := goyaml.NewDecoder(bytes.NewReader(text)) // UnmarshalStrict reads the first alone
-	for n := 1; ; n++ {
-		var document any
-		switch err := documents.Decode(&document); {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return explain(err)
-		case n > 1 && document != nil:
-			return errors.New("the file has several documents of YAML, separated by ---: make them one")
-		}
-	}
-}
-
-// explain returns an error of the decoder in the words of the file.
-func explain(err error) error {
-	var wrong *json.UnmarshalTypeError
-	if !errors.As(err, &wrong) {
-		for inner := err; inner != nil; inner = errors.Unwrap(inner) {
-			err = inner
-		}
-		text := strings.TrimPrefix(err.Error(), "json: ")
-		if strings.HasSuffix(text, "found character that cannot start any token") {
-			text += ", such as a tab: indent with spaces"
-		}
-		return errors.New(text)
-	}
-	if wrong.Field == "" {
-		return errors.New("want keys and values of YAML, such as dataDir: /var/lib/turnstone")
-	}
-	want := "keys and values"
-	switch wrong.Type.Kind() {
-	case reflect.Int, reflect.Int32, reflect.Int64, reflect.Uint32, reflect.Uint64:
-		want = "a whole number"
-	case reflect.Bool:
-		want = "true or false"
-	case reflect.String:
-		want = "text"
-	case reflect.Slice:
-		want = "a list"
-	}
-	return fmt.Errorf("%s: want %s, not %s", wrong.Field, want, wrong.Value)
 }
 
 // Render writes the configuration as YAML; Load of it gives the same configuration.
@@ -518,10 +459,10 @@ func (c Config) Overlay(text []byte) (Config, error) {
 		return Config{}, fmt.Errorf("render configuration: %w", err)
 	}
 	var out Config
-	if err := yaml.Unmarshal(own, &out); err != nil {
-		return Config{}, explain(err)
+	if err := spec.Decode(own, &out); err != nil {
+		return Config{}, err
 	}
-	if err := out.decode(text); err != nil {
+	if err := spec.Decode(text, &out); err != nil {
 		return Config{}, err
 	}
 	return out, nil

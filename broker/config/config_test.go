@@ -43,7 +43,7 @@ func TestLoadExplainsErrors(t *testing.T) {
 		"no YAML":           {"listener 1883", "want keys and values of YAML"},
 		"documents":         {"dataDir: x\n---\nlog: {level: debug}", "several documents of YAML"},
 		"tab":               {"log:\n\tlevel: debug", "such as a tab: indent with spaces"},
-		"unit":              {"storage: {segmentBytes: 64MB}", "storage.segmentBytes: want a whole number, not string"},
+		"unit":              {"storage: {segmentBytes: 64 megs}", "line 1: storage.segmentBytes: want whole bytes, or a size such as"},
 		"no listener":       {"listeners: []", "listeners: at least one is needed"},
 		"scheme":            {`listeners: ["nats://127.0.0.1:1"]`, "scheme must be one of [mqtt mqtts"},
 		"port":              {`listeners: ["mqtt://127.0.0.1:99999"]`, `port "99999" is not a number from 0 to 65535`},

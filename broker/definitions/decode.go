@@ -7,16 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // reader reads the sections of a file, and notes the fields that it passes over.
 type reader struct {
 	document
+	text    []byte // of the file; nil if that is YAML
 	unknown []unknownField
 }
 
@@ -38,17 +41,26 @@ func (u unknownField) skipped() client.Skipped {
 	return client.Skipped{What: u.first + " " + u.name, Why: fmt.Sprintf("the field is not known; %d items have it", u.items), Advisory: true}
 }
 
+// yamlSection matches a line with which a section begins in YAML.
+var yamlSection = regexp.MustCompile(`(?m)^\x{feff}?(users|vhosts|\w*permissions|\w*parameters|policies|turnstone_\w+|queues|exchanges|bindings):`)
+
 // read reads a file.
 func read(file []byte) (*reader, error) {
 	text, err := textfile.JSON(file)
-	if err != nil {
+	r := &reader{text: text}
+	switch {
+	case err == nil:
+	case !yamlSection.Match(file):
 		return nil, fmt.Errorf("definitions are not JSON: %w", err)
+	default:
+		if text, err = spec.ToJSON[document](file); err != nil {
+			return nil, fmt.Errorf("definitions: %w", err)
+		}
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	if begin, err := d.Token(); err != nil || begin != json.Delim('{') {
 		return nil, errors.New("definitions are not JSON with sections, such as {\"queues\": […]}")
 	}
-	r := &reader{}
 	for d.More() {
 		name, err := d.Token()
 		var value json.RawMessage
@@ -134,14 +146,36 @@ func items[T any](r *reader, section string, value json.RawMessage, to *[]T) err
 		var item T
 		if d.Decode(&item) != nil {
 			item = *new(T)
-			if err := json.Unmarshal(raw, &item); err != nil {
-				return fmt.Errorf("%s: %w", at, plain(err))
+			if err := decodeWithUnits(raw, &item); err != nil {
+				return fmt.Errorf("%s%s: %w", r.lineOf(raw), at, plain(err))
 			}
 			r.note(section, at, raw, fieldsOf(reflect.TypeFor[T]()))
 		}
 		*to = append(*to, item)
 	}
 	return nil
+}
+
+// decodeWithUnits is json.Unmarshal that also reads durations and sizes. Most items need no such second look, which takes much longer.
+func decodeWithUnits[T any](raw json.RawMessage, into *T) error {
+	err := json.Unmarshal(raw, into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); !ok || wrong.Value != "string" {
+		return err
+	}
+	converted, hasNoUnit := spec.ToJSON[T](raw)
+	if hasNoUnit != nil {
+		return err
+	}
+	return json.Unmarshal(converted, into)
+}
+
+// lineOf returns the beginning of an error about an item, with the line on which the item begins; empty if that is not known.
+func (r *reader) lineOf(item json.RawMessage) string {
+	before, _, found := bytes.Cut(r.text, item)
+	if !found {
+		return ""
+	}
+	return fmt.Sprintf("line %d: ", 1+bytes.Count(before, []byte("\n")))
 }
 
 // plain returns an error of the decoder in the words of the file.

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
 var devicePolicyTable = layout[client.DevicePolicy]{
@@ -83,14 +83,14 @@ func setDevicePolicy() verb {
 			if err != nil {
 				return err
 			}
-			var spec client.DevicePolicySpec
-			if err := yaml.UnmarshalStrict(text, &spec); err != nil {
+			var policy client.DevicePolicySpec
+			if err := spec.Decode(text, &policy); err != nil {
 				if strings.Contains(string(text), `"Statement"`) {
 					return Usagef(`this is a policy in the language of AWS: give it to "aws iot create-policy"`)
 				}
 				return Usagef(`SPEC must have the form {"statements": [{"actions": […], "resources": […]}]}: %w`, err)
 			}
-			d, err := c.Client.PutDevicePolicy(ctx, c.vhost(), args[0], spec)
+			d, err := c.Client.PutDevicePolicy(ctx, c.vhost(), args[0], policy)
 			if err != nil {
 				return err
 			}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
 // A Choice is the value of a flag with a fixed set of values.
@@ -40,24 +40,26 @@ func (c Choice[T]) Choices() (texts []string) {
 	return texts
 }
 
-// durationFlag is a duration that may begin with days of 24 hours. It has the syntax of v1alpha1.Duration.Parse, which the broker
-// may not import.
+// durationFlag is a duration that may begin with days of 24 hours.
 type durationFlag struct{ to *time.Duration }
 
 func (f durationFlag) String() string { return "" }
 func (f durationFlag) Type() string   { return "duration" }
 
 func (f durationFlag) Set(s string) (err error) {
-	if days, rest, ok := strings.Cut(s, "d"); ok {
-		const hoursPerDay = 24
-		if n, err := strconv.ParseUint(days, 10, 32); err == nil {
-			s = fmt.Sprintf("%dh0s%s", n*hoursPerDay, rest)
-		}
-	}
-	if *f.to, err = time.ParseDuration(s); err != nil {
-		return errors.New("want a duration such as 90s, 1h30m or 7d")
-	}
-	return nil
+	*f.to, err = spec.ParseDuration(s)
+	return err
+}
+
+// sizeFlag is a number of bytes, which may have a unit.
+type sizeFlag struct{ to *int64 }
+
+func (f sizeFlag) String() string { return "" }
+func (f sizeFlag) Type() string   { return "size" }
+
+func (f sizeFlag) Set(s string) (err error) {
+	*f.to, err = spec.Bytes.Parse(s)
+	return err
 }
 
 // argumentsFlag is a repeatable flag that takes NAME=VALUE or a JSON object. A value is JSON if it is valid as such, and
@@ -100,4 +102,28 @@ func (f argumentsFlag) add(name string, value any) {
 		*f.to = object.Arguments{}
 	}
 	(*f.to)[name] = value
+}
+
+// settingsFlag is an argumentsFlag for the settings of queues, whose durations and sizes may have units. The prefix turns the name of a
+// setting into the name of its argument.
+type settingsFlag struct {
+	argumentsFlag
+	prefix string
+}
+
+func (f settingsFlag) Set(s string) error {
+	if err := f.argumentsFlag.Set(s); err != nil {
+		return err
+	}
+	for name, value := range *f.to {
+		text, isText := value.(string)
+		if unit := spec.UnitOfArgument(f.prefix + name); isText && unit != spec.NoUnit {
+			amount, err := unit.Parse(text)
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			(*f.to)[name] = amount
+		}
+	}
+	return nil
 }

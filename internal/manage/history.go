@@ -171,7 +171,7 @@ func keepPoints() verb {
 		flags: func(set *pflag.FlagSet) {
 			set.Var(durationFlag{&age}, "max-age", "keep points for `DURATION`; a new series has 30 days")
 			set.Int64Var(&points, "max-points", 0, "keep the newest `N` points; a new series has no limit")
-			set.Int64Var(&bytes, "max-bytes", 0, "keep the newest `N` bytes of points; a new series has 64 MiB")
+			set.Var(sizeFlag{&bytes}, "max-bytes", "keep the newest points up to `SIZE`; a new series has 64 MiB")
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			given := func(flag string, value int64) *int64 {

@@ -70,7 +70,7 @@ func setPolicy() verb {
 		run: func(ctx context.Context, c *call, args []string) error {
 			spec.Pattern = args[1]
 			for _, setting := range args[2:] {
-				if err := (argumentsFlag{&spec.Definition}).Set(setting); err != nil {
+				if err := (settingsFlag{argumentsFlag{&spec.Definition}, "x-"}).Set(setting); err != nil {
 					return Usagef("DEFINITION %q: %w", setting, err)
 				}
 			}

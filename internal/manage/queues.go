@@ -99,7 +99,7 @@ func declareQueue() verb {
 			set.Var(OneOf(&kind, object.QueueTypes...), "type", "`TYPE`: classic or quorum (default that of the virtual host)")
 			set.BoolVar(&spec.Durable, "durable", true, "keep the queue over a restart")
 			set.BoolVar(&spec.AutoDelete, "auto-delete", false, "delete the queue when its last consumer leaves")
-			set.Var(argumentsFlag{&spec.Arguments}, "arg", "an argument"+argumentsHelp)
+			set.Var(settingsFlag{argumentsFlag: argumentsFlag{&spec.Arguments}}, "arg", "an argument"+argumentsHelp)
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if kind != "" {

@@ -2,10 +2,12 @@ package manage
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 
+	"github.com/spf13/pflag"
+
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
 // Roles and topic policies have nested rules, so their commands take a whole spec as JSON.
@@ -64,20 +66,27 @@ func (r rules[S]) show() verb {
 
 func (r rules[S]) set() verb {
 	var e edit
+	var file string
 	return verb{
-		use: "set NAME SPEC", short: "Create or replace a " + r.noun, aliases: []string{"declare", "add"}, flags: e.addFlags,
-		long: "SPEC is a JSON object, as in the admin API.", example: "  turnstone " + r.name() + " set " + r.example,
+		use: "set NAME [SPEC]", short: "Create or replace a " + r.noun, aliases: []string{"declare", "add"},
+		long: "SPEC is JSON or YAML, with the fields of the admin API.", example: "  turnstone " + r.name() + " set " + r.example,
+		flags: func(set *pflag.FlagSet) {
+			set.StringVar(&file, "file", "", "`FILE` with the spec; - is standard input")
+			e.addFlags(set)
+		},
 		run: func(ctx context.Context, c *call, args []string) error {
-			var spec S
-			d := json.NewDecoder(strings.NewReader(args[1]))
-			d.DisallowUnknownFields()
-			if err := d.Decode(&spec); err != nil {
+			text, err := c.textOf("SPEC", args[1:], file)
+			if err != nil {
+				return err
+			}
+			var s *S
+			if err := spec.Decode(text, &s); err != nil {
 				return Usagef("SPEC: %w", err)
 			}
-			if d.More() {
-				return Usagef("SPEC: there is text after the object")
+			if s == nil {
+				return Usagef("SPEC is empty: give {} for a %s without settings", r.noun)
 			}
-			return e.put(ctx, c, c.key(r.kind, args[0]), spec)
+			return e.put(ctx, c, c.key(r.kind, args[0]), s)
 		},
 	}
 }

@@ -7,13 +7,12 @@ import (
 	"io"
 	"os"
 
-	"sigs.k8s.io/yaml"
-
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
 // readSpec returns the spec in an argument or in a file, where - is standard input; an empty one without either.
-func readSpec[S any](c *call, kind object.Kind, file string, args []string) (spec S, err error) {
+func readSpec[S any](c *call, kind object.Kind, file string, args []string) (s S, err error) {
 	var text []byte
 	switch {
 	case len(args) > 0 && file != "":
@@ -23,13 +22,13 @@ func readSpec[S any](c *call, kind object.Kind, file string, args []string) (spe
 	case file != "":
 		text, err = c.readFile(file)
 	}
-	if err != nil || len(text) == 0 {
-		return spec, err
+	if err != nil {
+		return s, err
 	}
-	if text, err = yaml.YAMLToJSONStrict(text); err != nil {
-		return spec, fmt.Errorf("SPEC: %w", err)
+	if err := spec.Decode(text, &s); err != nil {
+		return s, fmt.Errorf("spec of %s: %w", object.Key{Kind: kind, Name: c.cmd.Flags().Arg(0)}, err)
 	}
-	return object.Decode[S](object.Object{Key: object.Key{Kind: kind, Name: c.cmd.Flags().Arg(0)}, Spec: text})
+	return s, nil
 }
 
 func (c *call) readFile(name string) ([]byte, error) {

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
@@ -131,9 +132,21 @@ func ReadStream(name string, file []byte) ([]Document, error) {
 	}
 }
 
+// toJSON converts a document as kubectl does, so that a plan shows what kubectl will apply. The escapes of JSON are not those of YAML, so
+// JSON first gets those that both have.
+func toJSON(text []byte) ([]byte, error) {
+	if json.Valid(text) {
+		var err error
+		if text, err = spec.ToJSON[any](text); err != nil {
+			return nil, err
+		}
+	}
+	return yaml.YAMLToJSONStrict(text)
+}
+
 // Parse parses one document of YAML or JSON; an empty one returns none, a List its items.
 func Parse(at string, text []byte) ([]Document, error) {
-	b, err := yaml.YAMLToJSONStrict(text)
+	b, err := toJSON(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", at, err)
 	}
