@@ -13,9 +13,8 @@ import (
 
 const (
 	maxLiveViews = 64
-	// A live view drops new messages while it has this many, or this many bytes, that were not read, or while there is no memory.
-	maxLiveMessages = 1024
-	maxLiveBytes    = 4 << 20
+	// A live view drops new messages while it has this many bytes that were not read, or while there is no memory.
+	maxLiveBytes = 64 << 20
 	// liveHeartbeatInterval is the longest time without an event.
 	liveHeartbeatInterval = 10 * time.Second
 )
@@ -51,7 +50,7 @@ func (s *Service) Subscribe(ctx context.Context, c *Caller, vhost, filter string
 		return nil, errcode.Errorf(errcode.Unavailable, "%d live views are open, which is the maximum", maxLiveViews)
 	}
 	l := &LiveView{caller: c, render: render, leave: sync.OnceFunc(func() { <-s.views })}
-	o := inproc.SubscribeOptions{Name: "live view", Logger: s.options.Logger, MaxMessages: maxLiveMessages, MaxBytes: maxLiveBytes, Memory: c}
+	o := inproc.SubscribeOptions{Name: "live view", Logger: s.options.Logger, MaxBytes: maxLiveBytes, Memory: c}
 	if l.subscription, err = topics.Subscribe(ctx, o); err != nil {
 		l.leave()
 		return nil, err

@@ -122,7 +122,7 @@ func (c *counted) Release(bytes int64)                 { c.Add(-bytes) }
 func TestSubscriptionDropsAndEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, memory := connect(t, everything), new(counted)
-		s := must(must(c.Filter("a/+")).Subscribe(t.Context(), SubscribeOptions{MaxMessages: 1, MaxBytes: 1 << 20, Memory: memory}))
+		s := must(must(c.Filter("a/+")).Subscribe(t.Context(), SubscribeOptions{MaxBytes: 1, Memory: memory}))
 		defer s.Close()
 		for _, topic := range []string{"a/1", "a/2"} {
 			must(c.Publish(t.Context(), &Outgoing{Message: message.Message{Exchange: "amq.topic", Key: topic, Encoding: message.MQTT}}))
@@ -136,4 +136,23 @@ func TestSubscriptionDropsAndEnds(t *testing.T) {
 			t.Errorf("without the permission: %v", err)
 		}
 	})
+}
+
+func TestSubscriptionKeepsABurst(t *testing.T) {
+	c := connect(t, everything)
+	s := must(must(c.Filter("a")).Subscribe(t.Context(), SubscribeOptions{MaxBytes: 4 << 20, Memory: new(counted)}))
+	defer s.Close()
+	const n = 5000
+	b := c.NewBatch(t.Context(), message.MQTT)
+	for range n {
+		must(b.Add(&Outgoing{Message: message.Message{Exchange: "amq.topic", Key: "a", Encoding: message.MQTT}}))
+	}
+	b.Publish()
+	for got := 0; got < n; {
+		if must(s.Next(t.Context())) != nil {
+			got++
+		} else if s.Dropped() > 0 {
+			t.Fatalf("got %d messages, and %d were dropped", got, s.Dropped())
+		}
+	}
 }

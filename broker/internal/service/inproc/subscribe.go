@@ -82,10 +82,9 @@ type SubscribeOptions struct {
 	// Name is a noun for the subscription in the log.
 	Name   string
 	Logger *slog.Logger
-	// New messages are dropped while MaxMessages or MaxBytes wait for Next, or while Memory has no room.
-	MaxMessages int
-	MaxBytes    int64
-	Memory      Memory
+	// New messages are dropped while MaxBytes wait for Next, or while Memory has no room. Each counts with message.Overhead.
+	MaxBytes int64
+	Memory   Memory
 }
 
 // A Subscription receives the messages of a Filter, with QoS 0 and without retained messages. It never slows a publisher down.
@@ -98,7 +97,7 @@ type Subscription struct {
 
 // Subscribe begins a subscription, which the caller must close.
 func (f Filter) Subscribe(ctx context.Context, o SubscribeOptions) (*Subscription, error) {
-	s := &Subscription{filter: f, buffer: buffer{options: o, messages: make(chan *message.Message, o.MaxMessages)}}
+	s := &Subscription{filter: f, buffer: buffer{options: o, filled: make(chan struct{}, 1)}}
 	untap, err := f.client.host.Tap(ctx, f.client.access, f.text, &s.buffer)
 	if err != nil {
 		return nil, err
@@ -125,9 +124,8 @@ func (s *Subscription) Next(ctx context.Context) (*message.Message, error) {
 			return nil, ctx.Err()
 		case <-s.check.C:
 			return nil, s.Err()
-		case m := <-s.buffer.messages:
-			s.buffer.bytes.Add(-int64(m.Size()))
-			s.buffer.options.Memory.Release(int64(m.Size()))
+		case <-s.buffer.filled:
+			m := s.buffer.take()
 			if err := s.Err(); err != nil {
 				return nil, err
 			}
@@ -157,27 +155,51 @@ func (s *Subscription) Err() error {
 // A buffer is the sink of a subscription.
 type buffer struct {
 	options   SubscribeOptions
-	messages  chan *message.Message // drops new messages when it is full
-	bytes     atomic.Int64          // of messages
+	filled    chan struct{} // has a value while there are messages, except within Next
 	dropped   atomic.Uint64
 	failed    atomic.Bool
 	cancelled atomic.Bool
+
+	mu       sync.Mutex
+	messages []*message.Message // guarded by mu
+	bytes    int64              // guarded by mu; of messages
 }
 
-// Deliver implements hub.Sink. Only the queue's owner adds messages, so room that it sees stays.
+func bufferedBytes(m *message.Message) int64 { return int64(m.Size()) + message.Overhead }
+
+// take removes the first message. The caller has received from filled.
+func (b *buffer) take() *message.Message {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	m := b.messages[0]
+	b.messages[0] = nil
+	if b.messages = b.messages[1:]; len(b.messages) > 0 {
+		b.filled <- struct{}{}
+	} else {
+		b.messages = nil
+	}
+	b.bytes -= bufferedBytes(m)
+	b.options.Memory.Release(bufferedBytes(m))
+	return m
+}
+
+// Deliver implements hub.Sink.
 func (b *buffer) Deliver(_ *hub.Consumer, ds []queue.Delivery) (hasRoom bool) {
 	hasRoom = true // also after a panic: a paused queue would grow
 	defer crash.ContainCallback(b)
 	o := &b.options
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	for i := range ds {
-		size := int64(ds[i].Message.Size())
-		if len(b.messages) == cap(b.messages) || b.bytes.Load() >= o.MaxBytes || o.Memory.Reserve(size, o.Name) != nil {
+		size := bufferedBytes(ds[i].Message)
+		if b.bytes >= o.MaxBytes || o.Memory.Reserve(size, o.Name) != nil {
 			b.dropped.Add(1)
 			continue
 		}
-		m := ds[i].Message.Clone()
-		b.bytes.Add(int64(m.Size()))
-		b.messages <- m
+		b.bytes += size
+		if b.messages = append(b.messages, ds[i].Message.Clone()); len(b.messages) == 1 {
+			b.filled <- struct{}{}
+		}
 	}
 	return hasRoom
 }
