@@ -239,9 +239,7 @@ func (p *plugin) subCommand() *cobra.Command {
 		Short: "Print messages from MQTT topics, an AMQP exchange or a queue",
 		Long: "Print messages as they arrive: from topics over MQTT 5, or with --exchange from an AMQP exchange, through a temporary queue. With --queue,\n" +
 			"print up to --count (10) queued messages, which are then requeued and marked as redelivered; with --ack, consume all that arrive.\n" +
-			"The command exits after --count messages or --timeout. Exit code 1 if it times out before --count messages.\n\n" +
-			"Warning: --queue without --ack counts towards the queue's delivery limit (20 by default in quorum queues). A message over the limit\n" +
-			"is dead-lettered, or lost if the queue has no dead-letter exchange.",
+			"The command exits after --count messages or --timeout. Exit code 1 if it times out before --count messages.",
 		Example: "  kubectl turnstone sub broker 'sensors/#' --count 5\n  kubectl turnstone sub broker --queue orders -o raw --count 1 > order.bin",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return l.run(c.Context(), args[0], args[1:]) },

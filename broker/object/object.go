@@ -182,6 +182,9 @@ type QueueSpec struct {
 	Durable    bool      `json:"durable"`
 	AutoDelete bool      `json:"autoDelete,omitempty"`
 	Arguments  Arguments `json:"arguments,omitempty"`
+	// TypeIsDefault means that the declaration has named no type, so that the broker has added the argument QueueType with the default of
+	// the virtual host. Only the broker sets it.
+	TypeIsDefault bool `json:"typeIsDefault,omitempty"`
 }
 
 // DestinationType is the type of a binding's destination.

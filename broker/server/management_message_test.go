@@ -86,6 +86,15 @@ func TestManagementGet(t *testing.T) {
 	equal(t, "unknown mode", statusOf(b.root.Get(t.Context(), client.GetRequest{Queue: "q", AckMode: "peek"})), 400)
 }
 
+func TestManagementGetUsesUpNoDeliveryLimit(t *testing.T) {
+	b := startManaged(t)
+	b.put(object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-delivery-limit": 0}})
+	b.fill("q", 1)
+	for _, mode := range []client.AckMode{client.RejectRequeue, client.AckRequeue, client.Ack} {
+		equal(t, string(mode), b.payloads("q", 1, mode), "0")
+	}
+}
+
 func TestManagementMove(t *testing.T) {
 	b, ctx := startManaged(t), t.Context()
 	b.put(object.KindQueue, "/", "from", durable)

@@ -35,6 +35,7 @@ func DialAMQP(ctx context.Context, e Endpoint) (*AMQP, error) {
 	vhost := cmp.Or(e.VHost, "/")
 	const heartbeat = 30 * time.Second
 	c := amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: e.Username, Password: e.Password}}, Vhost: vhost, Heartbeat: heartbeat, Properties: amqp.Table{"connection_name": "kubectl-turnstone"}}
+	c.Properties["turnstone.peek"] = true
 	conn, err := amqp.Open(socket, c)
 	if err != nil {
 		socket.Close() //nolint:errcheck // it failed already
@@ -102,8 +103,7 @@ func closedBy(err *amqp.Error) error {
 	return fmt.Errorf("broker closed the channel: %s", err.Reason)
 }
 
-// Peek reads up to n messages of a queue. Close requeues them, which counts towards the queue's delivery limit, as
-// every way to return a message in AMQP 0-9-1 does.
+// Peek reads up to n messages of a queue. Close returns them, which does not count towards the queue's delivery limit.
 func (a *AMQP) Peek(queue string, n int, fn func(Delivery) error) (seen int, err error) {
 	for ; seen < n; seen++ {
 		d, ok, err := a.channel.Get(queue, false)
@@ -130,7 +130,7 @@ func (a *AMQP) Consume(queue string, n int) (err error) {
 }
 
 // acknowledge takes a message out of its queue. It cancels the consumer before the last one: the broker would deliver
-// another message, whose return counts towards the delivery limit.
+// another message, and mark it as redelivered when it returns.
 func (a *AMQP) acknowledge(d amqp.Delivery) error {
 	if a.left == 1 {
 		if err := a.channel.Cancel(consumerTag, false); err != nil {

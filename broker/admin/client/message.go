@@ -123,7 +123,7 @@ type AckMode string
 const (
 	AckRequeue    AckMode = "ack_requeue_true"     // they return to their places
 	Ack           AckMode = "ack_requeue_false"    // they are removed
-	RejectRequeue AckMode = "reject_requeue_true"  // they return, which counts against a delivery limit
+	RejectRequeue AckMode = "reject_requeue_true"  // the same as AckRequeue
 	Reject        AckMode = "reject_requeue_false" // they become dead letters
 )
 

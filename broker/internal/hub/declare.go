@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -32,6 +33,14 @@ const declareAttempts = 100
 // Declare creates a queue unless it exists as declared, and returns it. One that is about to be removed counts
 // as gone, so that the returned queue stays until there is another reason to remove it.
 func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDeclaration) (*Queue, error) {
+	q, err := qs.declare(ctx, access, d)
+	if err != nil || d.Passive {
+		return q, err
+	}
+	return q, qs.BindVirtualTopic(ctx, access, q.Name(), d.Origin)
+}
+
+func (qs *Queues) declare(ctx context.Context, access *auth.Access, d QueueDeclaration) (*Queue, error) {
 	d.Spec.Arguments = catalog.WithoutUndefinedType(d.Spec.Arguments)
 	generated := !d.Passive && d.Name == ""
 	if generated {
@@ -57,6 +66,9 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 			return nil, errcode.Errorf(errcode.Refused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
 		}
 		if err := qs.mayDeadLetter(access, d.Name, d.Spec.Arguments); err != nil {
+			return nil, err
+		}
+		if err := qs.mayReadVirtualTopic(access, d.Name); err != nil {
 			return nil, err
 		}
 		if err := qs.checkRoom(d.Name); err != nil {
@@ -131,11 +143,14 @@ func (qs *Queues) declareOwn(name string) (*Queue, error) {
 // make makes a queue unless there is one of its name. If it returns neither a queue nor an error, the caller looks for it.
 func (qs *Queues) make(ctx context.Context, record auth.Recorder, d QueueDeclaration) (*Queue, error) {
 	durable := d.Spec.Durable && !d.Exclusive
+	_, named := d.Spec.Arguments[object.QueueType]
 	if durable {
 		d.Spec.Arguments = catalog.WithDefaultType(d.Spec, qs.hub.hostSpec(qs.host.Name()).DefaultQueueType)
 	} else {
 		record = nil
 	}
+	_, typed := d.Spec.Arguments[object.QueueType]
+	d.Spec.TypeIsDefault = typed && !named && qs.hub.metadata.FeatureLevel() >= feature.Fates
 	if node := qs.hub.store.Ephemerals(); node != nil && d.Exclusive {
 		return qs.makeEphemeral(ctx, node, d)
 	}

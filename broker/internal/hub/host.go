@@ -68,7 +68,7 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
 		DeadLetter: h.formats.DeadLetter, Attributes: h.formats.Attributes, ReadFields: h.formats.ReadFields, Change: h.formats.Change,
 		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect, Traces: &v.Traces, Payload: h.formats.Payload,
-		ActiveMQ: h.Configuration().IsActiveMQ(name), DeclareQueue: v.Queues.declareOwn,
+		ActiveMQ: h.Configuration().IsActiveMQ(name), DeclareQueue: v.Queues.declareOwn, Heeds: v.Queues.heeds,
 	}
 	v.documents = document.NewStore(v.publishers, &h.documentTotals)
 	v.producers = producer.NewRegistry(v.state, h.logger)

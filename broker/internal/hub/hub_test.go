@@ -564,8 +564,8 @@ func TestDeleteQueue(t *testing.T) {
 	holder := newSink()
 	b.consume("held", holder, hub.ConsumerOptions{})
 	holder.expect(t, "y")
-	if _, err := b.host.Queues.Delete(ctx, b.access, "held", 1, false, true); err != nil {
-		t.Errorf("if-empty: a queue whose only message is with a consumer was not deleted: %v", err)
+	if _, err := b.host.Queues.Delete(ctx, b.access, "held", 1, false, true); errcode.CodeOf(err) != errcode.Precondition {
+		t.Errorf("if-empty: a queue whose only message is with a consumer was deleted: %v", err)
 	}
 	if _, err := b.host.Queues.Delete(ctx, b.access, "q", 1, true, false); errcode.CodeOf(err) != errcode.Precondition {
 		t.Errorf("a queue with a consumer was deleted if-unused: %v", err)

@@ -30,10 +30,17 @@ func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, 
 		}
 	}
 	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun}
+	var results []object.Result
+	var err error
 	if !o.DryRun && (slices.ContainsFunc(changes, isUser) || changesOnlyGuest(changes)) {
-		return h.editor().applyToUsers(ctx, r, o.KeepGuest)
+		results, err = h.editor().applyToUsers(ctx, r, o.KeepGuest)
+	} else {
+		results, err = h.editor().applyInPortions(ctx, r)
 	}
-	return h.editor().applyInPortions(ctx, r)
+	if err == nil && !o.DryRun {
+		err = h.editor().bindVirtualTopics(ctx, results)
+	}
+	return results, err
 }
 
 // A Catalog shows the declared objects of a broker; see metadata.Store. They change through Hub.Apply.

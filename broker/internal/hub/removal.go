@@ -54,7 +54,7 @@ func (qs *Queues) Expire(ctx context.Context, access *auth.Access, name string, 
 func (qs *Queues) lockAndDelete(ctx context.Context, record auth.Recorder, q *Queue, ifUnused, ifEmpty bool) (messages int, err error) {
 	c := shard.Condition{Unused: ifUnused}
 	if ifEmpty {
-		c.Without = shard.WaitingMessages
+		c.Without = shard.AllMessages
 	}
 	for {
 		f, err := q.LockForDeletion(c, true, &messages)

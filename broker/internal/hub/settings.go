@@ -7,7 +7,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -17,9 +16,7 @@ import (
 func (qs *Queues) newQueue(name string, spec object.QueueSpec, i shard.Identity) *Queue {
 	qs.hub.unknown.warn(qs.hub.logger, catalog.UnknownQueueArguments(spec.Arguments), "vhost", qs.host.Name(), "queue", name)
 	qs.hub.Stats().Churn.QueuesCreated.Add(1)
-	q := qs.host.state.NewQueue(name, spec, i)
-	q.NoteIgnored(ignored.InQueueArguments(spec.Arguments))
-	return q
+	return qs.host.state.NewQueue(name, spec, i)
 }
 
 // settings returns the current settings of a queue.
@@ -81,6 +78,14 @@ func (qs *Queues) DeadLetterQueue(q *Queue) string {
 		return key
 	}
 	return ""
+}
+
+// Syncs reports whether a queue has its persistent messages on disk before it delivers them.
+func (qs *Queues) Syncs(q *Queue) bool {
+	if parent := q.Unwrap().Parent(); parent != nil {
+		q = client.QueueOf(parent)
+	}
+	return q.Durable() && q.Spec().Durable && arguments.Durability(qs.PoliciesOf(q).Arguments, qs.hub.Configuration()) == journal.Always
 }
 
 // Schedules reports whether there is a queue of a name in which messages wait for the time that they name.

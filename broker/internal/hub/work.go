@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -27,12 +27,20 @@ func (qs *Queues) addWorkSettings(s *shard.Settings, q *Queue, a object.Argument
 		s.DuplicateWindow, _, _ = a.Int(object.DuplicateWindow)
 		s.Buries, _, _ = a.Bool(object.DeadLetterQueue)
 		s.NoDeadLetter = s.NoDeadLetter && !s.Buries
-		s.Heeded = ignored.Heeded(s.Schedules, s.DuplicateWindow > 0)
 	}
 	if s.Work = arguments.WorkOptions(a); s.Work != nil {
 		s.Work.Forwards, s.Work.RetryAt = s.Work.Forwards && q.Durable(), qs.hub.formats.RetryAt
 		s.CountReturns = s.CountReturns || s.Work.RetriesFailed || s.Work.RetriesReturned
 	}
+}
+
+// heeds reports whether a queue has a setting of work queues, or forwards its messages to queues that may have it.
+func (qs *Queues) heeds(q *Queue, setting string) bool {
+	has := func(a object.Arguments) bool {
+		_, forwards := a[object.ForwardExchange]
+		return forwards || catalog.IsSet(a, setting)
+	}
+	return q.Durable() && !q.IsSession() && (has(q.Spec().Arguments) || has(qs.PoliciesOf(q).Arguments))
 }
 
 // subQueueSettings returns the settings of a queue's sub-queue. Its messages have locks like the parent's, and stay until they are consumed.

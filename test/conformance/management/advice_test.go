@@ -17,23 +17,19 @@ func startWithClients(t *testing.T) (*client.Client, *amqp.Channel) {
 	t.Cleanup(func() { conn.Close() }) //nolint:errcheck // the test is over
 	ch := process.Must(conn.Channel())
 	process.Check(t, ch.Confirm(false))
-	p.OnOneNode("a node knows the headers of its own clients")
+	p.OnOneNode("the responses do not depend on the node")
 	return process.Must(client.New(client.Options{URL: "http://" + p.Address("http"), User: "guest", Password: "guest"})), ch
 }
 
 func TestQueueNamesWhatHasNoEffect(t *testing.T) {
 	admin, ch := startWithClients(t)
-	process.Must(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"qpid.max_count": 5, "x-mine": 1, "note": 1}))
-	process.Must(ch.Consume("q", "", false, false, false, false, amqp.Table{"x-stream-offset": "first"}))
-	for _, headers := range []amqp.Table{{"text": "AMQ_SCHEDULED_DELAY"}, {"_AMQ_DUPL_ID": "1"}, {"_AMQ_DUPL_ID": "1"}} {
-		process.Must(ch.PublishWithDeferredConfirm("", "q", false, false, amqp.Publishing{Headers: headers})).Wait()
-	}
+	process.Must(ch.QueueDeclare("q", true, false, false, false, amqp.Table{"x-mine": 1, "note": 1}))
 	var names []string
 	for _, warning := range process.Must(admin.Queue(t.Context(), "/", "q")).Warnings {
 		name, _, _ := strings.Cut(warning, " has no effect")
 		names = append(names, name)
 	}
-	const want = "the header _AMQ_DUPL_ID, the argument qpid.max_count, the consumer argument x-stream-offset, the argument x-mine"
+	const want = "the argument x-mine"
 	if got := strings.Join(names, ", "); got != want {
 		t.Errorf("got %s", got)
 	}

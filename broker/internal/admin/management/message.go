@@ -212,11 +212,11 @@ const (
 )
 
 var outcomes = map[client.AckMode]queue.Outcome{
-	client.AckRequeue: queue.Release, client.Ack: queue.Accept, client.RejectRequeue: queue.Requeue, client.Reject: queue.Reject,
+	client.AckRequeue: queue.Release, client.Ack: queue.Accept, client.RejectRequeue: queue.Release, client.Reject: queue.Reject,
 }
 
 // Get takes messages from the head of a queue and settles them as the request says. It needs the permission to read the
-// queue. Messages that return are marked as redelivered.
+// queue. Messages that return are marked as redelivered, but use up no delivery limit.
 func (s *Service) Get(ctx context.Context, c *Caller, r client.GetRequest) ([]client.Message, error) {
 	user, err := s.client(c, r.VirtualHost)
 	if err != nil {

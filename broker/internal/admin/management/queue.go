@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -177,9 +178,8 @@ func (c *Caller) permitted(v *hub.VirtualHost, q *hub.Queue) (actions []string) 
 // warningsOf returns client.QueueDetails.Warnings.
 func warningsOf(q *hub.Queue) (warnings []string) {
 	unknown := catalog.UnknownQueueArguments(q.Spec().Arguments)
-	for name, warning := range q.Ignored().Warnings() {
-		warnings = append(warnings, warning)
-		unknown = slices.DeleteFunc(unknown, func(other string) bool { return other == name })
+	if err := known.CheckQueueArguments(q.Spec().Arguments); err != nil { // an earlier version has stored it
+		warnings = append(warnings, "the "+err.Error())
 	}
 	slices.Sort(unknown)
 	for _, name := range unknown {

@@ -2,6 +2,7 @@ package rabbitapi
 
 import (
 	"cmp"
+	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
@@ -75,7 +76,7 @@ var queueSorts = map[string]string{
 func (a *API) queueOf(q client.Queue) *queue {
 	out := &queue{
 		Name: q.Name, VirtualHost: q.VirtualHost, Type: q.Type, Durable: q.Spec.Durable, AutoDelete: q.Spec.AutoDelete, Exclusive: q.Exclusive,
-		Arguments: fieldsOf(q.Spec.Arguments), Node: a.options.Node, State: "running",
+		Arguments: fieldsOf(declaredArguments(q.Spec)), Node: a.options.Node, State: "running",
 		Policy: orNil(q.Policy), OperatorPolicy: orNil(q.OperatorPolicy), Definition: fieldsOf(q.Definition), DeliveryLimit: deliveryLimit(q),
 		Consumers: q.Consumers, Messages: q.Messages, Ready: q.Ready, Unacked: q.Unacked, Bytes: q.Bytes, ReadyBytes: q.Bytes,
 		Stats: queueStats{q.Published, details{q.Rates.Publish}, q.Delivered, details{q.Rates.Deliver}, q.Fates.Acknowledged, details{q.Rates.Settle}},
@@ -84,6 +85,16 @@ func (a *API) queueOf(q client.Queue) *queue {
 	out.MessagesDetails, out.ReadyDetails, out.UnackedDetails = details{q.Rates.Ready + q.Rates.Unacked}, details{q.Rates.Ready}, details{q.Rates.Unacked}
 	a.place(out, q.Leader)
 	return out
+}
+
+// declaredArguments returns the arguments of a queue's declaration. Terraform replaces a queue that has others.
+func declaredArguments(s object.QueueSpec) object.Arguments {
+	if !s.TypeIsDefault {
+		return s.Arguments
+	}
+	a := maps.Clone(s.Arguments)
+	delete(a, object.QueueType)
+	return a
 }
 
 // place sets the nodes of a queue. Only quorum queues name their replicas, as in RabbitMQ; during an election they have no leader.

@@ -81,6 +81,13 @@ type Seen struct {
 // An IDHash stands for the ID of a message.
 type IDHash [16]byte
 
+// An IDSlot is the beginning of an IDHash. A queue remembers only the newest ID of each slot. Hashes share one only by design, from
+// feature.Fates on.
+type IDSlot [12]byte
+
+// Slot returns the slot of a hash.
+func (h IDHash) Slot() IDSlot { return IDSlot(h[:len(IDSlot{})]) }
+
 func (r *Seen) code(c *codec.Codec) {
 	codec.Numbers(c, &r.Queue, &r.Item)
 	c.Array(r.Hash[:])

@@ -68,7 +68,7 @@ func (q *Queue) isDuplicate(now int64, k seenKey) (bool, error) {
 }
 
 // writeSeen writes the ID of a new item. It must not be called between the records of a part.
-func (q *Queue) writeSeen(now int64, k seenKey, item uint64) *seenAction {
+func (q *Queue) writeSeen(now int64, k seenKey, item uint64, window int64) *seenAction {
 	s := q.shard
 	d := &s.duplicates
 	if d.open == nil {
@@ -79,7 +79,7 @@ func (q *Queue) writeSeen(now int64, k seenKey, item uint64) *seenAction {
 		d.pending = make(map[seenKey]*seenAction)
 	}
 	a := d.open
-	a.records = append(a.records, record.Seen{Queue: k.queue, Item: item, Hash: k.hash, Until: now + q.work.DuplicateWindow})
+	a.records = append(a.records, record.Seen{Queue: k.queue, Item: item, Hash: k.hash, Until: now + window})
 	d.pending[k] = a
 	entry, _ := s.Write(now, q.durability)
 	*entry = record.Append(*entry, &a.records[len(a.records)-1])
@@ -118,15 +118,20 @@ func (a *enqueueAction) dropsDuplicate(now int64, e *Enqueue) bool {
 	case err != nil:
 		a.reply.Refuse(q, e.Token, err)
 	case duplicate:
-		q.host.store.Stats().Duplicates.Add(1)
-		a.duplicates = append(a.duplicates, *e)
+		a.dropDuplicate(e)
 	default:
 		if !q.limits().fullFor(e.Message, e.QoS) {
-			q.writeSeen(now, k, q.nextID())
+			q.writeSeen(now, k, q.nextID(), q.work.DuplicateWindow)
 		}
 		return false
 	}
 	return true
+}
+
+// dropDuplicate has a message confirmed with the entry, without storing it.
+func (a *enqueueAction) dropDuplicate(e *Enqueue) {
+	e.Queue.host.store.Stats().Duplicates.Add(1)
+	a.duplicates = append(a.duplicates, *e)
 }
 
 // dropDuplicates removes the duplicates from a part.
@@ -162,7 +167,7 @@ func (o *PartOp) writeSeen(now int64, p *state.Part) {
 			continue
 		}
 		if k, ok := q.keyOf(it.Message); ok {
-			q.writeSeen(now, k, it.ID).undecided = o.Prepare != nil
+			q.writeSeen(now, k, it.ID, q.work.DuplicateWindow).undecided = o.Prepare != nil
 		}
 	}
 }
@@ -174,14 +179,28 @@ const (
 	maxForgotten = 1 << 14
 )
 
-// forgetSeen has the log forget the IDs whose window has ended.
+// forgetTime returns when forgetSeen has work; zero is never.
+func (q *Queue) forgetTime() int64 {
+	switch end := q.log.Seen.End(0); {
+	case end == 0 || q.work != nil && q.work.forgetting:
+		return 0
+	case q.hasTooManySends():
+		return 1
+	default:
+		return end + forgetMillis
+	}
+}
+
+// forgetSeen has the log forget the IDs whose window has ended, and the oldest sends if there are too many.
 func (q *Queue) forgetSeen(now int64) {
-	if end := q.log.Seen.End(0); end == 0 || end+forgetMillis > now || q.working().forgetting {
+	if at := q.forgetTime(); at == 0 || at > now {
 		return
 	}
-	q.work.forgetting = true
+	q.working().forgetting = true
 	before := now
-	if end := q.log.Seen.End(maxForgotten); end != 0 {
+	if q.hasTooManySends() {
+		before = q.log.Seen.End(min(q.log.Seen.Len()-keptSends, maxForgotten)) + 1
+	} else if end := q.log.Seen.End(maxForgotten); end != 0 {
 		before = min(now, end+1)
 	}
 	(&RecordOp{Records: []record.Record{&record.ForgetSeen{Queue: q.log.ID, Before: before}}, Durability: q.durability, Done: func(error) {

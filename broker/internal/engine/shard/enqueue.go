@@ -146,6 +146,9 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 		if q.detectsDuplicates() && a.dropsDuplicate(now, it) {
 			continue
 		}
+		if m.Sequencing == message.Repeatable && q.remembersSends() && a.dropsRepeatedSend(now, it) {
+			continue
+		}
 		if q.limits().fullFor(m, it.QoS) {
 			a.refuse(*it)
 			continue

@@ -29,22 +29,18 @@ type Condition struct {
 // Contents are kinds of messages that a queue can have.
 type Contents uint8
 
-// The kinds of contents.
+// The kinds of contents. The values are on the wire. Earlier versions send 1 for the messages that no consumer holds, which counts as all.
 const (
-	NoMessages      Contents = iota
-	WaitingMessages          // those that no consumer holds: if-empty of AMQP 0-9-1 as RabbitMQ understands it
-	AllMessages
+	NoMessages  Contents = 0
+	AllMessages Contents = 2
 )
 
 // countMessages returns how many messages of the given kinds the queue has; its owner calls it.
 func (q Removal) countMessages(c Contents) int {
-	switch c {
-	case WaitingMessages:
-		return q.holds() - q.Items().Unacked() + int(q.inFlight)
-	case AllMessages:
-		return q.holds() + int(q.inFlight)
+	if c == NoMessages {
+		return 0
 	}
-	return 0
+	return q.holds() + int(q.inFlight)
 }
 
 // lock checks a condition, and with now also locks the queue for deletion. The condition then holds until the queue is removed or unlocked.

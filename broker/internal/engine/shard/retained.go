@@ -51,8 +51,7 @@ func (o *RetainOp) Run(s *Shard, now int64) {
 		o.done()
 		return
 	}
-	limit := s.store.Limits().RetainedMessages + o.Host.Announcements()
-	entry := o.Host.Retained().Admit(o.topic, o.Version, len(o.Message.Payload) > 0, limit)
+	entry := o.Host.Retained().Admit(o.topic, o.Version, len(o.Message.Payload) > 0, o.Host.maxRetained())
 	if o.OverLimit = entry == retain.Refused; o.OverLimit {
 		err := o.Host.ErrTooManyRetained()
 		if o.Host.NoteUnretained(o.topic, err); o.Reports {
@@ -99,6 +98,20 @@ func (o *RetainOp) refuse(err error) {
 func (o *RetainOp) done() {
 	o.Host.Retained().Unstage(o.topic, o.Version)
 	o.Reply.Done()
+}
+
+func (h *Host) maxRetained() int { return h.store.Limits().RetainedMessages + h.Announcements() }
+
+// CheckRetained refuses and counts a message for a new topic while the virtual host has no room for one. Any goroutine may call it.
+func (h *Host) CheckRetained(m *message.Message) error {
+	err := h.Retained().CheckMemory(m)
+	if err == nil && len(m.Payload) > 0 && h.Retained().Len() >= h.maxRetained() && !h.Retained().HasOrStages(m.Topic()) {
+		err = h.ErrTooManyRetained()
+	}
+	if err != nil {
+		h.NoteUnretained(m.Topic(), err)
+	}
+	return err
 }
 
 // ErrTooManyRetained returns the error for a message beyond limits.retainedMessages.

@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -22,7 +21,6 @@ type Settings struct {
 	DeadLetter DeadLetterExchange // nil for none
 	Durability journal.Durability // of messages stored in it
 	Timeout    int64              // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
-	Heeded     ignored.Set        // headers that have no effect in other queues
 	Expires    time.Duration      // the time after which an unused queue is removed; zero: never
 }
 
@@ -108,7 +106,6 @@ func (q *Queue) apply(s Settings) {
 		w.WorkSettings, w.exchange, w.keys = s.WorkSettings, s.DeadLetter, s.KeySource
 	}
 	q.live.timeout.Store(s.Timeout)
-	q.live.heeded.Store(uint32(s.Heeded))
 	q.expiry.Set(s.Expires)
 }
 

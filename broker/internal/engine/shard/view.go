@@ -7,7 +7,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -69,8 +68,7 @@ type liveState struct {
 	tally.Board
 	spec    atomic.Pointer[object.QueueSpec] // nil for queues that were not declared
 	timeout atomic.Int64                     // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
-	ignored atomic.Uint32                    // an ignored.Set
-	heeded  atomic.Uint32                    // likewise; see Settings.Heeded
+	serial  atomic.Uint64                    // see Serial; zero until it is asked for
 }
 
 // Stats reads the queue's counts without waiting for its owner.
@@ -128,6 +126,17 @@ func (q *view) Durable() bool { return q.shard != nil }
 // Identity distinguishes the queue from all others that ever had its name: ids are never given twice.
 func (q *view) Identity() uint64 { return q.log.ID }
 
+// serials has the last result of Serial.
+var serials atomic.Uint64
+
+// Serial distinguishes the queue from all others in this process. Unlike Identity, it also does so for a queue without a log.
+func (q *view) Serial() uint64 {
+	if q.live.serial.Load() == 0 {
+		q.live.serial.CompareAndSwap(0, serials.Add(1))
+	}
+	return q.live.serial.Load()
+}
+
 // SetSpec sets the queue's declared spec. Reconfigure brings it into force.
 func (q *view) SetSpec(spec object.QueueSpec) { q.live.spec.Store(&spec) }
 
@@ -143,26 +152,6 @@ func (q *view) Slot() int { return int(q.slot.Load()) }
 
 // SetSlot sets the number of Slot.
 func (q *view) SetSlot(n int) { q.slot.Store(uint32(n)) }
-
-// NoteIgnored records that a client of this node has used the queue with names that have no effect, and logs the new ones.
-func (q *view) NoteIgnored(names ignored.Set) {
-	if fresh := q.MarkIgnored(names); fresh != 0 {
-		q.host.store.Logger().Warn("a queue is used with a feature that the broker does not have", "vhost", q.host.Name(), "queue", q.name, "warning", fresh.String())
-	}
-}
-
-// MarkIgnored is NoteIgnored without the log. It returns the new names.
-func (q *view) MarkIgnored(names ignored.Set) (fresh ignored.Set) {
-	if names &^= ignored.Set(q.live.heeded.Load()); names&^q.Ignored() == 0 {
-		return 0
-	}
-	return names &^ ignored.Set(q.live.ignored.Or(uint32(names)))
-}
-
-// Ignored returns the names of NoteIgnored.
-func (q *view) Ignored() ignored.Set {
-	return ignored.Set(q.live.ignored.Load() &^ q.live.heeded.Load())
-}
 
 // Shared returns the shared subscription that the queue represents; nil for other queues.
 func (q *view) Shared() any {

@@ -329,8 +329,8 @@ func (q *Queue) workDeadline() (at int64) {
 	if w == nil || !w.activating {
 		at = q.Items().NextScheduled()
 	}
-	if end := q.log.Seen.End(0); end != 0 && (w == nil || !w.forgetting) {
-		at = queue.Earlier(at, end+forgetMillis)
+	if forget := q.forgetTime(); forget != 0 {
+		at = queue.Earlier(at, forget)
 	}
 	if w != nil && len(w.acceptors) > 0 {
 		at = queue.Earlier(at, w.acceptors[0].until)

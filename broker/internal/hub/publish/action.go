@@ -184,6 +184,7 @@ func (p *Publisher) addCopies(i int32, copies []*changedCopy, token uint64) (ori
 	}
 	p.copies = p.batch.BeginCopies()
 	for _, c := range copies {
+		c.message.Sequencing = message.Unsequenced // a queue may get several copies
 		at := p.copies.Add(&c.message, c.id)
 		for k := range c.to {
 			routed += p.add(at, &c.to[k], token)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -40,19 +40,14 @@ func (h *Host) MaySendTo(access *auth.Access, name string) error {
 }
 
 // schedule delays the next message as the headers of ActiveMQ and Artemis say. The message's time to live begins when it is due.
-func (p *Publisher) schedule(m *message.Message, a router.Attributes) error {
+func (p *Publisher) schedule(m *message.Message, a router.Attributes) {
 	header := func(name string) int64 {
 		v, _ := a.Header(name)
 		return milliseconds(v)
 	}
-	if cron, _ := a.Header(ignored.ScheduledCron); cron != nil && cron != "" || header(ignored.ScheduledRepeat) != 0 {
-		return errcode.Errorf(errcode.Invalid, "a message cannot be repeated: remove %s and %s, and use %s for one delivery",
-			ignored.ScheduledCron, ignored.ScheduledRepeat, ignored.ScheduledDelay)
-	}
-	if ms := min(max(header(ignored.ScheduledDelay), max(header(ignored.ScheduledDelivery), 0)-p.host.Node.Now()), object.MaxMillis); ms > 0 {
+	if ms := min(max(header(known.ScheduledDelay), max(header(known.ScheduledDelivery), 0)-p.host.Node.Now()), object.MaxMillis); ms > 0 {
 		if p.Delay(time.Duration(ms) * time.Millisecond); m.Expiry != 0 {
 			m.Expiry += ms
 		}
 	}
-	return nil
 }

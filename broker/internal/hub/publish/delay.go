@@ -2,13 +2,14 @@ package publish
 
 import (
 	"errors"
+	"math"
 	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -29,17 +30,16 @@ func (p *Publisher) Delay(wait time.Duration) {
 func (p *Publisher) IgnoreDelays() { p.undelayed = true }
 
 // delayAsHeaders delays the next message as its headers say; a time that is not in the future is ignored.
-func (p *Publisher) delayAsHeaders(r *Route, m *message.Message, a router.Attributes) error {
+func (p *Publisher) delayAsHeaders(r *Route, m *message.Message, a router.Attributes) {
 	if r.Delays {
 		v, _ := a.Header(object.DelayHeader)
 		if ms := milliseconds(v); ms > 0 {
 			p.Delay(time.Duration(min(ms, object.MaxMillis)) * time.Millisecond)
 		}
 	}
-	if p.host.ActiveMQ && p.delayUntil == 0 && p.access != internal && ignored.MayBeInProperties(m.Properties) {
-		return p.schedule(m, a)
+	if p.host.ActiveMQ && p.delayUntil == 0 && p.access != internal && known.MayBeInProperties(m.Properties) {
+		p.schedule(m, a)
 	}
-	return nil
 }
 
 // milliseconds returns a number of any type that a header can have, or its text; zero for none.
@@ -59,7 +59,7 @@ func milliseconds(v any) int64 {
 		case r.CanInt():
 			return r.Int()
 		case r.CanUint():
-			return int64(min(r.Uint(), object.MaxMillis))
+			return int64(min(r.Uint(), math.MaxInt64))
 		}
 	}
 	return 0
@@ -69,6 +69,10 @@ func milliseconds(v any) int64 {
 func (p *Publisher) publishDelayed(r *Route, m *message.Message, token uint64) (routed int, err error) {
 	due := p.delayUntil
 	p.delayUntil = 0
+	if p.dropsSequencing(m) {
+		m = new(*m)
+		m.Sequencing = message.Unsequenced
+	}
 	if err = p.access.MayDelay(r.Key); err == nil {
 		err = p.limit(r, m)
 	}
@@ -125,7 +129,7 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
 			encoding = d.Message.Encoding
 		}
 	}
-	p := h.NewPublisher(Options{Access: internal, Encoding: encoding})
+	p := h.NewPublisher(Options{Access: internal, Encoding: encoding, Sequences: true})
 	p.byClient, p.undelayed = true, true
 	var unrouted []*shard.DueMessage
 	for i := range run {

@@ -40,6 +40,8 @@ type Host struct {
 	ActiveMQ bool
 	// DeclareQueue returns the queue with a name, which it makes as a durable one if there is none.
 	DeclareQueue func(name string) (*client.Queue, error)
+	// Heeds reports whether a queue has the argument object.Scheduling or object.DuplicateWindow.
+	Heeds func(q *client.Queue, argument string) bool
 
 	keepsDots atomic.Bool
 

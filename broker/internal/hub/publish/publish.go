@@ -12,23 +12,26 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/throttle"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // Publisher publishes for one connection or channel. It belongs to one goroutine, the connection's reader.
 type Publisher struct {
-	host     *Host
-	access   *auth.Access
-	origin   uint64
-	encoding message.Encoding
-	hasModes bool                    // see Options
-	peer     Peer                    // nil for none
-	stamper  atomic.Pointer[stamper] // nil until a message goes to a rule, or is traced
+	host      *Host
+	access    *auth.Access
+	origin    uint64
+	encoding  message.Encoding
+	hasModes  bool                    // see Options
+	relays    bool                    // see Options
+	sequences bool                    // see Options
+	peer      Peer                    // nil for none
+	stamper   atomic.Pointer[stamper] // nil until a message goes to a rule, or is traced
 
 	routes   cache
 	leasedAt uint64 // the generation of the router when awaitLease last found a lease
@@ -59,6 +62,10 @@ type Options struct {
 	Peer     Peer // nil without a connection
 	// HasModes promises a call of Permit for each message. Without it, a topic must be allowed with every QoS and retain flag.
 	HasModes bool
+	// Sequences keeps the message.Sequencing of messages. Other publishers pass on messages that a queue may have had before.
+	Sequences bool
+	// Relays means that the messages were confirmed before, so that none is refused for a header that the broker cannot obey.
+	Relays bool
 	// Confirmed is called with rising tokens, by the goroutine that calls Submit or by a shard's. It must not block and
 	// must not call the hub.
 	Confirmed func(batch.Confirmation)
@@ -86,6 +93,7 @@ var internal = new(auth.Access)
 func (h *Host) NewPublisher(o Options) *Publisher {
 	p := &Publisher{
 		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, hasModes: o.HasModes, peer: o.Peer, rateLimiter: o.RateLimiter,
+		sequences: o.Sequences, relays: o.Relays,
 	}
 	if p.batch = batch.New(h.State, o.Confirmed); o.Confirmed != nil {
 		p.batch.SetObserver((*observer)(p))
@@ -146,13 +154,23 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 			return 0, p.refused(r, err)
 		}
 	}
-	if (r.Delays || p.host.ActiveMQ) && p.delayUntil == 0 && a != nil && !p.undelayed {
-		if err := p.delayAsHeaders(r, m, a); err != nil {
+	var asks demands
+	if a != nil && known.MayBeInProperties(m.Properties) {
+		if asks, err = p.checkHeaders(a); err != nil {
+			p.delayUntil = 0
 			return 0, p.refused(r, err)
 		}
 	}
+	if (r.Delays || p.host.ActiveMQ) && p.delayUntil == 0 && a != nil && !p.undelayed {
+		p.delayAsHeaders(r, m, a)
+	}
 	if p.delayUntil != 0 {
 		return p.publishDelayed(r, m, token)
+	}
+	if asks != (demands{}) && !r.perMessage {
+		if err := p.checkDemands(r, asks); err != nil {
+			return 0, p.refused(r, err)
+		}
 	}
 	if err := p.limit(r, m); err != nil {
 		return 0, p.refused(r, err)
@@ -160,11 +178,14 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	i := p.batch.Add(m)
 	published := p.batch.Message(i)
 	published.Origin, published.Mapping = p.origin, p.host.Mapping()
+	if p.dropsSequencing(m) {
+		published.Sequencing = message.Unsequenced
+	}
 	if m.Retain && !p.batch.IsRepeated() { // [MQTT-3.3.1-12]
 		p.batch.Stage(i, token) // before the bindings are read: a new subscriber gets the message in either way
 	}
 	if r.perMessage || m.Retain && r.version.router != p.host.Router.Generation() {
-		if i, routed, err = p.routeMessage(r, i, a, token); err != nil {
+		if i, routed, err = p.routeMessage(r, i, a, asks, token); err != nil {
 			return 0, p.refused(r, err)
 		}
 	}
@@ -177,9 +198,6 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	for k := range r.to { // [MQTT-4.5.0-1]
 		routed += p.add(i, &r.to[k], token)
 	}
-	if a != nil && ignored.MayBeInProperties(m.Properties) {
-		p.noteIgnored(r, a)
-	}
 	if m.Retain && m.Encoding == message.MQTT {
 		p.counts.add(max(routed, 1)) // it waits for subscribers
 	} else {
@@ -188,12 +206,20 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	return routed, nil
 }
 
+// dropsSequencing reports whether a message has a message.Sequencing that it must lose.
+func (p *Publisher) dropsSequencing(m *message.Message) bool {
+	return m.Sequencing != message.Unsequenced && (!p.sequences || p.host.State.Store().FeatureLevel() < feature.Fates)
+}
+
 // routeMessage finds the destinations of the batch's last message, and adds its changed copies. It returns the message's new index and
 // how many queues the copies go to. After an error the batch no longer has the message.
-func (p *Publisher) routeMessage(r *Route, i int32, a router.Attributes, token uint64) (_ int32, routed int, err error) {
+func (p *Publisher) routeMessage(r *Route, i int32, a router.Attributes, asks demands, token uint64) (_ int32, routed int, err error) {
 	var copies []*changedCopy
 	if err = p.awaitLease(); err == nil { // Admit or a rate may have made the publisher wait
 		copies, err = p.find(r, p.batch.Message(i), a)
+	}
+	if err == nil && asks != (demands{}) {
+		err = p.checkDemands(r, asks)
 	}
 	if err != nil {
 		p.batch.RemoveLast()
@@ -298,6 +324,17 @@ func (p *Publisher) Submit() {
 		p.batch.DropOnce()
 	}
 	p.batch.Submit()
+}
+
+// CheckRetained returns why a message would not be retained, before it is published. The shard of its topic has the last word.
+func (p *Publisher) CheckRetained(r *Route, m *message.Message) error {
+	if r.Limits.RetainForbidden {
+		return nil
+	}
+	if err := p.host.State.CheckRetained(m); err != nil {
+		return p.refused(r, err)
+	}
+	return nil
 }
 
 // Retain makes messages of the batch the retained ones of their topics, before Submit. It fails if the log refused

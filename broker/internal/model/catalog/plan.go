@@ -290,13 +290,18 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 	if d.owner == Anyone && (wanted.Kind == object.KindExchange || wanted.Kind == object.KindQueue) {
 		return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil // the first declaration counts
 	}
+	compared := before
+	if wanted.Kind == object.KindQueue && Stored[object.QueueSpec](before).TypeIsDefault {
+		compared = new(withTypeIsDefault(*before, d.owner == ""))
+		wanted = withTypeIsDefault(wanted, d.owner == "") // an owner must read back what it has written
+	}
 	if wanted.Kind == object.KindUser {
 		if err := d.setPassword(&wanted, Stored[object.UserSpec](before)); err != nil {
 			return object.Result{}, err
 		}
 	}
 	if adopted && how == "" && !pristine(before) {
-		if differ := differences(before, wanted); len(differ) > 0 {
+		if differ := differences(compared, wanted); len(differ) > 0 {
 			return differs(before, differ), nil
 		}
 	}
@@ -317,6 +322,13 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 	}
 	d.put(wanted, d.lifetime(wanted.Key))
 	return object.Result{Key: wanted.Key, Outcome: object.Updated, Revision: d.revision, Adopted: adopted, Differences: d.explained(before, wanted)}, nil
+}
+
+func withTypeIsDefault(queue object.Object, is bool) object.Object {
+	spec := Stored[object.QueueSpec](&queue)
+	spec.TypeIsDefault = is
+	queue.Spec = encode(spec)
+	return queue
 }
 
 // changedInPlace returns a queue with those of the wanted arguments that can change while it exists; a client's

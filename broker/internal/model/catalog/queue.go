@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -91,18 +92,18 @@ func CheckQueue(s object.QueueSpec, strict Strictness) error {
 // checkWorkQueue returns the rule that the arguments of a work queue break together.
 func checkWorkQueue(s object.QueueSpec) error {
 	for _, name := range [...]string{object.Scheduling, object.DuplicateWindow, object.DeadLetterQueue, object.ForwardExchange} {
-		if isSet(s.Arguments, name) && !s.Durable {
+		if IsSet(s.Arguments, name) && !s.Durable {
 			return fmt.Errorf("argument %q needs a durable queue", name)
 		}
 	}
-	if isSet(s.Arguments, object.ForwardRoutingKey) && !isSet(s.Arguments, object.ForwardExchange) {
+	if IsSet(s.Arguments, object.ForwardRoutingKey) && !IsSet(s.Arguments, object.ForwardExchange) {
 		return fmt.Errorf("argument %q needs %q", object.ForwardRoutingKey, object.ForwardExchange)
 	}
-	if !isSet(s.Arguments, object.ExclusiveGroups) {
+	if !IsSet(s.Arguments, object.ExclusiveGroups) {
 		return nil
 	}
 	for _, name := range [...]string{"x-group-buckets", "x-last-value-key", "x-max-priority", "x-single-active-consumer", object.ForwardExchange} {
-		if isSet(s.Arguments, name) {
+		if IsSet(s.Arguments, name) {
 			return fmt.Errorf("arguments %q and %q exclude each other: a group has one consumer and one order", object.ExclusiveGroups, name)
 		}
 	}
@@ -112,8 +113,8 @@ func checkWorkQueue(s object.QueueSpec) error {
 	return nil
 }
 
-// isSet reports whether an argument is there, and neither false nor zero.
-func isSet(a object.Arguments, name string) bool {
+// IsSet reports whether an argument is there, and neither false nor zero.
+func IsSet(a object.Arguments, name string) bool {
 	v := a[name]
 	return v != nil && v != false && v != int64(0)
 }
@@ -124,10 +125,13 @@ func checkQueueArguments(a object.Arguments, strict Strictness) error {
 	if len(a) == 0 {
 		return nil
 	}
+	if err := known.CheckQueueArguments(a); err != nil {
+		return err
+	}
 	for _, name := range slices.Sorted(maps.Keys(a)) {
-		check, known := queueArguments[name]
+		check, supported := queueArguments[name]
 		switch {
-		case known:
+		case supported:
 			if err := check(a, name); err != nil {
 				return err
 			}

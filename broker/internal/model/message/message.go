@@ -54,6 +54,8 @@ type Message struct {
 	// Dead means that the broker dead-lettered it, so that the deaths in its properties are no client's claim. It is also true for
 	// all AMQP messages that older versions stored.
 	Dead bool
+	// Sequencing says what the message's ID is worth. It is lost when the message is published again.
+	Sequencing Sequencing
 	// Expiry is when the message is no longer wanted, in milliseconds since 1970; zero is never.
 	Expiry int64
 	// Origin is the connection that published it, for no-local; it does not survive a restart.
@@ -63,6 +65,17 @@ type Message struct {
 	Properties []byte
 	Payload    []byte
 }
+
+// Sequencing tells the IDs that name a producer and its sequence from those that are any text, which other messages may share. The values
+// are on disk, from feature.Fates on.
+type Sequencing uint8
+
+// The kinds of IDs.
+const (
+	Unsequenced Sequencing = iota
+	Sequenced              // the ID is the producer and the sequence with which the message was sent
+	Repeatable             // it is Sequenced, and the producer sends the message again if it misses the confirmation
+)
 
 // Overhead is about how many bytes of memory a message takes beside those that Size counts: its fields, its place in a
 // queue, and the allocator's rounding. Without it, small messages would fill the memory long before the alarm.
@@ -75,7 +88,7 @@ func (m *Message) Size() int { return len(m.Payload) + len(m.Properties) + len(m
 func (m *Message) IsSibling(o *Message) bool {
 	return o != nil && m.Key == o.Key && m.Exchange == o.Exchange && m.Publisher == o.Publisher && m.Origin == o.Origin &&
 		m.Encoding == o.Encoding && m.QoS == o.QoS && m.Durable == o.Durable && m.Retain == o.Retain && m.Priority == o.Priority &&
-		m.Mapping == o.Mapping && m.Owned == o.Owned && m.Dead == o.Dead && m.Expiry == o.Expiry
+		m.Mapping == o.Mapping && m.Owned == o.Owned && m.Dead == o.Dead && m.Expiry == o.Expiry && m.Sequencing == o.Sequencing
 }
 
 // HeadSize returns how much of Size the key and the properties are. What they have beyond 65,535 bytes counts as body.
@@ -160,13 +173,16 @@ const (
 	flagPublished // an AMQP message is not Dead. Older versions ignore and drop this flag
 )
 
+// sequencingShift is the place of Sequencing in the flags.
+const sequencingShift = 6
+
 // Append writes the message in the form of the journal, which Decode reads:
 //
 //	encoding u8 | qos u8 | flags u8 | [priority u8] | [expiry varint] | exchange | key | publisher | properties | payload
 //
 // where each of the last five is a uvarint length and its bytes.
 func (m *Message) Append(dst []byte) []byte {
-	var flags byte
+	flags := byte(m.Sequencing) << sequencingShift
 	if m.Durable {
 		flags |= flagDurable
 	}
@@ -218,6 +234,7 @@ func (m *Message) Decode(src []byte) (rest []byte, err error) {
 	}
 	m.Durable, m.Retain = flags&flagDurable != 0, flags&flagRetain != 0
 	m.Dead = m.Encoding != MQTT && flags&flagPublished == 0
+	m.Sequencing = Sequencing(flags >> sequencingShift)
 	if flags&flagKeepDots != 0 {
 		m.Mapping = topic.KeepDots
 	}

@@ -14,6 +14,7 @@ import (
 func TestAppendDecode(t *testing.T) {
 	same := func(m Message, after []byte) bool {
 		m.Encoding = AMQP091
+		m.Sequencing %= Repeatable + 1
 		if len(m.Key)%2 == 0 {
 			m.Encoding = MQTT
 		}

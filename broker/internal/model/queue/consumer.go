@@ -215,7 +215,11 @@ func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
 // set makes d the delivery of a queue's item. It writes in place, since copies of a Delivery dominate the cost of a message.
 func (d *Delivery) set(q *Queue, it *Item, tag uint64) {
 	d.Item = *it
-	d.Tag, d.Annotations, d.Returned = tag, q.Annotations.Of(it.ID), it.Returned || it.ID < q.MaybeDelivered
+	d.Tag, d.Annotations, d.Returned = tag, q.Annotations.Of(it.ID), it.Returned
+	if it.ID < q.MaybeDelivered || it.Returned && it.ID < q.lostBelow {
+		d.Returned = true
+		d.Flags |= Unsure
+	}
 }
 
 // takeFirst removes and returns the next item for Get. There is none behind an expired item whose death is postponed.

@@ -51,6 +51,9 @@ const (
 
 	Scheduled Flags = 0x40 // it waits for its time; see aside.go
 	Deferred  Flags = 0x04 // it leaves only by its ID
+
+	// Unsure is only in deliveries, and never on disk: an application may have had the item before a crash or the loss of a node.
+	Unsure Flags = 0x01
 )
 
 // Has reports whether the item has a flag.

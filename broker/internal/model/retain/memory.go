@@ -58,13 +58,14 @@ func (s *Store) keeps(m *message.Message) bool {
 func (s *Store) CheckMemory(m *message.Message) error {
 	topic := m.Topic()
 	need := topicBytes(topic) + alwaysKept
-	if len(m.Payload) == 0 || s.account.Fits(need) || s.hasOrStages(topic) {
+	if len(m.Payload) == 0 || s.account.Fits(need) || s.HasOrStages(topic) {
 		return nil
 	}
 	return s.account.CheckStored(need, "a retained topic")
 }
 
-func (s *Store) hasOrStages(topic string) bool {
+// HasOrStages reports whether a topic has a message, or one is on its way.
+func (s *Store) HasOrStages(topic string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.topics.get(topic) != nil || s.versions[topic] != nil

@@ -293,7 +293,7 @@ func (ch *channel) end(last frame.Method) {
 	ch.in.publisher.Close()
 	ch.conn.Account().Add(-ch.counted)
 	unacked := queue.Requeue
-	if errors.Is(ch.conn.End.Cause(), endpoint.ErrShutdown) { // that is not the messages' fault
+	if ch.conn.peeks || errors.Is(ch.conn.End.Cause(), endpoint.ErrShutdown) { // that is not the messages' fault
 		unacked = queue.Release
 	}
 	for _, s := range ch.consumers {

@@ -43,6 +43,7 @@ type connection struct {
 	frameMax   int
 	channelMax int
 	heartbeat  int32 // seconds; zero is none
+	peeks      bool  // the deliveries that the client holds at its end have not failed
 	notify     bool  // the client understands basic.cancel from the server
 	blockable  bool  // the client understands connection.blocked
 

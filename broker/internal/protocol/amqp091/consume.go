@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
@@ -69,6 +69,9 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	if err != nil {
 		return errorf(frame.PreconditionFailed, "invalid arg 'x-priority': %v", err)
 	}
+	if err := known.CheckConsumerArguments(arguments); err != nil {
+		return errorf(frame.PreconditionFailed, "cannot consume from queue '%s': %v", name, err)
+	}
 	if err := ch.admitConsumer(m); err != nil {
 		return err
 	}
@@ -93,7 +96,6 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	}
 	ch.consumers[s.tag] = s
 	ch.view.consumers.Add(1)
-	s.hub.Queue().NoteIgnored(ignored.InConsumerArguments(arguments))
 	s.hub.Resume()
 	return nil
 }

@@ -159,6 +159,8 @@ func (c *connection) startOk(m *frame.ConnectionStartOk) error {
 	field, _ := m.ClientProperties.Lookup("capabilities")
 	capabilities, _ := field.Any().(map[string]any)
 	c.notify = capabilities["consumer_cancel_notify"] == true
+	peek, _ := m.ClientProperties.Lookup("turnstone.peek") // libraries let applications set properties, but no capabilities
+	c.peeks = peek.Any() == true
 	c.blockable = capabilities["connection.blocked"] == true
 	credentials, err := c.credentials(m, limits)
 	if err != nil {

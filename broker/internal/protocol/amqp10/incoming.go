@@ -523,7 +523,11 @@ func (l *incoming) publishToAll(with *hub.Publisher, token uint64, r *terminus.D
 func (l *incoming) publishTo(route *hub.Route, with *hub.Publisher, token uint64, r *terminus.Delivery) (routed int, err error) {
 	s := l.session
 	m := &s.conn.message
-	if wait := section.Delay(s.conn.scan.Sections.MessageAnnotations.Map()); wait > 0 && !l.waitsInQueue(route) {
+	annotations := s.conn.scan.Sections.MessageAnnotations.Map()
+	if err := checkSchedule(annotations); err != nil {
+		return 0, err
+	}
+	if wait := section.Delay(annotations); wait > 0 && !l.waitsInQueue(route) {
 		with.Delay(wait)
 	}
 	if r != nil {

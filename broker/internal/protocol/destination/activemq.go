@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/wildcard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -51,65 +52,15 @@ func (s Space) SplitQualified(name string, usual Kind) ([]Destination, error) {
 	return s.Split(name, usual, func(part string, _ Kind) (Destination, error) { return Qualified(part, usual), nil })
 }
 
-// BindingKey returns the key by which a topic is subscribed. The word > matches any further words, or none.
+// BindingKey returns the key by which a topic is subscribed.
 func (s Space) BindingKey(topic string) string {
-	if !s.Host.IsActiveMQ() || !strings.Contains(topic, ">") {
+	if !s.Host.IsActiveMQ() {
 		return topic
 	}
-	words := strings.Split(topic, ".")
-	if i := slices.Index(words, ">"); i >= 0 {
-		words = append(words[:i], "#")
-	}
-	return strings.Join(words, ".")
+	return wildcard.BindingKey(topic)
 }
 
 // IsPattern reports whether a destination stands for all queues whose names match it.
 func (s Space) IsPattern(d Destination) bool {
-	return d.Kind == Queue && !d.MustExist && s.Host.IsActiveMQ() && hasWildcard(d.Name) && s.virtualTopicOf(d.Name) == ""
-}
-
-func hasWildcard(name string) bool {
-	for word := range strings.SplitSeq(name, ".") {
-		if word == "*" || word == ">" {
-			return true
-		}
-	}
-	return false
-}
-
-// Matches reports whether a name matches a pattern with the wildcards * and >.
-func Matches(pattern, name string) bool {
-	more := true // the name has a word left
-	for wanted := range strings.SplitSeq(pattern, ".") {
-		if wanted == ">" {
-			return true
-		}
-		if !more {
-			return false
-		}
-		var word string
-		if word, name, more = strings.Cut(name, "."); wanted != "*" && wanted != word {
-			return false
-		}
-	}
-	return !more
-}
-
-// virtualTopicOf returns the topic whose messages a queue gets by its name, which may have wildcards; empty for none.
-func (s Space) virtualTopicOf(queue string) string {
-	if !s.Host.IsActiveMQ() {
-		return ""
-	}
-	for _, v := range s.Config.ActiveMQ.AllVirtualTopics() {
-		words := strings.Count(v.Prefix, ".")
-		parts := strings.SplitN(queue, ".", words+1)
-		if len(parts) <= words {
-			continue
-		}
-		topic := parts[words]
-		if prefix := strings.TrimSuffix(queue, topic); Matches(v.Prefix, prefix) && !hasWildcard(prefix) && Matches(v.Name, topic) {
-			return topic
-		}
-	}
-	return ""
+	return d.Kind == Queue && !d.MustExist && s.Host.IsActiveMQ() && wildcard.In(d.Name) && s.Host.Queues.VirtualTopicOf(d.Name) == ""
 }

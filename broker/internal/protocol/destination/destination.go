@@ -26,10 +26,11 @@ const (
 
 // A Destination is where a client sends messages, or gets them from. The zero value is none.
 type Destination struct {
-	Kind      Kind
-	MustExist bool // the queue is not created
-	Name      string
-	Key       string // of an Exchange
+	Kind       Kind
+	MustExist  bool // the queue is not created
+	ForReplies bool // the queue belongs to a client that waits for a reply
+	Name       string
+	Key        string // of an Exchange
 }
 
 const (

@@ -21,28 +21,14 @@ func (s Space) EnsureQueue(name string, arguments object.Arguments) error {
 func (s Space) Ensure(name string, d hub.QueueDeclaration) error {
 	d.Name, d.Origin, d.Spec.Durable = name, s.Origin, !d.Exclusive
 	_, err := s.Host.Queues.Get(name, s.Origin)
-	missing := errcode.CodeOf(err) == errcode.NotFound
-	if err != nil && !missing {
+	if errcode.CodeOf(err) == errcode.NotFound {
+		_, err = s.Host.Queues.Declare(context.Background(), s.Access, d)
 		return err
 	}
-	topic := s.virtualTopicOf(name)
-	b := s.binding(name, Destination{Kind: Topic, Name: topic})
-	binds := topic != "" && !slices.ContainsFunc(s.Host.Exchanges.BindingsOf(name), func(has hub.Binding) bool { return has.Source == b.Source && has.Key == b.Key })
-	if binds {
-		err = s.Host.Exchanges.MayRead(s.Access, b)
-		if binds = err == nil; !binds && (missing || errcode.CodeOf(err) != errcode.Refused) { // an existing queue can be used without its topic
-			return err
-		}
+	if err != nil {
+		return err
 	}
-	if missing {
-		if _, err := s.Host.Queues.Declare(context.Background(), s.Access, d); err != nil {
-			return err
-		}
-	}
-	if binds {
-		return s.Host.Exchanges.Bind(context.Background(), s.Access, b)
-	}
-	return nil
+	return s.Host.Queues.BindVirtualTopic(context.Background(), s.Access, name, s.Origin)
 }
 
 // AppendShared appends the queues that patterns may match. They belong to no connection, subscription or service of the broker.

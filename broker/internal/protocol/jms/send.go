@@ -1,6 +1,8 @@
 package jms
 
 import (
+	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -52,7 +54,7 @@ func (s *sender) newPublisher(c *Client, confirmed func(hub.Confirmation)) (*hub
 	}
 	return c.Host.NewPublisher(hub.PublisherOptions{
 		Access: c.Access, Origin: c.Origin, Encoding: c.endpoint.encoding, Peer: c, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: s.limiter,
-		Blockage: &c.Blockage, Account: c.Account(), Drains: c.OwnFlowControl,
+		Blockage: &c.Blockage, Account: c.Account(), Drains: c.OwnFlowControl, Sequences: true,
 	}), nil
 }
 
@@ -187,8 +189,8 @@ func (c *Client) Send(t *Target, m *message.Message, a router.Attributes, in *Tr
 		var routed int
 		if routed, err = publisher.Publish(r, m, a, token); err == nil {
 			c.receipts.issued = max(c.receipts.issued, token)
-			if d := t.parts[i].Destination; routed == 0 && d.Kind == destination.Queue && !d.MustExist {
-				t.prepared, err = 0, errcode.Errorf(errcode.NotFound, "queue %q was deleted while the message was sent", d.Name)
+			if routed == 0 && len(t.parts[i].exchange) == 0 {
+				t.prepared, err = 0, t.parts[i].missing(in == nil && len(receipt) > 0)
 			}
 		}
 		s.routed += publisher.TakeLoad()
@@ -199,6 +201,23 @@ func (c *Client) Send(t *Target, m *message.Message, a router.Attributes, in *Tr
 		return nil
 	}
 	return err
+}
+
+// ErrNoRequester is in the error for a reply whose queue has ended.
+var ErrNoRequester = errors.New("the receiver of the reply has left")
+
+// missing returns the error for a message whose queue does not exist. A reply would have ended with its queue, so it is refused only in the
+// place of a receipt. A server that failed for it would get the same request again.
+func (p *part) missing(hasReceipt bool) error {
+	switch isReply := p.ForReplies || p.IsTemporary(); {
+	case isReply && !hasReceipt:
+		return nil
+	case isReply:
+		return errcode.Wrap(errcode.NotFound, fmt.Sprintf("queue %q does not exist any more: %v", p.key, ErrNoRequester), ErrNoRequester)
+	case p.Kind == destination.Queue && !p.MustExist:
+		return errcode.Errorf(errcode.NotFound, "queue %q was deleted while the message was sent", p.key)
+	}
+	return errcode.Errorf(errcode.NotFound, "queue %q does not exist: declare it first", p.key)
 }
 
 func (s *sender) submit(c *Client) {

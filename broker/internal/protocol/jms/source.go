@@ -22,6 +22,7 @@ type source struct {
 	consumer     *hub.Consumer           // set before its first delivery
 	destination  destination.Destination // zero if the queue collects the messages of topics
 	private      bool                    // no other consumer has the queue
+	synced       bool                    // see Delivery
 	counted      int64                   // bytes in the account
 
 	// Owned by the reader.
@@ -50,6 +51,8 @@ type Delivery struct {
 	Queue  *hub.Queue
 	// From is the queue as a destination. It is zero if the queue collects the messages of topics.
 	From destination.Destination
+	// Synced is hub.Queues.Syncs for the queue.
+	Synced bool
 }
 
 // Destinations returns the destination that ActiveMQ shows for a delivery, and the one to which its message was sent if that is another.
@@ -73,7 +76,7 @@ func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	if limit := c.Config.Limits.ConsumersPerChannel; c.sources >= limit {
 		return errcode.Errorf(errcode.TooMany, "a connection may consume from %d queues: narrow its wildcards, or raise limits.consumersPerChannel", limit)
 	}
-	k := &source{subscription: s, queue: q, private: o.private}
+	k := &source{subscription: s, queue: q, private: o.private, synced: c.Host.Queues.Syncs(q)}
 	text, origin := o.selector, uint64(0)
 	if !o.ofTopics {
 		k.destination = destination.OfQueue(q.Name())
@@ -176,7 +179,7 @@ func (k *source) append(ds []queue.Delivery) (open bool) {
 		for i := range ds {
 			k.delivered++
 			tag := cmp.Or(ds[i].Tag, k.delivered) // a browser's deliveries have none
-			*d = Delivery{Delivery: &ds[i], Queue: k.queue, From: k.destination}
+			*d = Delivery{Delivery: &ds[i], Queue: k.queue, From: k.destination, Synced: k.synced}
 			if s.AutoAck {
 				d.Number = s.held.Skip()
 			} else {

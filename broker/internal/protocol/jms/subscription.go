@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/wildcard"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/destination"
@@ -178,7 +179,7 @@ func (s *Subscription) joinMatching(all []*hub.Queue) error {
 	}
 	patterns := slices.DeleteFunc(slices.Clone(s.Destinations), func(d destination.Destination) bool { return !c.Space().IsPattern(d) })
 	for _, q := range all {
-		matches := func(d destination.Destination) bool { return destination.Matches(d.Name, q.Name()) }
+		matches := func(d destination.Destination) bool { return wildcard.Matches(d.Name, q.Name()) }
 		if has[q] || !slices.ContainsFunc(patterns, matches) || c.Access.Read(auth.OnQueue, q.Name()) != nil {
 			continue
 		}

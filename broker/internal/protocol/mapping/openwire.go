@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
 )
@@ -225,7 +225,7 @@ func (t *ToOpenWire) AppendProperties(dst []byte) ([]byte, bool) {
 		}
 	}
 	for k, v := range t.application.All() {
-		if name, ok := k.Bytes(); ok && !(t.ActiveMQ && string(name) == ignored.ScheduledDelay) && !isFieldOfJMS(name) {
+		if name, ok := k.Bytes(); ok && !(t.ActiveMQ && string(name) == known.ScheduledDelay) && !isFieldOfJMS(name) {
 			add(name, v)
 		}
 	}

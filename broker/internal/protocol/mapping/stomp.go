@@ -10,7 +10,7 @@ import (
 
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ignored"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	stomp "github.com/turnstone-mq/turnstone/broker/stomp/frame"
 )
@@ -164,7 +164,7 @@ func (t *ToSTOMP) appendHeader(dst, name []byte, v basic.Value) []byte {
 		if !t.ActiveMQ {
 			return dst
 		}
-	case ignored.ScheduledDelay, propertyUser:
+	case known.ScheduledDelay, propertyUser:
 		if t.ActiveMQ {
 			return dst
 		}

@@ -7,6 +7,7 @@ import (
 
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -18,19 +19,19 @@ const (
 	AnnotationDeliveryTime = "x-opt-delivery-time"
 	// AnnotationEnqueueTime is the time of a scheduled message in Service Bus.
 	AnnotationEnqueueTime = "x-opt-scheduled-enqueue-time"
-
-	headerDue         = "x-due"
-	headerDueArtemis  = "_AMQ_SCHED_DELIVERY"
-	headerDuplicateID = "_AMQ_DUPL_ID" // of Artemis
 )
 
-// ID returns the text by which a queue recognizes a duplicate: the header _AMQ_DUPL_ID, or else the message's ID. It is nil for none.
+// ID returns the text by which a queue recognizes a duplicate: the header _AMQ_DUPL_ID or x-deduplication-header, or else the message's ID.
+// It is nil for none.
 func (f Formats) ID(m *message.Message) []byte {
 	defer crash.ContainCallback(f)
 	if m.Encoding == message.AMQP10 {
 		return idOfAMQP10(m)
 	}
-	if id := textOfHeader(m, headerDuplicateID); len(id) > 0 || m.Encoding == message.MQTT {
+	if id := textOfHeader(m, known.DuplicateID); len(id) > 0 {
+		return id
+	}
+	if id := textOfHeader(m, known.Deduplication); len(id) > 0 || m.Encoding == message.MQTT {
 		return id
 	}
 	var b basic.Basic
@@ -43,7 +44,10 @@ func (f Formats) ID(m *message.Message) []byte {
 func idOfAMQP10(m *message.Message) []byte {
 	var s frame.Message
 	s.Scan(m.Properties, unlimited) //nolint:errcheck // it was checked when it was published
-	id, ok := lookUp(&s.Sections, headerDuplicateID)
+	id, ok := lookUp(&s.Sections, known.DuplicateID)
+	if !ok || id.IsNull() {
+		id, ok = lookUp(&s.Sections, known.Deduplication)
+	}
 	if !ok || id.IsNull() {
 		id = s.Properties.MessageID
 	}
@@ -60,7 +64,7 @@ func idOfAMQP10(m *message.Message) []byte {
 func (f Formats) Due(m *message.Message) (at int64) {
 	defer crash.ContainCallback(f)
 	if m.Encoding != message.AMQP10 {
-		for _, name := range [...]string{headerDue, headerDueArtemis} {
+		for _, name := range [...]string{known.Due, known.ScheduledDelivery} {
 			v, _ := headerOf(m, name)
 			n, _ := number(v)
 			at = max(at, n)
@@ -69,7 +73,7 @@ func (f Formats) Due(m *message.Message) (at int64) {
 	}
 	var s frame.Message
 	s.Scan(m.Properties, unlimited) //nolint:errcheck // it was checked when it was published
-	for _, name := range [...]string{AnnotationEnqueueTime, AnnotationDeliveryTime, headerDue, headerDueArtemis} {
+	for _, name := range [...]string{AnnotationEnqueueTime, AnnotationDeliveryTime, known.Due, known.ScheduledDelivery} {
 		v, _ := lookUp(&s.Sections, name)
 		at = max(at, Milliseconds(v))
 	}

@@ -99,7 +99,7 @@ func newIncoming(c *connection) *incoming {
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
 		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Peer: c,
 		Confirmed: in.confirmed, Ended: c.End.Done(), Blockage: &c.Blockage, Account: c.Account(),
-		ReportsUnretained: c.version == packet.V5, // older versions could only be disconnected, and would repeat the message
+		ReportsUnretained: true,
 		OnBlock:           c.releaseOutput,
 		RateLimiter:       c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: in.mayDrop, Blockage: &c.Blockage}),
 	})
@@ -207,6 +207,10 @@ func (in *incoming) route(p *packet.Publish, m *message.Message, wait time.Durat
 	m.Exchange, m.Key = route.Exchange, route.Key
 	if wait > 0 {
 		in.publisher.Delay(wait)
+	} else if m.Retain && p.QoS > 0 && in.conn.version != packet.V5 { // its client repeats a refused message, so no subscriber may get it
+		if err := in.publisher.CheckRetained(route, m); err != nil {
+			return 0, err
+		}
 	}
 	var a router.Attributes
 	if len(m.Properties) > 0 {

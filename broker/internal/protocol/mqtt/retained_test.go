@@ -39,7 +39,7 @@ func TestLargeRetainedMessagesArrive(t *testing.T) {
 	}
 }
 
-// Version 5 learns that its message was not retained. An older client stays connected. Subscribers get both messages.
+// Version 5 learns that its message was not retained. An older client is disconnected, and will repeat its message, so no subscriber gets that.
 func TestLimitOfRetainedMessages(t *testing.T) {
 	b := newBroker(t)
 	b.stop()
@@ -47,10 +47,17 @@ func TestLimitOfRetainedMessages(t *testing.T) {
 	b.start()
 	old, s := b.connected("old", true), b.connected("s", true)
 	s.subscribe("#", 0)
-	for _, topic := range []string{"a", "b"} {
-		old.send(&packet.Publish{Topic: []byte(topic), QoS: 1, Retain: true, PacketID: 1, Payload: []byte("x")})
-		old.expect("puback 1")
+	old.send(&packet.Publish{Topic: []byte("a"), QoS: 1, Retain: true, PacketID: 1, Payload: []byte("x")})
+	old.expect("puback 1")
+	for _, qos := range []uint8{1, 2} {
+		refused := b.connected("refused", false)
+		refused.send(&packet.Publish{Topic: []byte("b"), QoS: qos, Retain: true, PacketID: 1, Payload: []byte("x")})
+		if q, err := refused.read(); err == nil {
+			t.Errorf("QoS %d: got %v for a message that was not retained", qos, q)
+		}
 	}
+	old.send(&packet.Publish{Topic: []byte("a"), QoS: 1, Retain: true, PacketID: 1, Payload: []byte("y")})
+	old.expect("puback 1")
 	p := b.dial("p")
 	p.version = packet.V5
 	p.send(&packet.Connect{Version: packet.V5, ClientID: "p", CleanStart: true})
@@ -59,7 +66,7 @@ func TestLimitOfRetainedMessages(t *testing.T) {
 	if q, err := p.read(); err != nil || q.(*packet.Puback).Reason != packet.QuotaExceeded {
 		t.Errorf("got %v, %v", q, err)
 	}
-	for _, topic := range []string{"a", "b", "c"} {
+	for _, topic := range []string{"a", "a", "c"} {
 		if q, err := s.read(); err != nil || string(q.(*packet.Publish).Topic) != topic {
 			t.Errorf("got %v, %v instead of %s", q, err, topic)
 		}

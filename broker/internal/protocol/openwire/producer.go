@@ -134,10 +134,23 @@ func (c *connection) publish(w *workspace, in *transaction) error {
 		}
 		return err
 	}
+	w.message.Sequencing = c.sequencingOf(&w.wire, in)
 	if w.attributes.Message = &w.scan; in == nil {
 		return c.Send(to, &w.message, &w.attributes, nil, w.answer)
 	}
 	return c.Send(to, &w.message, &w.attributes, in.Transaction, w.answer)
+}
+
+// sequencingOf returns what the id of a message is worth. After a failover a client repeats the sends that have had no response. It
+// repeats the sends of a transaction too, but those have ended with their connection.
+func (c *connection) sequencingOf(m *command.Message, in *transaction) message.Sequencing {
+	switch {
+	case m.ID.Producer.Type == 0 || m.ID.Text != nil:
+		return message.Unsequenced
+	case c.faultTolerant && m.Persistent && in == nil:
+		return message.Repeatable
+	}
+	return message.Sequenced
 }
 
 // largeContent is the size from which a body gets memory of its own, which its queues then keep.

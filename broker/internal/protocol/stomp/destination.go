@@ -61,6 +61,7 @@ func (c *connection) parse(text string, usual destination.Kind) (d destination.D
 		return destination.Destination{Kind: destination.Exchange, Name: c.unescape(exchange), Key: c.unescape(key)}, nil
 	case existingPrefix, replyPrefix:
 		d = destination.OfQueue(c.unescape(name))
+		d.ForReplies = prefix == replyPrefix
 	case remoteQueuePrefix:
 		d = destination.Destination{Kind: destination.TemporaryQueue, Name: name}
 	case remoteTopicPrefix:
@@ -72,7 +73,7 @@ func (c *connection) parse(text string, usual destination.Kind) (d destination.D
 	default:
 		return c.parsePlain(text, usual)
 	}
-	d.MustExist = true // so a reply to a client that has left is dropped
+	d.MustExist = true
 	return d, nil
 }
 

@@ -52,7 +52,11 @@ func (c *connection) send(w *workspace) (err error) {
 	if user := w.attributes.UserID; len(user) > 0 && string(user) != c.Access.User() {
 		return endpoint.ErrForeignUserID
 	}
-	return c.Send(to, &w.message, &w.attributes, in.transaction(), w.receipt)
+	err = c.Send(to, &w.message, &w.attributes, in.transaction(), w.receipt)
+	if errors.Is(err, jms.ErrNoRequester) {
+		return harmless{err}
+	}
+	return err
 }
 
 // appendMessageID appends a new id, in the form that the messages of a producer of OpenWire have.

@@ -140,14 +140,23 @@ func (c *connection) readQueue(f *frame.Frame, id string, o *jms.Options) (err e
 		d.Spec.AutoDelete, d.Exclusive = isTrue(f, "auto-delete"), isTrue(f, "exclusive") && !c.activeMQ
 		return nil
 	}
-	d.Spec.Durable, d.Spec.AutoDelete = isTrue(f, "durable") || isTrue(f, "persistent"), string(f.Get("auto-delete")) != "false"
-	d.Name, d.Exclusive = declaredQueue(f, id), isTrue(f, "exclusive")
+	d.Spec.Durable, d.Spec.AutoDelete = c.keepsQueue(f), string(f.Get("auto-delete")) != "false"
+	d.Name, d.Exclusive = c.declaredQueue(f, id), isTrue(f, "exclusive")
 	return nil
 }
 
+// keepsQueue reports whether a frame has RabbitMQ's headers for a durable subscription. They mean nothing to ActiveMQ, whose clients send
+// them with all frames. So there they count only beside RabbitMQ's other headers.
+func (c *connection) keepsQueue(f *frame.Frame) bool {
+	if c.activeMQ && len(f.Get("x-queue-name")) == 0 && string(f.Get("auto-delete")) != "false" {
+		return false
+	}
+	return isTrue(f, "durable") || isTrue(f, "persistent")
+}
+
 // declaredQueue returns the queue of a subscription to topics that other connections can find again; empty if the broker names it.
-func declaredQueue(f *frame.Frame, id string) string {
-	if name := f.Get("x-queue-name"); len(name) > 0 || !isTrue(f, "durable") && !isTrue(f, "persistent") {
+func (c *connection) declaredQueue(f *frame.Frame, id string) string {
+	if name := f.Get("x-queue-name"); len(name) > 0 || !c.keepsQueue(f) {
 		return string(name)
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s", f.Get("destination"), id))

@@ -33,6 +33,7 @@ func (c *Client) NewDrainingPipeline(ctx context.Context, keys message.Encoding,
 
 func (c *Client) newPipeline(ctx context.Context, o hub.PublisherOptions) *Pipeline {
 	o.Access, o.Ended, o.ReportsUnretained = c.access, ctx.Done(), true
+	o.Relays = true
 	o.RateLimiter = c.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access})
 	return &Pipeline{publisher: c.host.NewPublisher(o)}
 }

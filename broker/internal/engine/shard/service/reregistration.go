@@ -145,7 +145,8 @@ func (a *agent) giveUp(now int64) {
 		}
 	}
 	a.service.beginAbsence(&absence{Origin: a.watermark.Origin, queues: used})
-	for id := range a.consumers {
+	for id, c := range a.consumers {
+		c.Queue().Items().NoteLostConsumer()
 		a.remove(now, id, queue.Release)
 	}
 }

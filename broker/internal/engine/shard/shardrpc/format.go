@@ -451,8 +451,10 @@ func codeDelivery(c *coder, d *queue.Delivery) {
 	numbers(c, &d.Priority, &d.QoS)
 	c.time(&d.Expiry)
 	retained, shared, locked := d.Has(queue.Retained), d.Has(queue.Shared), d.Lock != nil
-	c.Flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received, &locked)
+	unsure := d.Has(queue.Unsure)
+	c.Flags(&d.Returned, &d.Durable, &retained, &shared, &d.Received, &locked, &unsure)
 	if c.Reads() {
+		d.SetFlag(queue.Unsure, unsure)
 		d.SetFlag(queue.Retained, retained)
 		d.SetFlag(queue.Shared, shared)
 		if d.Lock = nil; locked {

@@ -9,7 +9,7 @@ import (
 // A Window has the IDs of the messages that a queue has taken recently, for the detection of duplicates. A nil Window is empty.
 type Window struct {
 	byItem btree.Map[uint64, seen]
-	byHash map[record.IDHash]uint64 // the items
+	bySlot map[record.IDSlot]uint64 // the items
 	byEnd  *btree.BTreeG[ending]    // not in the order of the items, since the duration of a window can change
 }
 
@@ -20,7 +20,7 @@ type ending struct {
 
 func newWindow() *Window {
 	less := func(a, b ending) bool { return a.until < b.until || a.until == b.until && a.item < b.item }
-	return &Window{byHash: make(map[record.IDHash]uint64), byEnd: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	return &Window{bySlot: make(map[record.IDSlot]uint64), byEnd: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 }
 
 type seen struct {
@@ -36,9 +36,9 @@ func (w *Window) Find(now int64, hash record.IDHash) (item uint64, ok bool) {
 	if w == nil {
 		return 0, false
 	}
-	item = w.byHash[hash]
+	item = w.bySlot[hash.Slot()]
 	s, ok := w.byItem.Get(item)
-	return item, ok && s.until > now
+	return item, ok && s.hash == hash && s.until > now
 }
 
 // End returns when the window of an ID ends, with the IDs counted from zero in that order. It is zero if there are not so many.
@@ -50,18 +50,21 @@ func (w *Window) End(nth int) int64 {
 	return e.until
 }
 
-// Bytes estimates the memory of the window.
-func (w *Window) Bytes() int64 {
+// Len returns how many IDs the window has.
+func (w *Window) Len() int {
 	if w == nil {
 		return 0
 	}
-	return int64(w.byItem.Len()) * SeenBytes
+	return w.byItem.Len()
 }
 
-// see adds an ID, in place of an earlier one with the same hash.
+// Bytes estimates the memory of the window.
+func (w *Window) Bytes() int64 { return int64(w.Len()) * SeenBytes }
+
+// see adds an ID, in place of an earlier one with the same slot.
 func (q *Queue) see(rec *record.Seen) {
 	if q.Seen != nil {
-		q.unsee(q.Seen.byHash[rec.Hash])
+		q.unsee(q.Seen.bySlot[rec.Hash.Slot()])
 		q.unsee(rec.Item)
 	}
 	if q.Seen == nil {
@@ -70,7 +73,7 @@ func (q *Queue) see(rec *record.Seen) {
 	w := q.Seen
 	w.byItem.Set(rec.Item, seen{rec.Hash, rec.Until})
 	w.byEnd.Set(ending{rec.Until, rec.Item})
-	w.byHash[rec.Hash], q.LastID = rec.Item, max(q.LastID, rec.Item) // the log may lack the item, whose ID must not be given again
+	w.bySlot[rec.Hash.Slot()], q.LastID = rec.Item, max(q.LastID, rec.Item) // the log may lack the item, whose ID must not be given again
 }
 
 // unsee removes the ID of an item, if the window has it.
@@ -79,7 +82,7 @@ func (q *Queue) unsee(item uint64) {
 		return
 	}
 	if s, ok := q.Seen.byItem.Delete(item); ok {
-		delete(q.Seen.byHash, s.hash)
+		delete(q.Seen.bySlot, s.hash.Slot())
 		q.Seen.byEnd.Delete(ending{s.until, item})
 	}
 	if q.Seen.byItem.Len() == 0 {

@@ -3,6 +3,7 @@ package jmstest
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"net"
 	"testing"
@@ -40,7 +41,7 @@ func Start(t testing.TB, p endpoint.Protocol, c config.Config) *Broker {
 	t.Helper()
 	logger, panics := slog.New(slog.DiscardHandler), crash.Contained()
 	h, err := hub.Open(hub.Options{
-		Config: c, FS: vfs.NewMemory(), Dir: "data", Incarnation: "test", Logger: logger, Formats: mapping.Formats{Logger: logger},
+		Config: c, FS: vfs.NewMemory(), Dir: "data", Incarnation: rand.Text(), Logger: logger, Formats: mapping.Formats{Logger: logger},
 		Fatal: func(err error) { t.Errorf("journal: %v", err) },
 	})
 	Check(t, err)

@@ -140,7 +140,7 @@ scenario("every view is accessible", async () => {
 scenario("long names keep their rows flat, and a queue shows its warnings", async (tab) => {
   const name = `long.${"a name with many words.".repeat(9)}`;
   const objects = [
-    { kind: "Queue", spec: { durable: true, arguments: { "qpid.max_count": 1000, note: "n".repeat(3000) } } },
+    { kind: "Queue", spec: { durable: true, arguments: { "x-mine": 1000, note: "n".repeat(3000) } } },
     { kind: "Role", spec: { users: [name], topics: [{ filter: `${name}/#`, publish: true }] } },
     { kind: "TopicPolicy", spec: { filter: `${name}/#`, maxQoS: 1 } },
   ].map((o) => ({ ...o, vhost: "/", name }));
@@ -155,7 +155,7 @@ scenario("long names keep their rows flat, and a queue shows its warnings", asyn
     if (!process.env.SHORT) findings.push(...(await inspect(tab, `long-${view}`)));
   }
   await tab.go("queue", { vhost: "/", name });
-  await tab.see("qpid.max_count has no effect");
+  await tab.see("x-mine has no effect");
   if (!process.env.SHORT) findings.push(...(await inspect(tab, "long-queue")));
   await apply(objects.map((o) => ({ ...o, delete: "Always" })));
   assert.deepEqual(findings, []);

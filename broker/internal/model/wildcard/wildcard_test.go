@@ -1,4 +1,4 @@
-package destination
+package wildcard
 
 import "testing"
 
