@@ -39,6 +39,9 @@ func (r runtime) reportInstallation(c catalog.Change, err error) {
 }
 
 func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error {
+	if c.IsRenewal() {
+		return nil
+	}
 	o := c.Object()
 	switch o.Kind {
 	case object.KindVirtualHost:

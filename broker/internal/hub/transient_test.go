@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -208,16 +209,40 @@ func TestTransientExchangeEndsWithItsLastBinding(t *testing.T) {
 	})
 }
 
-func TestTransientObjectsEndWithTheLastProcess(t *testing.T) {
+func TestTransientObjectsOutlastRollingRestarts(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.nodes[0].transients()
-		for i := range f.nodes {
-			f.expectQueue("q", true, f.nodes...)
-			f.nodes[i].hub.Storage().Checkpoint()
-			f.replace(f.nodes[i], f.powerOff(f.nodes[i])).enter()
+		for i := range 2 * len(f.nodes) {
+			n := f.nodes[i%len(f.nodes)]
+			n.hub.Storage().Checkpoint()
+			f.replace(n, f.powerOff(n)).enter()
 			f.awaitLeases()
 			time.Sleep(2 * time.Second)
+			f.expectQueue("q", true, f.nodes...)
 		}
+		for _, n := range f.nodes {
+			if installed := n.hub.Installed(); !n.hasExchange("x") || installed != f.nodes[0].hub.Installed() {
+				f.Errorf("node %d has:\n%s", n.number, installed)
+			}
+		}
+	})
+}
+
+func TestTransientObjectsEndWhenAllNodesHaveEnded(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		f.nodes[0].transients()
+		var disks []*vfstest.Crash
+		for _, n := range f.nodes {
+			disks = append(disks, f.powerOff(n))
+		}
+		for i, disk := range disks {
+			f.replace(f.nodes[i], disk)
+		}
+		for _, n := range f.nodes {
+			n.enter()
+		}
+		f.awaitLeases()
+		time.Sleep(2 * time.Second)
 		f.expectQueue("q", false, f.nodes...)
 		if f.nodes[0].hasExchange("x") {
 			f.Error("the exchange is left")

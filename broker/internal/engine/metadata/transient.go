@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// maxEnded is how many transient objects one entry deletes, beside their bindings.
+// maxEnded is how many transient objects one entry renews, or deletes beside their bindings.
 const maxEnded = 100
 
 // All returns the creation of every object of a kind, transient ones included, in dependency order. An empty kind means all.
@@ -33,6 +33,34 @@ func (s *Store) DeleteEnded(ended func(*catalog.Lifetime, visibility.Leases) boo
 		if err != nil {
 			break
 		}
+	}
+	return err
+}
+
+// Renew lets the transient objects whose lifetime is due depend on other processes. It fails unless this node leads.
+func (s *Store) Renew(due func(*catalog.Lifetime) bool, processes []uint64) error {
+	var keys []object.Key
+	err := s.writer().whileLeading(context.Background(), func() error {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		keys = s.state.Renewable(due)
+		return nil
+	})
+	for some := range slices.Chunk(keys, maxEnded) {
+		err = s.writer().whileLeading(context.Background(), func() error { return s.writer().renew(some, processes) })
+		if err != nil {
+			break
+		}
+	}
+	return err
+}
+
+func (s writer) renew(keys []object.Key, processes []uint64) error {
+	s.mu.RLock()
+	command, err := s.state.Renewal(keys, processes)
+	s.mu.RUnlock()
+	if err == nil && command != nil {
+		_, err = s.commitCommand(context.Background(), commandEntry(command), command)
 	}
 	return err
 }

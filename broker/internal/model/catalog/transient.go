@@ -13,8 +13,8 @@ import (
 
 // A Lifetime is what a transient object depends on. It is immutable.
 type Lifetime struct {
-	// Processes are those that ran at the declaration; of an exclusive queue, that of its connection. The object ends when none is
-	// left. A binding without any ends with its transient queue or exchange.
+	// Processes are those that ran at the declaration or at the last renewal; of an exclusive queue, that of its connection. The object
+	// ends when none is left. A binding without any ends with its transient queue or exchange.
 	Processes []uint64 `json:"processes,omitempty"`
 	// An exclusive queue, which only earlier versions stored here, has the number of its connection, and ends with a lease.
 	Origin uint64 `json:"origin,omitempty"`
@@ -38,6 +38,30 @@ func (s *State) Ended(ended func(*Lifetime) bool) (deletions []object.Change) {
 	}
 	return deletions
 }
+
+// Renewable returns the keys of the transient objects whose lifetime is due for a renewal.
+func (s *State) Renewable(due func(*Lifetime) bool) (keys []object.Key) {
+	for k, l := range s.transient {
+		if due(l) {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// Renewal returns the command that lets transient objects depend on other processes; nil if none of the objects is left.
+func (s *State) Renewal(keys []object.Key, processes []uint64) ([]byte, error) {
+	d := s.Draft(Passwords{})
+	for _, k := range keys {
+		if l := s.transient[k]; l != nil && len(l.Processes) > 0 {
+			d.put(*s.objects[k], &Lifetime{Processes: processes})
+		}
+	}
+	return d.Command()
+}
+
+// IsRenewal reports whether only the lifetime has changed. A transient object changes in no other way.
+func (c Change) IsRenewal() bool { return c.Lifetime != nil && c.Before != nil && c.After != nil }
 
 // lifetime returns that of a planned object; nil unless it is transient.
 func (d *Draft) lifetime(k object.Key) *Lifetime {

@@ -74,10 +74,10 @@ type Keeper struct {
 	leavingChanged chan struct{} // has room for one signal
 
 	// Written by Run.
-	state      atomic.Pointer[state]
-	changed    syncs.Signal             // of state
-	validAt    atomic.Int64             // when the lease was last seen valid
-	responding atomic.Pointer[[]uint64] // the ids of the processes that may run, in order; see publishResponding
+	state     atomic.Pointer[state]
+	changed   syncs.Signal              // of state
+	validAt   atomic.Int64              // when the lease was last seen valid
+	processes atomic.Pointer[processes] // see publishResponding
 
 	lostOwn, lostOthers atomic.Uint64 // see LostLeases
 }
@@ -105,7 +105,7 @@ func New(o Options) *Keeper {
 		leavingChanged: make(chan struct{}, 1),
 	}
 	k.state.Store(&state{obstacle: noMajority})
-	k.responding.Store(&[]uint64{k.self.ID})
+	k.processes.Store(&processes{responding: []uint64{k.self.ID}})
 	o.Peers.Handle(replication.Leases, func(from replication.Process, data []byte) {
 		if m, ok := decode(data); ok {
 			m.from = visibility.Process(from)

@@ -9,6 +9,19 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 )
 
+// A transient object lasts for as long as the cluster runs without a moment at which all its processes have ended, as it lasts on a single
+// node until that restarts. The leader renews the object's lifetime before the last of its processes ends, or else afterwards, if the
+// leader's own process has run beside one of them.
+
+// processes are those that this process knows of. They are immutable.
+type processes struct {
+	responding []uint64 // those that may run, in order
+	met        []uint64 // the last maxMet that have run beside this one
+}
+
+// maxMet leaves room for many restarts of the other members between two renewals.
+const maxMet = 256
+
 // A census is what the lifetimes of transient objects depend on, as the leader of a term sees it.
 type census struct {
 	term       uint64
@@ -27,7 +40,7 @@ func (k *Keeper) RunReaper() {
 	defer ticker.Stop()
 	for reaped := (census{}); ; {
 		progress := k.o.Metadata.Progress()
-		now := census{k.o.Metadata.Term(), k.o.Metadata.Leases(), *k.responding.Load()}
+		now := census{k.o.Metadata.Term(), k.o.Metadata.Leases(), k.processes.Load().responding}
 		if now.term != 0 && !now.equal(reaped) && k.Reap() == nil {
 			reaped = now
 		}
@@ -40,10 +53,15 @@ func (k *Keeper) RunReaper() {
 	}
 }
 
-// Reap deletes the exclusive queues whose lease is fenced, and the other transient objects of which no process is left. A process
+// Reap renews lifetimes. Then it deletes the exclusive queues whose lease is fenced, and the other transient objects of which no process is left. A process
 // is left while it has a lease or is not known to have ended, so that one which pauses counts.
 func (k *Keeper) Reap() error {
-	responding := *k.responding.Load()
+	known := k.processes.Load()
+	responding := known.responding
+	running := slices.DeleteFunc(slices.Clone(responding), func(process uint64) bool { return process == unknownProcess })
+	if err := k.o.Metadata.Renew(func(life *catalog.Lifetime) bool { return isDue(life, running, known.met) }, running); err != nil {
+		return err
+	}
 	return k.o.Metadata.DeleteEnded(func(life *catalog.Lifetime, leases visibility.Leases) bool {
 		if life.Origin != 0 {
 			return !slices.ContainsFunc(leases, func(l visibility.Lease) bool { return l.Number == life.Lease })
@@ -56,17 +74,35 @@ func (k *Keeper) Reap() error {
 	})
 }
 
+// isDue reports whether a lifetime has at most one running process, and may depend on further ones.
+func isDue(life *catalog.Lifetime, running, met []uint64) bool {
+	left, continuous := 0, false
+	for _, process := range life.Processes {
+		if slices.Contains(running, process) {
+			left++
+		}
+		continuous = continuous || slices.Contains(met, process)
+	}
+	return life.Origin == 0 && continuous && left <= 1 && len(running) > left
+}
+
 // unknownProcess stands for the process of a member that has never reported to this one.
 const unknownProcess = 0
 
 // publishResponding shows the processes that report or may only pause, this one included, to the reaper.
 func (l *loop) publishResponding() {
-	processes := []uint64{l.self.ID}
+	responding := []uint64{l.self.ID}
 	for member, p := range l.peers {
 		if !l.isSilent(member) || !l.o.Peers.Ended(replication.Process{Member: member, ID: p.report.from.ID}) {
-			processes = append(processes, p.report.from.ID)
+			responding = append(responding, p.report.from.ID)
 		}
 	}
-	slices.Sort(processes)
-	l.responding.Store(&processes)
+	slices.Sort(responding)
+	met := l.processes.Load().met
+	for _, process := range responding {
+		if process != unknownProcess && !slices.Contains(met, process) {
+			met = append(slices.Clone(met[max(0, len(met)+1-maxMet):]), process)
+		}
+	}
+	l.processes.Store(&processes{responding: responding, met: met})
 }
