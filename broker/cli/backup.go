@@ -85,8 +85,9 @@ func otherNames(cmd *cobra.Command, names map[string]string) {
 // backupOptions are the flags of the command backup.
 type backupOptions struct {
 	running
-	keep int
-	wait time.Duration
+	keep  int
+	wait  time.Duration
+	stale bool
 }
 
 func backupCommand(stdout, stderr io.Writer) *cobra.Command {
@@ -94,7 +95,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 	var result string
 	cmd := &cobra.Command{
 		Use: "backup DESTINATION", Short: "Back up the data of a running broker", Args: cobra.ExactArgs(1),
-		Long: "Back up the data of a running broker. Everything that was confirmed before is in the backup, or a warning says why not.\n" +
+		Long: "Back up the data of a running broker. Everything that was confirmed before is in the backup.\n" +
 			"A backup of damaged data is saved too, but replaces and deletes no other one, and the exit code is 4.\n" +
 			"DESTINATION is a file, - for standard output, or s3://BUCKET/PREFIX. In a bucket the backup gets a name with its time.\n" + s3Help,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -116,6 +117,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 	o.target.AddFlags(cmd)
 	cmd.Flags().IntVar(&o.keep, "keep", 0, "delete all backups of the same data under PREFIX but the newest `N` (default: keep all)")
 	cmd.Flags().DurationVar(&o.wait, "wait", 0, "try again for `DURATION` while the broker is unreachable or unavailable, such as 1m")
+	cmd.Flags().BoolVar(&o.stale, "stale", false, "accept the data of a member that cannot catch up with its cluster, such as without a quorum")
 	resultFlag(cmd, &result)
 	cmd.AddCommand(listBackups(stdout))
 	return cmd
@@ -169,7 +171,7 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 		return archived{}, err
 	}
 	defer c.Close()
-	var how client.BackupOptions
+	how := client.BackupOptions{Stale: o.stale}
 	if place != nil {
 		how.Pause = uploadPause
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 )
@@ -53,11 +54,17 @@ func (c *Client) Backup(ctx context.Context) (*Backup, error) {
 type BackupOptions struct {
 	// Pause is how long the caller may read nothing, such as while it uploads a part. The broker allows from a minute to an hour.
 	Pause time.Duration
+	// Stale accepts the backup of a member that cannot catch up with its cluster. Otherwise such a member refuses.
+	Stale bool
 }
 
 // BackupWith is Backup with options.
 func (c *Client) BackupWith(ctx context.Context, o BackupOptions) (*Backup, error) {
-	resp, err := c.send(ctx, http.MethodGet, "/v1/backup", nil, nil, http.Header{BackupPause: {strconv.Itoa(int(o.Pause.Seconds()))}})
+	var query url.Values
+	if o.Stale {
+		query = url.Values{"stale": {"true"}}
+	}
+	resp, err := c.send(ctx, http.MethodGet, "/v1/backup", query, nil, http.Header{BackupPause: {strconv.Itoa(int(o.Pause.Seconds()))}})
 	if err != nil {
 		return nil, err
 	}

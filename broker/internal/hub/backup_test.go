@@ -16,8 +16,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
-func (b *bench) askForBackup() *httptest.ResponseRecorder {
-	r, w := httptest.NewRequest(http.MethodGet, "/v1/backup", nil), httptest.NewRecorder()
+func (b *bench) askForBackup(query ...string) *httptest.ResponseRecorder {
+	r, w := httptest.NewRequest(http.MethodGet, "/v1/backup?"+strings.Join(query, "&"), nil), httptest.NewRecorder()
 	r.RemoteAddr = "127.0.0.1:1"
 	r.SetBasicAuth("guest", "guest")
 	httpapi.New(httpapi.Options{Hub: b.hub, Logger: slog.New(slog.DiscardHandler), Free: func() int64 { return -1 }}).ServeHTTP(w, r)
@@ -38,8 +38,8 @@ func (b *bench) restoredDisk() vfs.FS {
 }
 
 // backUp asks a node for a backup. It returns the response, and the manifest and the journal of the archive in it.
-func (n *failoverNode) backUp() (w *httptest.ResponseRecorder, m backup.Manifest, journal string) {
-	if w = n.askForBackup(); w.Code != http.StatusOK {
+func (n *failoverNode) backUp(query ...string) (w *httptest.ResponseRecorder, m backup.Manifest, journal string) {
+	if w = n.askForBackup(query...); w.Code != http.StatusOK {
 		return w, m, ""
 	}
 	disk := vfs.NewMemory()
@@ -71,7 +71,10 @@ func TestBackupOfFollowerIsCurrentOrSaysSo(t *testing.T) {
 			f.Errorf("the backup of a follower lacks a confirmed message: %d, %+v", w.Code, m)
 		}
 		f.isolate(2)
-		if w, m, _ := behind.backUp(); w.Code != http.StatusOK || m.Behind == "" || w.Header().Get(client.BackupBehind) != m.Behind {
+		if w, _, _ := behind.backUp(); w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "--stale") {
+			f.Errorf("a node that is cut off does not refuse a backup: %d", w.Code)
+		}
+		if w, m, _ := behind.backUp("stale=true"); w.Code != http.StatusOK || m.Behind == "" || w.Header().Get(client.BackupBehind) != m.Behind {
 			f.Errorf("the backup of a node that is cut off: %d, %+v, %v", w.Code, m, w.Header())
 		}
 	})

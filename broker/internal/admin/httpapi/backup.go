@@ -32,7 +32,11 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	if err := s.Hub.Node().CheckReplicas(); err != nil {
 		return err
 	}
-	if err := s.Hub.Node().CatchUp(r.Context()); err != nil { // without a quorum, a backup is needed more than ever
+	if err := s.Hub.Node().CatchUp(r.Context()); err != nil {
+		if r.URL.Query().Get("stale") != "true" {
+			return failf(http.StatusServiceUnavailable, "the backup could lack what other members have confirmed, because %v: "+
+				"back up another member, or accept that with --stale (stale=true)", err)
+		}
 		m.Behind = err.Error()
 		s.Logger.Warn("backup may lack what other members have confirmed", "reason", err)
 		w.Header().Set(client.BackupBehind, m.Behind)
