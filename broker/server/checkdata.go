@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
@@ -179,7 +180,7 @@ func salvage(o CheckOptions, survey *journal.Survey, source hub.Options) (x offl
 	if r, unusable := readRestoreRecord(o.Dir); unusable == nil && r.Finished {
 		err = errors.Join(err, r.write(o.Salvage))
 	}
-	if err != nil {
+	if err = errors.Join(err, rewind{To: time.Now()}.write(o.Salvage)); err != nil {
 		return x, err
 	}
 	return x, node{Format: nodeFormat, ID: newID(), HasJournal: true}.write(o.Salvage)

@@ -30,6 +30,7 @@ const (
 	journalFolder = backup.JournalFolder
 	passwordsFile = "passwords.json"
 	restoreFile   = "restore.json"
+	rewindFile    = "rewind.json"
 
 	encryptionKeyFile = "encryption.key"
 	clientEnvFile     = "client.env"

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
@@ -31,8 +32,10 @@ type LogEnd struct {
 // ForceNewCluster makes the data directory of a stopped member the only member of a new cluster. Data that only other members have are lost.
 func ForceNewCluster(c config.Config) (f Forced, err error) {
 	err = maintain(c, "name one with --data", func(o hub.Options) (err error) {
-		f, err = force(o)
-		return err
+		if f, err = force(o); err != nil {
+			return err
+		}
+		return rewind{To: time.Now()}.write(c.DataDir)
 	})
 	return f, err
 }

@@ -160,6 +160,9 @@ func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
 		return m, err
 	}
 	record.Finished, record.Backup, record.Unnamed = true, m.Time, err == nil && o.Cluster.Address == ""
+	if err := (rewind{To: m.Time}).write(o.Dir); err != nil {
+		return m, err
+	}
 	return m, record.write(o.Dir)
 }
 
@@ -213,7 +216,7 @@ func removeRestored(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if name != journalFolder && !strings.HasPrefix(name, identityFile) && !strings.HasPrefix(name, passwordsFile) {
+		if name != journalFolder && !strings.HasPrefix(name, identityFile) && !strings.HasPrefix(name, passwordsFile) && !strings.HasPrefix(name, rewindFile) {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {

@@ -254,6 +254,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.provisioner.loadEmulatorConfig,
 		s.provisioner.generateUser,
 		s.startFleets,
+		s.skipVersions,
 		s.startFrontEnds,
 		s.watchOutages,
 		s.startManagement,

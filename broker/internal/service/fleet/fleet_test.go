@@ -206,6 +206,26 @@ func TestVersionsContinueAfterADeletionForTwoDays(t *testing.T) {
 	})
 }
 
+func TestVersionsDoNotGoBackAfterARestore(t *testing.T) {
+	withSite(t, func(s *site) {
+		stored := must(s.write("old", `{"a":1}`, nil)).After.Version
+		s.check(s.Documents.SkipVersions(s.Context(), time.Hour))
+		s.stop()
+		s.start()
+		const undone = 1000
+		if _, err := s.write("old", `{"a":2}`, &stored); !errors.Is(err, registry.ErrVersion) {
+			s.Errorf("a write for the version of the backup: %v", err)
+		}
+		now := must(s.Documents.Get(s.Context(), devicedoc.Target{Device: "a", Name: "old"})).Version
+		if next := must(s.write("old", `{"a":2}`, &now)).After.Version; now <= stored+undone || next != now+1 {
+			s.Errorf("version %d has become %d, and then %d", stored, now, next)
+		}
+		if created := must(s.write("new", `{"a":1}`, nil)).After.Version; created <= undone {
+			s.Errorf("a document that the backup lacks begins at version %d", created)
+		}
+	})
+}
+
 func TestDocumentsAreBounded(t *testing.T) {
 	withSite(t, func(s *site) {
 		half := strings.Repeat("x", devicedoc.MaxBytes/2)

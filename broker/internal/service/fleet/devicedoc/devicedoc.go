@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
@@ -36,7 +37,7 @@ var ErrTooLarge = errors.New("the document is too large")
 
 // A Document is one version of a device's document. The zero Document is absent.
 type Document struct {
-	Version uint64 // begins at 1
+	Version uint64 // begins at 1, or higher after a restore
 	Time    time.Time
 	Body    jsondoc.Value // an object
 	// Times has the shape of Body, with the second at which each leaf was set; see jsondoc.Stamp.
@@ -62,6 +63,8 @@ type Notifier interface {
 type Documents struct {
 	Store    *document.Store
 	Notifier Notifier // nil for none
+
+	offset atomic.Pointer[uint64] // nil until versionOffset has read it
 }
 
 // A Target names a document. The empty Name is the device's main document.
@@ -82,12 +85,12 @@ func (t Target) errNotFound() error {
 	return errcode.Errorf(errcode.NotFound, "device %q has no document %q", t.Device, t.Name)
 }
 
-func load(tx *document.Tx, name string) Document {
+func load(tx *document.Tx, name string, offset uint64) Document {
 	d, found := tx.Get(documents, name)
 	if !found {
 		return Document{}
 	}
-	return Document{Version: d.Version, Time: time.UnixMilli(d.Time).UTC(), Body: d.Body, Times: d.Notes}
+	return Document{Version: d.Version + offset, Time: time.UnixMilli(d.Time).UTC(), Body: d.Body, Times: d.Notes}
 }
 
 // Get returns the current version of a document.
@@ -95,8 +98,12 @@ func (ds *Documents) Get(ctx context.Context, t Target) (d Document, err error) 
 	if err := t.Check(); err != nil {
 		return d, err
 	}
+	offset, err := ds.versionOffset(ctx)
+	if err != nil {
+		return d, err
+	}
 	err = ds.Store.View(ctx, t.Device, func(tx *document.Tx) error {
-		if d = load(tx, t.Name); d.Body == nil {
+		if d = load(tx, t.Name, offset); d.Body == nil {
 			return t.errNotFound()
 		}
 		return nil
@@ -135,13 +142,14 @@ func (ds *Documents) Write(ctx context.Context, e Edit) (*Change, error) {
 	if !e.Patch.IsObject() {
 		return nil, registry.Invalid("a document must be a JSON object")
 	}
-	return ds.change(ctx, e, func(tx *document.Tx, c *Change) error {
+	return ds.change(ctx, e, func(tx *document.Tx, c *Change, offset uint64) error {
 		version, base := c.Before.Version, c.Before
 		if base.Body == nil {
 			var err error
 			if version, err = create(tx, e.Name); err != nil {
 				return err
 			}
+			version += offset
 		}
 		if e.Replace {
 			base = Document{}
@@ -153,7 +161,7 @@ func (ds *Documents) Write(ctx context.Context, e Edit) (*Change, error) {
 		if limit := min(cmp.Or(e.MaxBytes, MaxBytes), MaxBytes); len(c.After.Body) > limit {
 			return errcode.Wrapf(errcode.Invalid, ErrTooLarge, "the document would have %d bytes, and the limit is %d", len(c.After.Body), limit)
 		}
-		tx.Put(document.Document{Key: document.Key{Collection: documents, Name: e.Name}, Version: c.After.Version, Body: c.After.Body, Notes: c.After.Times})
+		tx.Put(document.Document{Key: document.Key{Collection: documents, Name: e.Name}, Version: c.After.Version - offset, Body: c.After.Body, Notes: c.After.Times})
 		return nil
 	})
 }
@@ -174,27 +182,31 @@ func create(tx *document.Tx, name string) (version uint64, err error) {
 
 // Delete deletes a document. Of the edit it takes the target, the version and the token.
 func (ds *Documents) Delete(ctx context.Context, e Edit) (*Change, error) {
-	return ds.change(ctx, e, func(tx *document.Tx, c *Change) error {
+	return ds.change(ctx, e, func(tx *document.Tx, c *Change, offset uint64) error {
 		if c.Before.Body == nil {
 			return e.errNotFound()
 		}
 		tx.SetEssential()
 		tx.Remove(documents, e.Name)
-		tx.PutUntil(document.Document{Key: document.Key{Collection: deleted, Name: e.Name}, Version: c.Before.Version}, c.Time.Add(memory))
+		tx.PutUntil(document.Document{Key: document.Key{Collection: deleted, Name: e.Name}, Version: c.Before.Version - offset}, c.Time.Add(memory))
 		return nil
 	})
 }
 
-func (ds *Documents) change(ctx context.Context, e Edit, apply func(*document.Tx, *Change) error) (result *Change, err error) {
+func (ds *Documents) change(ctx context.Context, e Edit, apply func(tx *document.Tx, c *Change, offset uint64) error) (result *Change, err error) {
 	if err := e.Check(); err != nil {
 		return nil, err
 	}
+	offset, err := ds.versionOffset(ctx)
+	if err != nil {
+		return nil, err
+	}
 	err = ds.Store.Update(ctx, e.Device, func(tx *document.Tx) error {
-		c := &Change{Device: e.Device, Name: e.Name, Token: e.Token, Before: load(tx, e.Name), Time: tx.Now()}
+		c := &Change{Device: e.Device, Name: e.Name, Token: e.Token, Before: load(tx, e.Name, offset), Time: tx.Now()}
 		if err := registry.CheckVersion(e.Version, c.Before.Version); err != nil {
 			return err
 		}
-		if err := apply(tx, c); err != nil {
+		if err := apply(tx, c, offset); err != nil {
 			return err
 		}
 		if ds.Notifier != nil {
