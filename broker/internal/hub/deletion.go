@@ -22,10 +22,11 @@ type deletionLocks struct {
 	refused  map[object.Key]object.Result // changes whose condition does not hold
 	losses   map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
 	locked   []*Queue
-	premises []premise // of the kept changes
-	dryRun   bool      // check conditions, but lock nothing
-	silence  error     // why the leader of a shard gave no answer; no further one is asked
-	failure  error     // silence, if a condition depends on the answer
+	sealed   []*VirtualHost // that refuse this node's publishers
+	premises []premise      // of the kept changes
+	dryRun   bool           // check conditions, but lock nothing
+	silence  error          // why the leader of a shard gave no answer; no further one is asked
+	failure  error          // silence, if a condition depends on the answer
 }
 
 // lockForDeletion checks the conditions of an application's deletions.
@@ -147,25 +148,36 @@ func (l *deletionLocks) host(c object.Change) bool {
 	return true
 }
 
-// empty locks every queue of a virtual host, if none has messages and none are retained or delayed.
+// empty seals a virtual host and locks its queues, if none has messages and none are retained or delayed.
 func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bool {
-	if n := v.state.RetainedCount(); n > 0 {
-		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: it has %d retained messages", v.Name(), n)
-	}
-	if n := v.state.Delayed(); n > 0 {
-		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: %d messages wait for the time at which they are to be delivered", v.Name(), n)
-	}
 	if others := l.hub.store.Ephemerals(); others != nil && l.silence == nil {
 		l.silence = others.CatchUp(context.Background()) // for the counts of the proxies
 	}
 	const check, lock = false, true
-	if !l.emptyQueues(v, c, t, check) || !l.dryRun && !l.emptyQueues(v, c, t, lock) {
+	if !l.emptyStores(v, c, t) || !l.emptyQueues(v, c, t, check) {
+		return false
+	}
+	if l.dryRun {
+		return true
+	}
+	v.publishers.Seals.Add(1)
+	l.sealed = append(l.sealed, v)
+	if !l.emptyQueues(v, c, t, lock) || !l.emptyStores(v, c, t) {
 		return false
 	}
 	if l.hub.store.Ephemerals() != nil {
 		l.premises = append(l.premises, premise{host: v})
 	}
 	return true
+}
+
+// emptyStores reports whether a virtual host has neither retained nor delayed messages; otherwise it refuses the change.
+func (l *deletionLocks) emptyStores(v *VirtualHost, c object.Change, t object.Toll) bool {
+	if n := v.state.RetainedCount(); n > 0 {
+		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: it has %d retained messages", v.Name(), n)
+	}
+	n := v.state.Delayed()
+	return n == 0 || l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: %d messages wait for the time at which they are to be delivered", v.Name(), n)
 }
 
 // emptyQueues reports whether no queue of a virtual host has messages; otherwise it refuses the change.
@@ -212,7 +224,7 @@ func (l *deletionLocks) Kept() []object.Change { return l.kept }
 
 // Unlock unlocks the queues that the applied changes did not delete.
 func (l *deletionLocks) Unlock(applied []catalog.Change) {
-	if len(l.locked) == 0 {
+	if len(l.locked)+len(l.sealed) == 0 {
 		return
 	}
 	gone := make(map[object.Key]bool)
@@ -226,6 +238,9 @@ func (l *deletionLocks) Unlock(applied []catalog.Change) {
 
 // unlockExcept unlocks the queues, unless they or their virtual host are gone.
 func (l *deletionLocks) unlockExcept(gone map[object.Key]bool) {
+	for _, v := range l.sealed {
+		v.publishers.Seals.Add(-1)
+	}
 	for _, q := range l.locked {
 		queue := object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost(), Name: q.Name()}
 		if !gone[queue] && !gone[object.Key{Kind: object.KindVirtualHost, Name: q.VirtualHost()}] {

@@ -260,10 +260,19 @@ func TestDeletionOfAnEmptyVirtualHostSealsTheQueuesOfAllNodes(t *testing.T) {
 		home.subscriber("member", "$share/g/shared", 1)
 		refusals := func() int {
 			p := home.publisher(message.MQTT)
-			for _, key := range []string{"exclusive", "clean", "shared"} {
-				p.send("amq.topic", key, durable("m"))
+			refused := 0
+			for _, key := range []string{"exclusive", "clean", "shared", "unheard"} {
+				m := durable("m")
+				m.Retain = key == "unheard"
+				r, err := p.Route([]byte("amq.topic"), []byte(key))
+				check(f.T, err)
+				m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, message.MQTT
+				p.token++
+				if _, err := p.Publish(r, &m, nil, p.token); err != nil {
+					refused++
+				}
 			}
-			return len(p.settle())
+			return refused + len(p.settle())
 		}
 		f.loseCalls(func(uint64) bool { return true })
 		var deletion sync.WaitGroup
@@ -275,8 +284,8 @@ func TestDeletionOfAnEmptyVirtualHostSealsTheQueuesOfAllNodes(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Second)
-		if n := refusals(); n != 3 {
-			f.Errorf("%d of 3 messages are refused that the deletion would take", n)
+		if n := refusals(); n != 4 {
+			f.Errorf("%d of 4 messages are refused that the deletion would take", n)
 		}
 		f.kill(deleter)
 		deletion.Wait()

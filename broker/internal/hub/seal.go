@@ -9,8 +9,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// A seal is to the clean sessions and exclusive queues of a virtual host what claims are to its other queues: they refuse messages
-// until the catalogue has decided about its deletion. It is an ephemeral object, so it reaches all nodes and ends with its lease.
+// A seal keeps a virtual host empty until the catalogue has decided about its deletion. It refuses publishers, and locks the clean sessions
+// and exclusive queues as claims lock the other queues. It is an ephemeral object, so it reaches all nodes and ends with its lease.
 // On the other nodes it is its own proxy.
 type seal struct {
 	host   *VirtualHost
@@ -19,10 +19,14 @@ type seal struct {
 	ending sync.Once
 }
 
-// sealHere locks this node's ephemeral queues, and reports whether all of them are empty and stay so.
+// sealHere seals the virtual host on this node, and reports whether the node has no message of it.
 func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 	s = &seal{host: v}
+	v.publishers.Seals.Add(1)
 	for _, q := range append(v.Queues.Append(nil), v.sessions.Queues()...) {
+		if in := q.Shard(); in != nil && in.IsLeader() && q.Metrics().Total() > 0 { // it may be too new to have a claim
+			return s, false
+		}
 		if q.Ephemeral() == nil || q.IsProxy() {
 			continue
 		}
@@ -34,7 +38,7 @@ func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 			s.locked = append(s.locked, q)
 		}
 	}
-	return s, true
+	return s, v.state.RetainedCount() == 0 && v.state.Delayed() == 0
 }
 
 // seal seals the virtual host on all nodes, under a lease. The caller ends the result, also after an error.
@@ -66,6 +70,7 @@ func (s *seal) Yield(lost bool)                      { s.End(lost) }
 func (s *seal) End(bool) {
 	s.ending.Do(func() {
 		s.ref.End()
+		s.host.publishers.Seals.Add(-1)
 		for _, q := range s.locked {
 			q.UnlockDeletion()
 		}

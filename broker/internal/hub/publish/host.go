@@ -43,6 +43,9 @@ type Host struct {
 	// Heeds reports whether a queue has the argument object.Scheduling or object.DuplicateWindow.
 	Heeds func(q *client.Queue, argument string) bool
 
+	// Seals counts the deletions that have found the virtual host empty, and have no outcome yet. Publishers are refused meanwhile.
+	Seals atomic.Int32
+
 	keepsDots atomic.Bool
 
 	newSending sync.Once
