@@ -11,7 +11,11 @@ import (
 
 // Attributes are those of a client's certificate that roles can name, in the order of object.CertificateAttributes. One that the
 // certificate does not have is empty.
-type Attributes struct{ values unique.Handle[[7]string] } // interned: they stay comparable, and small without a certificate
+type Attributes struct {
+	values unique.Handle[attributeValues]
+} // interned: they stay comparable, and small without a certificate
+
+type attributeValues = [7]string
 
 func (a Attributes) at(i int) string {
 	if a == (Attributes{}) {

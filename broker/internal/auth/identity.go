@@ -1,8 +1,10 @@
 package auth
 
 import (
+	"encoding/json"
 	"strconv"
 	"strings"
+	"unique"
 )
 
 // An Identity is the stored form of a Principal: the owner of something that outlives a connection, such as an MQTT session.
@@ -19,19 +21,20 @@ import (
 // A password, a certificate or an exchange that proves the same user leads to the same identity. The empty Identity is unknown.
 //
 // The result of Access.Owner may continue with the terms of a login: NUL, source, NUL, expiry in seconds since 1970, NUL, rights.
-// No name has a NUL.
+// No name has a NUL. The result of Access.CertifiedOwner may end with NUL, the byte 1, and the attributes of a certificate as a JSON list.
 type Identity string
 
 const (
-	guestIdentity     Identity = "guest"
-	anonymousIdentity Identity = "anonymous"
-	emulatorIdentity  Identity = "emulator"
-	keyIdentity                = "key/"
-	deviceIdentity             = "device/"
-	userIdentity               = "user/"
-	bearerIdentity             = "cert/"
-	externalIdentity           = "external/"
-	termsSeparator             = "\x00"
+	guestIdentity        Identity = "guest"
+	anonymousIdentity    Identity = "anonymous"
+	emulatorIdentity     Identity = "emulator"
+	keyIdentity                   = "key/"
+	deviceIdentity                = "device/"
+	userIdentity                  = "user/"
+	bearerIdentity                = "cert/"
+	externalIdentity              = "external/"
+	termsSeparator                = "\x00"
+	certificateSeparator          = "\x00\x01"
 )
 
 func newIdentity(id uint64, name string) Identity {
@@ -76,6 +79,26 @@ func (a *Access) Owner() Identity {
 	return Identity(strings.Join([]string{string(a.Identity()), l.source, strconv.FormatInt(t.expires, 10), text}, termsSeparator))
 }
 
+// CertifiedOwner is Owner with the attributes of the peer's certificate, if its rights depend on them.
+func (a *Access) CertifiedOwner() Identity {
+	if a.certified == (Attributes{}) || !a.DependsOnCertificate() {
+		return a.Owner()
+	}
+	attributes, _ := json.Marshal(a.certified.values.Value()) // texts have no error
+	return a.Owner() + certificateSeparator + Identity(attributes)
+}
+
+// WithCertificateOf returns the result of AccessOf as it is while the owner's last connection lasts. That is the same access unless the
+// owner is a result of CertifiedOwner.
+func (a *Access) WithCertificateOf(owner Identity) *Access {
+	_, text, _ := strings.Cut(string(owner), certificateSeparator)
+	var values attributeValues
+	if a == nil || text == "" || json.Unmarshal([]byte(text), &values) != nil {
+		return a
+	}
+	return &Access{authority: a.authority, principal: a.principal, host: a.host, clientID: a.clientID, certified: Attributes{unique.Make(values)}, presumes: true}
+}
+
 // Peer returns the identity without the terms of a login, as Access.Identity has it.
 func (i Identity) Peer() Identity {
 	peer, _, _ := strings.Cut(string(i), termsSeparator)
@@ -84,7 +107,8 @@ func (i Identity) Peer() Identity {
 
 // terms returns the terms behind an identity, and whether it has any. An expiry that cannot be read is in the past.
 func (i Identity) terms() (source string, expires int64, rights string, ok bool) {
-	_, rest, ok := strings.Cut(string(i), termsSeparator)
+	uncertified, _, _ := strings.Cut(string(i), certificateSeparator)
+	_, rest, ok := strings.Cut(uncertified, termsSeparator)
 	if !ok {
 		return "", 0, "", false
 	}

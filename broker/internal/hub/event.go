@@ -51,6 +51,9 @@ func (v *VirtualHost) PublishSessionEvent(s *Session, e events.Event) (version i
 
 // publishLost publishes the event of an MQTT client that was lost with its node. Only that node knew its connection.
 func (v *VirtualHost) publishLost(clientID, user string) {
+	if v.afterDialect(func() { v.publishLost(clientID, user) }) {
+		return
+	}
 	const unspecifiedError = 0x80
 	v.PublishEvent(events.Event{
 		Kind: object.EventDisconnected, ClientID: clientID, User: user, Protocol: "MQTT",

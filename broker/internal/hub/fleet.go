@@ -1,6 +1,10 @@
 package hub
 
 import (
+	"slices"
+	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 )
@@ -15,8 +19,38 @@ type Dialects interface {
 
 // SetDialects is called once, before clients are admitted.
 func (h *Hub) SetDialects(d Dialects) {
+	h.early.mu.Lock()
 	h.dialects.Store(&d)
+	calls := h.early.calls
+	h.early.calls = nil
+	h.early.mu.Unlock()
 	h.authority.Refresh() // for the routes of services
+	for _, call := range calls {
+		call()
+	}
+}
+
+// earlyCalls wait for SetDialects.
+type earlyCalls struct {
+	mu    sync.Mutex
+	calls []func() // guarded by mu
+}
+
+// awaitsDialect reports whether the virtual host has a fleet, and SetDialects has not been called yet.
+func (v *VirtualHost) awaitsDialect() bool {
+	return v.hub.dialects.Load() == nil && slices.ContainsFunc(v.hub.Configuration().AllFleets(), func(f config.Fleet) bool { return f.VirtualHost == v.Name() })
+}
+
+// afterDialect has SetDialects make a call if the virtual host awaits its dialect, and reports whether it does.
+func (v *VirtualHost) afterDialect(call func()) bool {
+	early := &v.hub.early
+	early.mu.Lock()
+	defer early.mu.Unlock()
+	if !v.awaitsDialect() {
+		return false
+	}
+	early.calls = append(early.calls, call)
+	return true
 }
 
 func (h *Hub) documentChanged(vhost, key string) {

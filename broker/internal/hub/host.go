@@ -13,7 +13,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // A VirtualHost is a name space of exchanges, queues, sessions and retained messages.
@@ -75,7 +74,7 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v.sessions = session.New(session.Options{
 		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger, Traces: &v.Traces,
 		Running: h.running, Done: h.store.Done(), Unbound: v.Exchanges.unbound, Forward: v.publishers.Forward, HandOver: v.publishers.HandOver,
-		Created: created, AwaitLease: h.node.AwaitLease, OnLost: v.publishLost, ReportsLost: func() bool { return v.EventEnabled(object.EventDisconnected) },
+		Created: created, AwaitLease: h.node.AwaitLease, OnLost: v.publishLost, ReportsLost: v.ReportsDisconnects,
 	})
 	v.state.Declare(v.sessions, v.producers)
 	return v

@@ -111,6 +111,7 @@ type Hub struct {
 	origins        atomic.Uint64
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
 	dialects       atomic.Pointer[Dialects] // nil until SetDialects
+	early          earlyCalls
 	documentTotals document.Totals
 
 	node      *member.Node

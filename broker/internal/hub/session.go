@@ -21,9 +21,6 @@ func (v *VirtualHost) OpenProducer(ctx context.Context, owner auth.Identity, nam
 	return v.producers.Open(ctx, owner, name, expiry, yield)
 }
 
-// Logs is shard.Store.Logs.
-func (v *VirtualHost) Logs(durable bool) bool { return v.hub.store.Logs(durable) }
-
 // mayPublish reports whether a client, nil for a deleted user, may publish a message.
 func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 	switch {
@@ -38,7 +35,12 @@ func (v *VirtualHost) mayPublish(access *auth.Access, m *message.Message) bool {
 	return !ok || spec.RoutesAs() != object.ExchangeTopic || access.InMode(auth.ModeOf(m.QoS, m.Retain)).PublishTo(m.Exchange, m.Topic()) == nil
 }
 
-// KeepWill keeps the will of a client until Release.
+// ReportsDisconnects reports whether the ends of connections are published as events, so that a crash must not hide them.
+func (v *VirtualHost) ReportsDisconnects() bool {
+	return v.publishesEvent(object.EventDisconnected) || v.awaitsDialect()
+}
+
+// KeepWill keeps the will of a client until Release. With a nil will it only keeps the fact that the client is connected.
 func (v *VirtualHost) KeepWill(access *auth.Access, w *record.Will) (*KeptWill, error) {
 	// The result in the log must be known, so no context ends this.
 	s, err := v.state.BeginSession(context.Background(), nil, client.SessionOptions{ClientID: state.KeptWillID + rand.Text() + "\x00" + access.ClientID(), Owner: access.Owner(), Durable: true})
@@ -68,9 +70,9 @@ func (v *VirtualHost) MaySubscribe(access *auth.Access, filter string) error {
 	return v.sessions.MaySubscribe(access, filter)
 }
 
-// A session that ends with its connection is not in the log. But a retained will corrects the client's state at its topic, and must
-// do so after a crash too, or a client that is gone stays online for ever. So the log has such a will in a session of its own, to
-// which no client connects. It is released when the connection has ended; the next start publishes wills that were not released.
+// A standalone node has neither connections nor clean sessions in its log. But a will and the event of a disconnection must follow a crash
+// too, or a client that is gone stays online for ever. So the log has a session of its own for such a connection, to which no client
+// connects. It is released when the connection has ended. The next start reports those that were not released, and publishes their wills.
 
 // KeptWill is the will of a connection whose session is not in the log.
 type KeptWill struct{ session client.Session }

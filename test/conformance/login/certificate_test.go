@@ -99,4 +99,16 @@ mqtt: {subscribe: filter}`, "--tls-cert", certFile, "--tls-key", keyFile, "--tls
 			}
 		}
 	}
+
+	// A message of a shared subscription goes to the member whose certificate allows it, whichever node chooses.
+	members := map[string]*device{"east": connect("e", "east", 0, "$share/g/work/#"), "west": connect("w", "west", 60, "$share/g/work/#")}
+	for _, address := range b.NodeAddresses("mqtt") {
+		publisher := over(process.Must(net.Dial("tcp", address)), &paho.Connect{CleanStart: true, Username: "root", Password: []byte("secret")})
+		for unit, d := range members {
+			for range 4 {
+				process.Must(publisher.Publish(b.Soon(), &paho.Publish{Topic: "work/" + unit, QoS: 1, Payload: []byte(unit)}))
+				process.Receive(t, "the message for "+unit, d.messages)
+			}
+		}
+	}
 }

@@ -85,3 +85,18 @@ func TestNoClientStaysOnline(t *testing.T) {
 		t.Errorf("the client that left says %s", state["state/left"])
 	}
 }
+
+func TestWillOfACleanSessionOutlivesAKill(t *testing.T) {
+	b := start(t)
+	persistent := func(c *paho.Connect, _ *paho.ClientConfig) {
+		c.CleanStart, c.Properties.SessionExpiryInterval = false, new(uint32(3600))
+	}
+	b.connect5(t, "s", persistent).subscribe(paho.SubscribeOptions{Topic: "will", QoS: 1}, 0)
+	b.connect5(t, "clean", func(c *paho.Connect, _ *paho.ClientConfig) {
+		c.WillMessage = &paho.WillMessage{Topic: "will", Payload: []byte("gone"), QoS: 1}
+	})
+	b.Restart()
+	if m := b.connect5(t, "s", persistent).next(); string(m.Payload) != "gone" {
+		t.Errorf("the will says %q", m.Payload)
+	}
+}

@@ -2,7 +2,6 @@ package watsoniot
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"net/netip"
 	"time"
@@ -95,22 +94,4 @@ func stateOf(e *events.Event) state {
 		s.ConnectTime = date(time.UnixMicro(e.Began))
 	}
 	return s
-}
-
-// Run implements fleet.Runner. It corrects the states of clients whose connections have ended with all nodes, so that none could report that.
-func (d *Dialect) Run(ctx context.Context) {
-	f, err := d.fleet()
-	if err != nil {
-		return // a virtual host that does not exist has no states
-	}
-	f.ReportLost(ctx, monitorTopic(deviceID{"+", "+"}), connectedIn)
-	f.ReportLost(ctx, applicationTopic("+"), connectedIn)
-}
-
-func connectedIn(payload []byte) (clientID string) {
-	var s state
-	if json.Unmarshal(payload, &s) != nil || s.Action != connectAction {
-		return ""
-	}
-	return s.ClientID
 }

@@ -102,6 +102,7 @@ func (d *Dialect) Inbound(a *auth.Access, name string) (dialect.Inbound, error) 
 		}
 		device := p.name()
 		in.Observe = func(payload []byte) { f.LastValues.Note(device, event, format, payload) }
+		in.Store = func() { f.LastValues.Store(device) }
 	}
 	return in, nil
 }

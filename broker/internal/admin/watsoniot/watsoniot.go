@@ -38,7 +38,6 @@ var _ interface {
 	dialect.Subscribing
 	dialect.Refusals
 	dialect.Reporter
-	fleet.Runner
 	job.Notifier
 } = (*Dialect)(nil)
 

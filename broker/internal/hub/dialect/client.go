@@ -47,6 +47,8 @@ type Inbound struct {
 	Prepare func(context.Context) error
 	// Observe gets each message that the broker has accepted without a delay, before it is stored. It must neither wait nor keep the payload.
 	Observe func(payload []byte)
+	// Store makes what Observe has got durable. It is called before such a message is confirmed, and may wait.
+	Store func()
 }
 
 // Subscribing is a Dialect that has a say in the subscriptions of MQTT clients.

@@ -2,12 +2,14 @@ package publish
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // translate returns the canonical topic of a route, and keeps the rest of the dialect's answer in it.
@@ -53,11 +55,32 @@ func (r *Route) Prepare(ctx context.Context) error {
 	return err
 }
 
-// Observe calls dialect.Inbound.Observe, if the route has that.
-func (r *Route) Observe(payload []byte) {
-	if r.inbound != nil && r.inbound.Observe != nil {
-		r.inbound.Observe(payload)
+// Observe calls dialect.Inbound.Observe, if the route has that. For a message that gets a confirmation, Submit calls Inbound.Store.
+func (p *Publisher) Observe(r *Route, payload []byte, confirmed bool) {
+	if r.inbound == nil || r.inbound.Observe == nil {
+		return
 	}
+	r.inbound.Observe(payload)
+	if confirmed && r.inbound.Store != nil {
+		if p.observed == nil {
+			p.observed = make(map[*Route]struct{})
+		}
+		p.observed[r] = struct{}{}
+	}
+}
+
+// maxStoring is how many routes of a batch store at a time what they have observed. They share the fsyncs.
+const maxStoring = 32
+
+func (p *Publisher) storeObserved() {
+	for some := range slices.Chunk(slices.Collect(maps.Keys(p.observed)), maxStoring) {
+		var storing crash.Group
+		for _, r := range some {
+			storing.Go(r.inbound.Store) // ends with the timeout of its request
+		}
+		storing.Wait()
+	}
+	p.observed = nil
 }
 
 // disclose gives the route of a service the queues of rules as its destinations, if the dialect wants that.

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
@@ -50,6 +51,7 @@ type Publisher struct {
 	flags       uint8                         // of all deliveries; see SpareHeads
 	ownShare    bool                          // messages go only to the destinations of this node; see Host.serves
 	copies      *batch.Copies                 // nil unless changed copies are being added
+	observed    map[*Route]struct{}           // see Observe
 	match       []router.Match[*client.Queue] // scratch
 	asked       router.Message                // scratch
 }
@@ -149,7 +151,7 @@ func (p *Publisher) SetClaim(c *client.Claim) {
 // to call, the message takes part in confirmations.
 func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, token uint64) (routed int, err error) {
 	if p.batch.Empty() && p.access != internal {
-		if err := p.batch.Admit(); err != nil {
+		if err := p.admit(); err != nil {
 			p.delayUntil = 0
 			return 0, p.refused(r, err)
 		}
@@ -316,6 +318,9 @@ func (p *Publisher) Submit() {
 	defer p.countMemory()
 	p.count()
 	p.picker.Done()
+	if p.observed != nil {
+		p.storeObserved()
+	}
 	if s := p.onceFor; s != nil {
 		p.onceFor = nil
 		if s.IfCurrent(p.batch.Submit) == nil {
@@ -335,6 +340,14 @@ func (p *Publisher) CheckRetained(r *Route, m *message.Message) error {
 		return p.refused(r, err)
 	}
 	return nil
+}
+
+// admit returns why a client may not begin a batch.
+func (p *Publisher) admit() error {
+	if err := p.batch.Admit(); err != nil || p.host.Seals.Load() == 0 {
+		return err
+	}
+	return errcode.Wrapf(errcode.Unavailable, queue.ErrSealed, "vhost '%s' is being deleted", p.host.Name())
 }
 
 // Retain makes messages of the batch the retained ones of their topics, before Submit. It fails if the log refused

@@ -24,7 +24,7 @@ type inCluster struct {
 }
 
 func (r *Registry) openInCluster(ctx context.Context, o OpenOptions, held *client.Claim) (s *Session, present bool, err error) {
-	if r.isEphemeral(o) && o.Will == nil {
+	if r.isEphemeral(o) && o.Will == nil && (isTap(o.ClientID) || !r.o.ReportsLost()) {
 		if s, err := r.openUncontested(ctx, o, held); s != nil || err != nil {
 			return s, false, err
 		}

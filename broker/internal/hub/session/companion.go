@@ -11,9 +11,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
-// Two things of a clean session must outlive its node: its will, and the messages of its shared subscriptions, which go to other members.
-// An ephemeral session keeps them in a companion, which is a logged session of the same client id with expiry zero. So the leader of
-// the companion's shard handles the loss of the node as it does for any logged session.
+// Three things of a clean session must outlive its node: its will, the messages of its shared subscriptions, which go to other members, and
+// the fact that it is connected, if disconnections are reported. An ephemeral session keeps them in a companion, which is a logged session of
+// the same client id with expiry zero. So the leader of the companion's shard handles the loss of the node as it does for any logged session.
 //
 // The ephemeral session lists its shared subscriptions too, but only the companion's are in the router. The connection gets deliveries
 // from both queues, and a bit in their tags tells them apart.

@@ -49,7 +49,7 @@ func (r *Registry) openEphemeral(ctx context.Context, o OpenOptions, held *clien
 		return nil, err
 	}
 	ref := r.o.Host.Store().Ephemerals().NewRef(held.Lease())
-	c := r.newEphemeral(ref, held, o.ClientID, o.Access.Owner())
+	c := r.newEphemeral(ref, held, o.ClientID, r.ownerOf(o.Access))
 	s, err := c.attach(o)
 	if err != nil {
 		return nil, err

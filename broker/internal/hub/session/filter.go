@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -32,7 +33,7 @@ func (c *Client) Takes(name string) bool {
 	if current := c.connection(); current != nil {
 		return c.mayHave(current.access, name)
 	}
-	access := c.absentAccess()
+	access := c.absentOwner().access
 	if access == nil {
 		return c.Queue().RemoteHolder() == 0
 	}
@@ -44,23 +45,43 @@ type absentOwner struct {
 	identity   auth.Identity
 	generation uint64 // of the authority
 	access     *auth.Access
+	certified  *auth.Access // with the certificate of the last connection, if the identity has it
 }
 
-// absentAccess is ownerAccess with a cache: publishers ask for each new topic, and for each message of a shared subscription.
-func (c *Client) absentAccess() *auth.Access {
+// ownerOf returns the owner of a connection's session. In a cluster it has the certificate, by which other nodes choose among members.
+func (r *Registry) ownerOf(access *auth.Access) auth.Identity {
+	if store := r.o.Host.Store(); store.Ephemerals() != nil && store.FeatureLevel() >= feature.Fates {
+		return access.CertifiedOwner()
+	}
+	return access.Owner()
+}
+
+// takesShared is Takes for a message that another member could get instead.
+func (c *Client) takesShared(name string) bool {
+	if c.connection() == nil {
+		if owner := c.absentOwner(); owner.certified != owner.access {
+			return c.mayHave(owner.certified, name)
+		}
+	}
+	return c.Takes(name)
+}
+
+// absentOwner is ownerAccess with a cache: publishers ask for each new topic, and for each message of a shared subscription.
+func (c *Client) absentOwner() *absentOwner {
 	authority := c.host.o.Authority
 	identity, generation := c.Identity(), authority.Generation()
 	known := c.absent.Load()
 	if known == nil || known.identity != identity || known.generation != generation {
-		known = &absentOwner{identity, generation, authority.AccessOf(identity.WithoutExpiry(), c.host.o.Host.Name(), c.ClientID())}
+		access := authority.AccessOf(identity.WithoutExpiry(), c.host.o.Host.Name(), c.ClientID())
+		known = &absentOwner{identity, generation, access, access.WithCertificateOf(identity)}
 		c.absent.Store(known)
 	}
-	return known.access
+	return known
 }
 
 // takers returns the members of a shared subscription that may have a message.
 func takers(members []member, m *message.Message) []member {
-	refuses := func(to member) bool { return to.session.Filtered() && !to.session.Takes(m.Topic()) }
+	refuses := func(to member) bool { return to.session.Filtered() && !to.session.takesShared(m.Topic()) }
 	if !slices.ContainsFunc(members, refuses) {
 		return members
 	}

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -89,29 +88,4 @@ func (c *Client) IsSuspended(filter string) bool {
 	defer c.enforcement.mu.Unlock()
 	_, ok := c.enforcement.suspended[filter]
 	return ok
-}
-
-// ReportIfAbsent reports a client as lost unless it is connected. It holds the client id meanwhile, so the events of a return come later.
-func (r *Registry) ReportIfAbsent(ctx context.Context, clientID string) error {
-	isConnected := func() bool {
-		c := r.Lookup(clientID)
-		return c != nil && (c.ref() != nil || c.IsConnected())
-	}
-	if err := r.o.AwaitLease(ctx); err != nil || isConnected() {
-		return err
-	}
-	held, err := r.o.Host.Claim(ctx, clientID, client.ClaimOptions{Try: true})
-	if errors.Is(err, client.ErrClaimed) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer held.Release()
-	r.o.Host.Lock(clientID)
-	defer r.o.Host.Unlock(clientID)
-	if c := r.Lookup(clientID); c == nil || c.ref() == nil && !c.attached.Load() { // the holder of a logged session is the caller
-		r.o.OnLost(clientID, "")
-	}
-	return nil
 }

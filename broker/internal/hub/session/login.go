@@ -30,5 +30,5 @@ func (s *Session) setOwner(ctx context.Context) error {
 	if c.connection() != s {
 		return errTakenOver()
 	}
-	return c.SetOwner(ctx, s.access.Owner())
+	return c.SetOwner(ctx, c.host.ownerOf(s.access))
 }

@@ -69,8 +69,8 @@ type Options struct {
 	AwaitLease func(context.Context) error
 	// Unbound is called when subscriptions have ended.
 	Unbound func()
-	// OnLost reports a client that was lost with its node, if ReportsLost says so. One node calls it, while it holds the claim of the
-	// client id. The user is empty if it no longer exists. Neither function may block.
+	// OnLost reports a client that was lost with its node, if ReportsLost says so. In a cluster one node calls it, while it holds the claim of
+	// the client id. The user is empty if it no longer exists. Neither function may block.
 	OnLost      func(clientID, user string)
 	ReportsLost func() bool
 	// Forward publishes deliveries to members of the shared subscriptions that group returns, nil for none, and
@@ -136,11 +136,26 @@ func (r *Registry) Adopt(states map[string]*state.Session) {
 	}
 }
 
-// Serve starts the expiry of sessions without a connection.
+// Serve reports the clients whose connections have ended in a crash, and starts the expiry of sessions without a connection.
 func (r *Registry) Serve() {
+	r.reportCrashed()
 	for _, s := range r.list() {
 		s.countMemory() // the shards have given it its exchanges of QoS 2 since Adopt
 		s.followHolder(false)
+	}
+}
+
+// reportCrashed reports the client of each session with a kept will, once.
+func (r *Registry) reportCrashed() {
+	if !r.o.ReportsLost() {
+		return
+	}
+	reported := make(map[string]bool)
+	for _, c := range r.list() {
+		if id := state.ClientOf(c.ClientID()); id != c.ClientID() && !reported[id] {
+			reported[id] = true
+			r.o.OnLost(id, c.ownerName())
+		}
 	}
 }
 

@@ -189,7 +189,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 
 // update gives a session the owner and the expiry of the connection that continues it.
 func (c *Client) update(ctx context.Context, o OpenOptions) error {
-	owner := o.Access.Owner()
+	owner := c.host.ownerOf(o.Access)
 	if more := owner.MemoryBytes() - c.Identity().MemoryBytes(); more > 0 {
 		if err := o.Account.Check(int64(more), "the rights of a session"); err != nil {
 			return err
@@ -460,7 +460,7 @@ func (r *Registry) newSession(ctx context.Context, o OpenOptions, held *client.C
 	if err := o.Account.Check(o.sessionBytes(), "a session"); err != nil {
 		return nil, err
 	}
-	options := client.SessionOptions{ClientID: o.ClientID, Owner: o.Access.Owner(), Expiry: o.Expiry, Durable: o.Expiry > 0}
+	options := client.SessionOptions{ClientID: o.ClientID, Owner: r.ownerOf(o.Access), Expiry: o.Expiry, Durable: o.Expiry > 0}
 	made, err := r.o.Host.BeginSession(ctx, held, options)
 	if err != nil {
 		return nil, err

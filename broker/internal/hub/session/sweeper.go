@@ -138,12 +138,15 @@ func (c *Client) sweep() error {
 }
 
 func (c *Client) reportLost() {
-	if !c.lost.Swap(false) {
-		return
+	if c.lost.Swap(false) {
+		c.host.o.OnLost(c.ClientID(), c.ownerName())
 	}
-	user := ""
+}
+
+// ownerName returns the name of the session's user; an empty text if the user no longer exists.
+func (c *Client) ownerName() string {
 	if access := c.ownerAccess(); access != nil {
-		user = access.User()
+		return access.User()
 	}
-	c.host.o.OnLost(c.ClientID(), user)
+	return ""
 }

@@ -226,7 +226,7 @@ func (in *incoming) route(p *packet.Publish, m *message.Message, wait time.Durat
 		routed, err = in.publisher.PublishOnce(route, m, a, in.token, in.conn.session, p.PacketID) // [MQTT-4.3.3-2], [MQTT5-4.3.3-10]
 	}
 	if err == nil && wait == 0 {
-		route.Observe(p.Payload)
+		in.publisher.Observe(route, p.Payload, p.QoS > 0)
 	}
 	return routed, err
 }

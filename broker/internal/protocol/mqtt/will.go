@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
@@ -58,17 +59,13 @@ func (c *connection) acceptWill(w *packet.Will) error {
 	return nil
 }
 
-// loggedWill returns the will as the log keeps it; nil when there is none, or when the client may not publish it. Of a
-// session that ends with the connection, the log of a single node keeps only a retained will. An error refuses the login.
+// loggedWill returns the will as the log keeps it; nil when there is none, or when the client may not publish it. An error
+// refuses the login.
 //
 // With delegated rights every will is checked here, since its publication presumes the server's consent.
 func (c *connection) loggedWill() (*hub.Will, error) {
 	w := c.will
 	if w == nil {
-		return nil, nil
-	}
-	logged := c.Host.Logs(c.expiry > 0 || w.Retain)
-	if !logged && !c.Access.IsDelegated() {
 		return nil, nil
 	}
 	var kept *hub.Will
@@ -79,7 +76,7 @@ func (c *connection) loggedWill() (*hub.Will, error) {
 	if err == nil && route.Limits.RetainForbidden && c.Access.IsDelegated() {
 		w.Retain = false // the server was not asked about it, and the policy may end before the connection
 	}
-	if err == nil && logged {
+	if err == nil {
 		m.Owned = true // the will's bytes are its own
 		kept, err = c.incoming.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
 	}
@@ -91,14 +88,17 @@ func (c *connection) loggedWill() (*hub.Will, error) {
 	return kept, nil
 }
 
-// keepWill has the log keep the will of a session that is not in it, for the case that the broker does not see the connection end.
+// keepWill has the log keep what must follow a crash and what the session does not keep: the will, and the event of the disconnection.
 func (c *connection) keepWill(w *hub.Will) {
-	if w == nil || c.session.HasWill() { // a resumed session is in the log, also with expiry zero
+	if c.session.HasWill() { // a resumed session is in the log, also with expiry zero
+		w = nil
+	}
+	if w == nil && (c.session.InCluster() || !c.Host.ReportsDisconnects()) {
 		return
 	}
 	var err error
 	if c.kept, err = c.Host.KeepWill(c.Access, w); err != nil {
-		c.log(slog.LevelWarn, "cannot store will; it is lost if the broker crashes", errors.Join(fmt.Errorf("topic %q", c.will.Topic), err))
+		c.log(slog.LevelWarn, "cannot store the connection: neither its will nor its event follows a crash of the broker", err)
 	}
 }
 
@@ -108,7 +108,7 @@ func (c *connection) releaseWill() {
 		return
 	}
 	if err := c.kept.Release(); err != nil {
-		c.log(slog.LevelWarn, "will is published again when the broker starts", err)
+		c.log(slog.LevelWarn, "the will and the event of the connection are published again when the broker starts", err)
 	}
 	c.kept = nil
 }
@@ -204,6 +204,9 @@ func (c *connection) publishWill(w *will) {
 			in.publisher.Delay(w.wait)
 		}
 		_, err = in.publisher.Publish(route, m, nil, 0)
+	}
+	if errors.Is(err, budget.ErrExhausted) && c.kept != nil && c.kept.Publish() == nil { // it waits in the log until there is memory
+		return
 	}
 	if err != nil {
 		c.logLostWill("cannot publish will", w, err)

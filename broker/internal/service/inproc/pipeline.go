@@ -62,7 +62,8 @@ func (p *Pipeline) MayWrite(exchange string) bool { return p.publisher.MayWrite(
 func (p *Pipeline) Add(r *hub.Route, m *message.Message, a router.Attributes) (queues int, err error) {
 	if queues, err = p.publisher.Publish(r, m, a, p.added+1); err == nil {
 		p.added++
-		r.Observe(m.Payload)
+		const confirmed = true
+		p.publisher.Observe(r, m.Payload, confirmed)
 	}
 	return queues, err
 }

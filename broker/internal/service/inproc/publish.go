@@ -116,7 +116,8 @@ func (b *Batch) Add(o *Outgoing) (queues int, err error) {
 		b.publisher.Delay(o.Delay)
 	}
 	if queues, err = b.add(route, m, o.Attributes); err == nil && o.Delay == 0 {
-		route.Observe(m.Payload)
+		const confirmed = true
+		b.publisher.Observe(route, m.Payload, confirmed)
 	}
 	return queues, err
 }

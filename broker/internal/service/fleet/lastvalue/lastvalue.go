@@ -1,7 +1,7 @@
 // Package lastvalue keeps the last values that the devices of a registry have sent, by name.
 //
-// It is a cache, so no publisher waits for it. A node notes a value in memory, and writes all values of a device into one document, at most
-// once in writeInterval. Its own readers see a value at once, and those of other nodes after that write. A crash loses what was not written.
+// A node notes a value in memory, and writes all values of a device into one document: before it confirms a message, or else once in
+// writeInterval. Its own readers see a value at once, and those of other nodes after that write.
 package lastvalue
 
 import (
@@ -86,6 +86,9 @@ type Values struct {
 func (vs *Values) Note(device, name, format string, payload []byte) {
 	vs.Writer.add(owner{vs, device}, Value{Name: name, Format: format, Time: time.Now().UTC(), Payload: bytes.Clone(payload)})
 }
+
+// Store writes the noted values of a device now. After an outage they stay noted.
+func (vs *Values) Store(device string) { vs.Writer.write(context.Background(), owner{vs, device}) }
 
 // Of returns the values of a device, in the order of their names.
 func (vs *Values) Of(ctx context.Context, device string) (values []Value, err error) {
