@@ -2,8 +2,8 @@ package manifest
 
 import (
 	"cmp"
-	"errors"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
