@@ -69,22 +69,40 @@ func (s *share) round(l *life) error {
 			return err
 		}
 	}
-	for i := range s.members {
-		if err := s.drain(l, i); err != nil {
-			return err
-		}
-	}
-	for group, got := range s.got {
-		for n := s.first; n < s.next; n++ {
-			if !got[n] {
-				s.soak.faults.about(&s.history, n, "group %d lacks message %d", group, n)
-				return errWrong
+	group, lacking := 0, s.first
+	for pass := 0; pass == 0 || lacking < s.next && pass < maxSharePasses; pass++ {
+		for i := range s.members {
+			if err := s.drain(l, i); err != nil {
+				return err
 			}
 		}
+		group, lacking = s.firstLacking()
+	}
+	if lacking < s.next {
+		s.soak.faults.about(&s.history, lacking, "group %d lacks message %d", group, lacking)
+		return errWrong
+	}
+	for _, got := range s.got {
 		clear(got)
 	}
 	s.first = s.next
 	return nil
+}
+
+// maxSharePasses is how often a round empties the members. The broker hands the messages of an absent member to a connected one, which
+// may have been emptied just before.
+const maxSharePasses = 10
+
+// firstLacking returns a message of the round that a group has not got; next if there is none.
+func (s *share) firstLacking() (group, n int) {
+	for group, got := range s.got {
+		for n := s.first; n < s.next; n++ {
+			if !got[n] {
+				return group, n
+			}
+		}
+	}
+	return 0, s.next
 }
 
 // publish sends the open messages on a new connection, and completes their exchanges unless it drops the connection.

@@ -210,21 +210,29 @@ func TestEMQXServiceWithClientCertificates(t *testing.T) {
 	}
 }
 
-func TestFailedLoginDoesNotReviveSubscriptions(t *testing.T) {
+func TestMessagesAfterTheEndOfALoginNeedTheNextLogin(t *testing.T) {
 	s := startWebService(t)
 	b := start(t, strings.Replace(s.source(1), "name: web", "name: web, maxLoginSeconds: 3", 1))
 	root := b.connectAsRoot()
 	d, _ := b.connectWithSession()
-	check(t, b.subscribe(d, "t"))
+	check(t, b.subscribe(d, "lost/+"))
+	check(t, b.subscribe(d, "kept/+"))
 	process.Receive(t, "the end of the login", d.disconnects)
 	s.broken.Store("/topic")
 	if _, code := b.connectWithSession(); code != unavailable {
 		t.Errorf("the login ends with %#x", code)
 	}
-	const noMatchingSubscribers = 0x10
-	if ack := process.Must(root.Publish(b.Soon(), &paho.Publish{Topic: "t", QoS: 1})); ack.ReasonCode != noMatchingSubscribers {
-		t.Error("the subscription is in force")
-	}
+	b.publish(root, "lost/1")
+	b.publish(root, "kept/1")
+
+	s.forbidden.Store("lost")
+	s.broken.Store("")
+	eventually(t, "the client is admitted", func() bool {
+		var code byte
+		d, code = b.connectWithSession()
+		return code == success
+	})
+	b.expectMessage(d, "kept/1")
 }
 
 func TestRenewalAsksTheWebServiceAgain(t *testing.T) {

@@ -2,7 +2,6 @@ package watsoniot
 
 import (
 	"cmp"
-	"encoding/json"
 	"net/netip"
 	"time"
 

@@ -80,6 +80,16 @@ func (c *Client) mayHave(access *auth.Access, name string) bool {
 	})
 }
 
+// mayStillHave is mayHave for a message that has waited for the connection. A server that decides about rights is asked only about
+// subscriptions, so the message needs one that the server has not refused.
+func (s *Session) mayStillHave(name string) bool {
+	matches := func(f string) bool {
+		_, filter, err := topic.Parse(f)
+		return err == nil && topic.Match(filter, name)
+	}
+	return s.state.mayHave(s.access, name) && (!s.access.IsDelegated() || slices.ContainsFunc(s.state.Filters(), matches))
+}
+
 // mayWithhold reports whether a user may lack permission for some message: then the waiting messages of its session
 // are checked at delivery.
 func (r *Registry) mayWithhold(access *auth.Access) bool {
@@ -100,7 +110,7 @@ func (r *Registry) Withhold(q *client.Queue, c *client.Consumer, ds []queue.Deli
 	allowed = ds[:0]
 	for _, d := range ds {
 		switch {
-		case !q.Rechecks(&d) && !c.IsScreened(), d.Received, reads && held.state.mayHave(held.access, d.Message.Topic()):
+		case !q.Rechecks(&d) && !c.IsScreened(), d.Received, reads && held.mayStillHave(d.Message.Topic()):
 			allowed = append(allowed, d)
 		case d.QoS == 2 && d.Returned:
 			d.Received = true
