@@ -35,6 +35,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
@@ -49,6 +50,7 @@ var (
 const waitTimeout = 30 * time.Second
 
 func TestPlugin(t *testing.T) {
+	panics.Watch(t)
 	RegisterFailHandler(Fail)
 	SetDefaultEventuallyTimeout(waitTimeout)
 	SetDefaultEventuallyPollingInterval(20 * time.Millisecond)

@@ -36,6 +36,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // asBroker makes the test binary be the broker.
@@ -103,6 +104,7 @@ func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 // launch starts a command without waiting for it.
 func launch(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
+	panics.Watch(t)
 	p := &process{t: t, cmd: cmd, lines: make(chan map[string]any, 1000)}
 	states := new(digests.Directory)
 	if i := slices.Index(cmd.Args, "--data"); i >= 0 {
@@ -790,6 +792,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 
 // TestPanicOfARequest: the request is answered, and the broker continues.
 func TestPanicOfARequest(t *testing.T) {
+	panics.Expect(t)
 	t.Setenv(panicAt, "draining")
 	p := start(t, "--data", t.TempDir(), "--listen", anyHTTP)
 	api := p.api("guest", "guest")
@@ -807,6 +810,7 @@ func TestPanicOfARequest(t *testing.T) {
 
 // TestPanicOfSharedState: the process ends at once and logs why, and the next start has the earlier data.
 func TestPanicOfSharedState(t *testing.T) {
+	panics.Expect(t)
 	args := []string{"--data", t.TempDir(), "--listen", anyHTTP, "--listen", "mqtt://127.0.0.1:0", "--log-level", "debug"}
 	t.Setenv(panicAt, "session expired")
 	p := start(t, args...)

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 func TestEncryptionKeyFile(t *testing.T) {
@@ -47,6 +48,7 @@ func TestEncryptionKeyFile(t *testing.T) {
 }
 
 func TestKeysOutliveARestart(t *testing.T) {
+	panics.Watch(t)
 	c, disk, key := config.Default(), vfs.NewMemory(), sas.NewKey()
 	c.DataDir, c.Storage.Shards, c.Storage.SegmentBytes, c.Limits.MessageBytes = t.TempDir(), 1, 1<<20, 1<<10
 	var h *hub.Hub

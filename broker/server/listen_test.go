@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 const testTimeout = 20 * time.Second
@@ -20,6 +21,7 @@ const testTimeout = 20 * time.Second
 // withHub is a server that serves nothing yet.
 func withHub(t *testing.T) *Server {
 	t.Helper()
+	panics.Watch(t)
 	c := config.Default()
 	s := newServer(Options{Config: c, LogTo: io.Discard})
 	h, err := hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)})
@@ -51,6 +53,7 @@ func dial(t *testing.T, address string) net.Conn {
 
 // TestFailedStartCleansUp: a step that fails leaves nothing behind.
 func TestFailedStartCleansUp(t *testing.T) {
+	panics.Watch(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

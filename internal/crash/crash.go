@@ -80,7 +80,11 @@ func contain(o Owner, step func()) {
 	step()
 }
 
-func newPanic(v any, o Owner) *Panic { return &Panic{Value: v, Stack: debug.Stack(), Owner: o} }
+func newPanic(v any, o Owner) *Panic {
+	p := &Panic{Value: v, Stack: debug.Stack(), Owner: o}
+	report(p)
+	return p
+}
 
 const (
 	broker = "github.com/turnstone-mq/turnstone/broker/"

@@ -24,6 +24,7 @@ func hubCallsFails() { panic("in the shared state") }
 // exits makes hubCalls the shared state, and returns a channel of the panics that would end the process.
 func exits(t *testing.T) <-chan *Panic {
 	const here = "github.com/turnstone-mq/turnstone/internal/crash."
+	t.Setenv(FileVariable, "")
 	before, list := shared, callback
 	shared, callback = []string{here + "hubCalls"}, []string{here + "Test"}
 	ended := make(chan *Panic, 10)

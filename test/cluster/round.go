@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 	"github.com/turnstone-mq/turnstone/test/cluster/workload"
@@ -73,7 +74,7 @@ func (p plan) run(ctx context.Context) (*result, error) {
 }
 
 func (r *round) playAndCheck(ctx context.Context) (*result, error) {
-	stopWatching := r.watchMachine()
+	stopWatching, checkPanics := r.watchMachine(), panics.Begin()
 	drained, err := r.play()
 	if err != nil {
 		if r.ctx.Err() == nil {
@@ -84,6 +85,9 @@ func (r *round) playAndCheck(ctx context.Context) (*result, error) {
 	stopWatching()
 	if err = cmp.Or(context.Cause(ctx), err); err != nil {
 		return nil, err
+	}
+	if err := checkPanics(); err != nil {
+		r.history.Violate(history.Crashed, err.Error())
 	}
 	result := newResult(r, r.history.Check(drained))
 	if len(result.violations) > 0 {

@@ -20,6 +20,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -320,6 +321,7 @@ type broker struct {
 
 func newBroker(t *testing.T) *broker {
 	t.Helper()
+	panics.Watch(t)
 	b := &broker{T: t, binary: filepath.Join(t.TempDir(), "turnstone"), data: t.TempDir()}
 	if out, err := exec.Command("go", "build", "-o", b.binary, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
 		t.Fatalf("build the broker: %v\n%s", err, out)

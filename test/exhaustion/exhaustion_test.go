@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -108,6 +109,7 @@ func unison(b behaviour) (schedule []cue) {
 }
 
 func TestExhaustion(t *testing.T) {
+	panics.Watch(t)
 	behaviours := selected(t)
 	if *program == "" {
 		*program = filepath.Join(t.TempDir(), "turnstone")

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 const (
@@ -67,6 +68,7 @@ type broker struct {
 
 // newBroker returns a broker that listens on a host of its own, so that no other test takes its ports while it is down.
 func newBroker(t *testing.T, schemes ...string) *broker {
+	panics.Watch(t)
 	b := &broker{t: t, dir: t.TempDir(), addresses: map[string]string{}}
 	file := filepath.Join(b.dir, "config.yaml")
 	text := fmt.Sprintf("{health: {stuckSeconds: %d, restartSeconds: %d}, log: {format: json}, limits: {messageBytes: 65536}, storage: {shards: 2, segmentBytes: 1048576}}",

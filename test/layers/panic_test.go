@@ -5,7 +5,9 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -180,4 +182,33 @@ func last(e ast.Expr) string {
 		return e.Name
 	}
 	return ""
+}
+
+// startsBroker matches code that starts a broker, in its process or as a program, and watches matches code that notices its panics.
+var (
+	startsBroker = regexp.MustCompile(`\b(hub\.Open|server\.Run|loopback\.Start)\(|exec\.Command\(.*"serve"|\[\]string\{"serve", "--`)
+	watches      = regexp.MustCompile(`\b(panics\.(Watch|Begin|Environment)|digests\.Logger)\(`)
+)
+
+// TestPanicsFailTests: each package of tests that starts a broker fails for the panics that the broker recovers from.
+func TestPanicsFailTests(t *testing.T) {
+	for folder, files := range packages(sources(t)) {
+		if matches([]string{"test/bench", "test/layers", "test/loopback"}, folder) {
+			continue
+		}
+		var text []byte
+		for _, f := range files {
+			if !strings.HasSuffix(f.path, "_test.go") && !f.within("test") && !matches(fixtures, folder) {
+				continue
+			}
+			content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(f.path)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			text = append(text, content...)
+		}
+		if startsBroker.Match(text) && !watches.Match(text) {
+			t.Errorf("%s starts a broker, and would miss its panics: call panics.Watch first", folder)
+		}
+	}
 }

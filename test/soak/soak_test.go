@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/test/churn"
 	"github.com/turnstone-mq/turnstone/test/fleet"
@@ -107,6 +108,7 @@ func TestSoak(t *testing.T) {
 
 // run works with one seed for so long, and adds the replacements of its churn and the operations of its ledgers to the counts.
 func run(t *testing.T, seed uint64, long time.Duration, replaced churn.Counts, done jobs.Counts, devices fleet.Counts, outputs ruleledger.Counts, points series.Counts) {
+	panics.Watch(t)
 	s := newSoak(t, seed)
 	workloads := s.workloads()
 	for until := time.Now().Add(long); time.Now().Before(until) && !s.faults.any(); {

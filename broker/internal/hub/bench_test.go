@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // counting is a sink that encodes as an endpoint would, and counts.
@@ -42,6 +43,7 @@ func benchHub(b *testing.B) (*hub.VirtualHost, *auth.Access) {
 }
 
 func benchHubOn(b *testing.B, fs vfs.FS, dir string) (*hub.Hub, *hub.VirtualHost, *auth.Access) {
+	panics.Watch(b)
 	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: dir, Formats: bodyFormats{}})
 	if err != nil {
 		b.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // wish returns the change that an object with a spec in JSON exists.
@@ -90,6 +91,7 @@ func TestEveryWayInChecksTheForm(t *testing.T) {
 // TestOlderCommandsOpen: of what versions without the checks have written, a command that cannot be decoded is skipped and reported,
 // and the objects of the others load.
 func TestOlderCommandsOpen(t *testing.T) {
+	panics.Watch(t)
 	synctest.Test(t, func(t *testing.T) {
 		fs, put := vfs.NewMemory(), `{"steps":[{"put":{"kind":%q,"vhost":"/","name":%q,"spec":%s}}]}`
 		var log bytes.Buffer

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // moments is a disk that records the state that a power loss would leave before and after every fsync, from watch on.
@@ -307,6 +308,7 @@ func TestDeletedVirtualHostEndsItsSessions(t *testing.T) {
 
 // A broker may stop while it still ends the sessions of a deleted virtual host. Their timers must not outlive it.
 func TestSessionsOfADeletedVirtualHostEndWithTheBroker(t *testing.T) {
+	panics.Watch(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := &closedLog{T: t}
 		logger := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // expectRaised checks that every shard has another digest than before.
@@ -86,6 +87,7 @@ func TestShardsFollowTheFeatureLevelAfterACrash(t *testing.T) {
 }
 
 func TestNewerFeatureLevelIsRefused(t *testing.T) {
+	panics.Watch(t)
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMemory()
 		open(t, fs, small()).closeAndAppend(fs, 3, byte(feature.Supported+1))

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // stopped is a connection that records whether a panic was contained.
@@ -19,6 +20,7 @@ func (s *stopped) Stop(error) { *s = true }
 // TestPanicInAQueueEndsTheProcess: a panic under the lock of a transient queue leaves it locked, so the process ends, also
 // when the goroutine is that of a connection.
 func TestPanicInAQueueEndsTheProcess(t *testing.T) {
+	panics.Expect(t)
 	for name, steps := range map[string][]string{"publisher": {"resume", "publish"}, "consumer": {"publish", "resume"}} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, vfs.NewMemory(), small())

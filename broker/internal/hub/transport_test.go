@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // connectedOptions returns the options of a node that has real connections on loopback.
@@ -33,6 +34,7 @@ func connectedOptions(t *testing.T, certificates, name string, join bool) (hub.O
 
 // TestThreeNodesOverTLS grows a cluster over real connections, and ends the connections of its first node.
 func TestThreeNodesOverTLS(t *testing.T) {
+	panics.Watch(t)
 	certificates := t.TempDir()
 	check(t, transport.CreateCertificates(certificates))
 	var (

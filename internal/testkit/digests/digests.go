@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // message is that of the lines with digests.
@@ -83,8 +85,9 @@ func Of(t testing.TB, disk any) *Directory {
 }
 
 // Logger returns a logger for a broker on a disk, which checks the digests of its shards and passes everything on to the next
-// handler, if there is one.
+// handler, if there is one. The test also fails if the broker recovers from a panic.
 func Logger(t testing.TB, disk any, next slog.Handler) *slog.Logger {
+	panics.Watch(t)
 	if next == nil {
 		next = slog.DiscardHandler
 	}

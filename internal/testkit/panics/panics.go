@@ -1,4 +1,5 @@
-// Package panics has a connection that panics on demand, to test how far such a panic reaches.
+// Package panics makes tests fail for the panics that brokers recover from. It also has a connection that panics on demand, to test how far
+// such a panic reaches.
 package panics
 
 import (

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 )
 
@@ -65,7 +66,7 @@ func (n *Node) command(l Launch) *exec.Cmd {
 	if c.options.InjectedBug != "" {
 		injected = append(injected, "control "+c.options.InjectedBug)
 	}
-	cmd.Env = []string{"INJECT=" + strings.Join(injected, ";")}
+	cmd.Env = []string{"INJECT=" + strings.Join(injected, ";"), panics.Environment()}
 	return cmd
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
@@ -53,6 +54,7 @@ func start(t *testing.T, nodes int, settings ...string) *loopback.Cluster {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "turnstone.yaml")
 	process.Check(t, os.WriteFile(file, []byte("fleets: [{dialect: adafruit-io}]\nstorage: {shards: 3}\n"+strings.Join(settings, "\n")), 0o600))
+	panics.Watch(t)
 	c, err := loopback.Start(t.Context(), loopback.Options{
 		Program: process.Command().Path, Dir: t.TempDir(), Size: nodes, Standalone: nodes == 1, Schemes: []string{"iot", "amqp"}, User: root, Password: key,
 		Args: []string{"--config", file, "--user", root + ":" + key},

@@ -19,6 +19,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
@@ -50,6 +51,7 @@ func TestOnThreeNodes(t *testing.T) {
 	const key, secret = "key", "secret-of-the-test"
 	file := filepath.Join(t.TempDir(), "turnstone.yaml")
 	process.Check(t, os.WriteFile(file, []byte("fleets: [{dialect: emqx}]\nstorage: {shards: 3}\n"), 0o600))
+	panics.Watch(t)
 	c, err := loopback.Start(t.Context(), loopback.Options{
 		Program: process.Command().Path, Dir: t.TempDir(), Size: 3, Schemes: []string{"mqtt"}, User: key, Password: secret,
 		Args: []string{"--config", file, "--user", key + ":" + secret},

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
@@ -42,6 +43,7 @@ type Cluster struct {
 // StartCluster runs a cluster with listeners of some schemes and http, until the test ends. Every node leads groups.
 func StartCluster(t *testing.T, schemes []string, args ...string) *Cluster {
 	t.Helper()
+	panics.Watch(t)
 	o := loopback.Options{Program: binary, Dir: t.TempDir(), Size: clusterSize, Schemes: schemes, Args: slices.Concat(logArgs, withFewShards(t, args))}
 	if i := slices.Index(args, "--user"); i >= 0 {
 		o.User, o.Password, _ = strings.Cut(args[i+1], ":")

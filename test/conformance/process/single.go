@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // single is a broker of one process, without a peer listener.
@@ -25,6 +26,7 @@ type single struct {
 
 func startSingle(t *testing.T, schemes, args []string) *single {
 	t.Helper()
+	panics.Watch(t)
 	s := &single{t: t, args: slices.Concat([]string{"serve", "--data", t.TempDir()}, logArgs)}
 	for _, scheme := range schemes {
 		s.args = append(s.args, "--listen", scheme+"://127.0.0.1:0")

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
@@ -45,6 +46,7 @@ func TestJavaScriptSDKOnThreeNodes(t *testing.T) {
 	const key, token = "a-abc123-test", "token-of-the-test"
 	dir := t.TempDir()
 	writeConfiguration(t, dir)
+	panics.Watch(t)
 	c, err := loopback.Start(t.Context(), loopback.Options{ // process.StartCluster would also wait for balanced leaderships
 		Program: process.Command().Path, Dir: t.TempDir(), Size: 3, Schemes: []string{"iots"}, User: key, Password: token,
 		Args: []string{"--config", filepath.Join(dir, "turnstone.yaml"), "--user", key + ":" + token},

@@ -29,6 +29,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 var (
@@ -65,6 +66,8 @@ func run(m *testing.M) (err error) {
 		return err
 	}
 	flag.Parse()
+	checkPanics := panics.Begin()
+	defer func() { err = errors.Join(err, checkPanics()) }()
 	ctrl.SetLogger(logr.Discard())
 	klog.SetLogger(logr.Discard())
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: dialDNS}

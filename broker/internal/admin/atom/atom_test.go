@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // test/conformance/servicebus runs the SDKs. These tests are about what the SDKs cannot see or send.
@@ -44,6 +45,7 @@ type broker struct {
 const testKey = "the-key-of-all-tests"
 
 func start(t *testing.T) broker {
+	panics.Watch(t)
 	c := config.Default()
 	c.Storage.Shards, c.AMQP.StrictArguments = 1, true
 	logger := slog.New(slog.DiscardHandler)

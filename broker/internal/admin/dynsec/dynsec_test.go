@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // test/conformance/mqtt compares the commands and the rights with Mosquitto. These tests are about what Mosquitto does not have.
@@ -39,6 +40,7 @@ type broker struct {
 }
 
 func start(t testing.TB) *broker {
+	panics.Watch(t)
 	c := config.Default()
 	c.MQTT.DynamicSecurity, c.Auth.Anonymous = true, "always"
 	h := must(hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)}))

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 func (t *table[R]) documentation() (rows []string) {
@@ -60,6 +61,7 @@ func TestMemoryLimit(t *testing.T) {
 // newExporter returns the exporter of a hub in memory with some queues.
 func newExporter(tb testing.TB, queues int) *Exporter {
 	tb.Helper()
+	panics.Watch(tb)
 	check := func(err error) {
 		if err != nil {
 			tb.Fatal(err)

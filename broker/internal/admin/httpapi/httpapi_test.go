@@ -25,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // waitTimeout bounds each wait of a test.
@@ -55,6 +56,7 @@ func newAPI(t *testing.T) *api {
 
 func newAPIWithoutUsers(t *testing.T) *api {
 	t.Helper()
+	panics.Watch(t)
 	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Incarnation: "first", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

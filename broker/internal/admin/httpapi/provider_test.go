@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // An issuer redeems the code "right", gives no answer about "slow", and refuses the others. Every token is ann's.
@@ -46,6 +47,7 @@ const inside, outside = "http://inside:1", "http://outside:1"
 
 // withIssuer runs a test with a fake clock and without sockets. The issuer and the internal users belong to the listener inside.
 func withIssuer(t *testing.T, test func(*testing.T, *api)) {
+	panics.Watch(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, logger := config.Default(), slog.New(slog.DiscardHandler)
 		c.Listeners = []string{inside, outside}

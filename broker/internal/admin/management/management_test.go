@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // A fixture is a service on a hub in memory, with an administrator who has every permission in "/".
@@ -24,6 +25,7 @@ type fixture struct {
 
 func newFixture(tb testing.TB) *fixture {
 	tb.Helper()
+	panics.Watch(tb)
 	logger := slog.New(slog.DiscardHandler)
 	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Logger: logger})
 	if err != nil {

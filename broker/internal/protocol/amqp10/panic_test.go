@@ -11,6 +11,7 @@ import (
 
 // TestPanicEndsTheConnection: its deliveries go back to their queue, and its client gets an error if possible.
 func TestPanicEndsTheConnection(t *testing.T) {
+	panics.Expect(t)
 	for name, fail := range map[string]func(*panics.Conn){
 		"reader": func(c *panics.Conn) { c.PanicInRead.Store(true) },
 		"writer": func(c *panics.Conn) { c.PanicInWrite.Store(true) },

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 var errSilent = errors.New("silent")
@@ -86,6 +87,7 @@ func (p *peer) send(command string) {
 
 // start returns an endpoint in a bubble of package synctest.
 func start(t *testing.T) *Endpoint {
+	panics.Watch(t)
 	logger := slog.New(slog.DiscardHandler)
 	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "data", Logger: logger})
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 const testTimeout = 20 * time.Second
@@ -55,6 +56,7 @@ type site struct {
 // withHub returns a site that serves nothing yet, and its front end.
 func withHub(t *testing.T, limit int) (*site, *echo) {
 	t.Helper()
+	panics.Watch(t)
 	c, logger := config.Default(), slog.New(slog.DiscardHandler)
 	c.Limits.Connections = limit
 	h, err := hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: logger})

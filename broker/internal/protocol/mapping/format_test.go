@@ -9,10 +9,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // Every encoding has a Format that takes a message without properties, and a panic leaves a dead letter as it is.
 func TestFormats(t *testing.T) {
+	panics.Expect(t)
 	var log bytes.Buffer
 	f := mapping.Formats{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	for _, encoding := range message.Encodings {

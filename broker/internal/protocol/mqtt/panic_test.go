@@ -69,6 +69,7 @@ func (b *broker) panicking(name string) (p *peer, conn *panics.Conn, ended chan 
 
 // TestPanicEndsTheConnection: with all that it had, so that its client can continue with another one, and nothing else.
 func TestPanicEndsTheConnection(t *testing.T) {
+	panics.Expect(t)
 	for name, fail := range map[string]func(*panics.Conn){
 		"reader": func(c *panics.Conn) { c.PanicInRead.Store(true) },
 		"writer": func(c *panics.Conn) { c.PanicInWrite.Store(true) },
@@ -103,6 +104,7 @@ func TestPanicEndsTheConnection(t *testing.T) {
 
 // TestPanicInCallback: the calling operation of the hub continues.
 func TestPanicInCallback(t *testing.T) {
+	panics.Expect(t)
 	b, log := watched(t, "queue of a subscription is gone")
 	b.queue("q", "x")
 	p, _, ended := b.panicking("a")

@@ -24,6 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // A site is a fleet on a hub in memory.
@@ -47,6 +48,7 @@ func withSite(t *testing.T, test func(*site)) {
 }
 
 func (s *site) start() {
+	panics.Watch(s)
 	c, logger := config.Default(), slog.New(slog.DiscardHandler)
 	c.Fleets, c.Storage.Shards, c.Storage.SegmentBytes, c.Limits.MessageBytes = []config.Fleet{{}}, 3, 4<<20, 1<<20
 	h := must(hub.Open(hub.Options{Config: c, FS: s.disk, Dir: "journal", Logger: logger}))

@@ -17,11 +17,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // connect returns a client on a hub in memory with the queue "q", which holds two messages at most. Its user has a permission.
 func connect(t *testing.T, p object.PermissionSpec) *Client {
 	t.Helper()
+	panics.Watch(t)
 	h := must(hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)}))
 	t.Cleanup(func() {
 		if err := h.Close(context.Background()); err != nil {

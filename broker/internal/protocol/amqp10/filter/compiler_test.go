@@ -10,9 +10,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 func TestSelectorKeepsAMessageThatItCannotExamine(t *testing.T) {
+	panics.Expect(t)
 	var log bytes.Buffer
 	compile := Compiler(mapping.Formats{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if _, err := compile([]byte("malformed")); err == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // WaitTimeout bounds each wait of a test.
@@ -39,7 +40,8 @@ func Config() config.Config {
 // Start runs a broker until the test ends, which fails if a connection has panicked.
 func Start(t testing.TB, p endpoint.Protocol, c config.Config) *Broker {
 	t.Helper()
-	logger, panics := slog.New(slog.DiscardHandler), crash.Contained()
+	panics.Watch(t)
+	logger := slog.New(slog.DiscardHandler)
 	h, err := hub.Open(hub.Options{
 		Config: c, FS: vfs.NewMemory(), Dir: "data", Incarnation: rand.Text(), Logger: logger, Formats: mapping.Formats{Logger: logger},
 		Fatal: func(err error) { t.Errorf("journal: %v", err) },
@@ -60,9 +62,7 @@ func Start(t testing.TB, p endpoint.Protocol, c config.Config) *Broker {
 		Check(t, l.Close())
 		Check(t, front.Shutdown(ctx))
 		serving.Wait()
-		if Check(t, h.Close(ctx)); crash.Contained() != panics {
-			t.Error("a connection has panicked")
-		}
+		Check(t, h.Close(ctx))
 	})
 	b := &Broker{Hub: h, address: l.Addr().String()}
 	all := object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
