@@ -1,0 +1,57 @@
+package everything
+
+import (
+	"errors"
+	"net"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+func init() { protocols["amqp091"] = protocol{"amqp", open091} }
+
+type client091 struct {
+	channel    *amqp.Channel
+	deliveries <-chan amqp.Delivery
+}
+
+func open091(socket net.Conn, l login) (client, error) {
+	conn, err := amqp.Open(socket, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: l.user, Password: l.password}}, Vhost: "/", Locale: "en_US"})
+	if err != nil {
+		return nil, err
+	}
+	channel, err := conn.Channel()
+	if err != nil {
+		return nil, err
+	}
+	return &client091{channel: channel}, channel.Confirm(false)
+}
+
+func (c *client091) send(m message) error {
+	if m.exchange == "" && !m.toQueue {
+		m.exchange = "amq.topic"
+	}
+	p := amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: m.headers, MessageId: m.body, Body: []byte(m.body)}
+	if m.transient {
+		p.DeliveryMode = amqp.Transient
+	}
+	confirmation, err := c.channel.PublishWithDeferredConfirm(m.exchange, m.key, false, false, p)
+	if err == nil && !confirmation.Wait() {
+		return errors.New("the message is not confirmed")
+	}
+	return err
+}
+
+func (c *client091) subscribe(queue string) (err error) {
+	if err = c.channel.Qos(prefetch, 0, false); err == nil {
+		c.deliveries, err = c.channel.Consume(queue, "", false, false, false, false, nil)
+	}
+	return err
+}
+
+func (c *client091) receive() (delivery, error) {
+	d, ok := <-c.deliveries
+	if !ok {
+		return delivery{}, errors.New("the consumer has ended")
+	}
+	return delivery{string(d.Body), func() error { return d.Ack(false) }, func() error { return d.Reject(false) }}, nil
+}

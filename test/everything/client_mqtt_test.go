@@ -1,0 +1,126 @@
+package everything
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net"
+
+	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+)
+
+func init() {
+	for name, version := range map[string]packet.Version{"mqtt311": packet.V311, "mqtt5": packet.V5} {
+		protocols[name] = protocol{"mqtt", func(socket net.Conn, l login) (client, error) {
+			return openMQTT(socket, l, packet.Connect{Version: version, CleanStart: true, ClientID: rand.Text()})
+		}}
+	}
+}
+
+// A clientMQTT uses the codec alone, since a library would send messages again.
+type clientMQTT struct {
+	socket   net.Conn
+	packets  *bufio.Scanner
+	version  packet.Version
+	packetID uint16
+	early    []*packet.Publish // messages that came before an awaited packet
+}
+
+func splitPackets(data []byte, _ bool) (int, []byte, error) {
+	size, err := packet.Next(data, bufio.MaxScanTokenSize)
+	if err != nil || size == 0 || size > len(data) {
+		return 0, nil, err
+	}
+	return size, data[:size], nil
+}
+
+func openMQTT(socket net.Conn, l login, connect packet.Connect) (*clientMQTT, error) {
+	c := &clientMQTT{socket: socket, packets: bufio.NewScanner(socket), version: connect.Version}
+	c.packets.Split(splitPackets)
+	connect.Username, connect.Password = []byte(l.user), []byte(l.password)
+	ack, err := ask[*packet.Connack](c, &connect)
+	if err == nil && ack.Reason != packet.Success {
+		err = fmt.Errorf("CONNACK has the reason %#x", uint8(ack.Reason))
+	}
+	return c, err
+}
+
+// inSession uses a connection to the persistent session of a client id.
+func (f *flow) inSession(ctx context.Context, id string, l login, use func(*clientMQTT) error) error {
+	return f.connect(ctx, "mqtt", func(socket net.Conn) error {
+		const expirySeconds = 3600
+		c, err := openMQTT(socket, l, packet.Connect{Version: packet.V5, ClientID: id, Properties: packet.Properties{}.AppendNumber(packet.SessionExpiry, expirySeconds)})
+		if err != nil {
+			return err
+		}
+		return use(c)
+	})
+}
+
+func (c *clientMQTT) write(p packet.Packet) error {
+	_, err := c.socket.Write(p.Append(nil, c.version))
+	return err
+}
+
+func (c *clientMQTT) read() (packet.Packet, error) {
+	if !c.packets.Scan() {
+		return nil, fmt.Errorf("the connection has ended: %v", c.packets.Err())
+	}
+	raw := append([]byte(nil), c.packets.Bytes()...)
+	p := packet.New(packet.TypeOf(raw))
+	return p, p.Decode(raw, c.version)
+}
+
+// ask sends a packet, and returns the response.
+func ask[P packet.Packet](c *clientMQTT, request packet.Packet) (none P, err error) {
+	for err = c.write(request); err == nil; {
+		var p packet.Packet
+		if p, err = c.read(); err != nil {
+			break
+		}
+		if response, ok := p.(P); ok {
+			return response, nil
+		}
+		m, ok := p.(*packet.Publish)
+		if !ok {
+			return none, fmt.Errorf("got %T %v, want %T", p, p, none)
+		}
+		c.early = append(c.early, m)
+	}
+	return none, err
+}
+
+func (c *clientMQTT) send(m message) error {
+	c.packetID++
+	ack, err := ask[*packet.Puback](c, &packet.Publish{QoS: 1, PacketID: c.packetID, Topic: []byte(m.key), Payload: []byte(m.body)})
+	if err == nil && ack.Reason >= packet.Failure {
+		return fmt.Errorf("PUBACK has the reason %#x", uint8(ack.Reason))
+	}
+	return err
+}
+
+func (c *clientMQTT) subscribe(queue string) error { return c.subscribeTo("$queue/" + queue) }
+
+func (c *clientMQTT) subscribeTo(filter string) error {
+	c.packetID++
+	ack, err := ask[*packet.Suback](c, &packet.Subscribe{PacketID: c.packetID, Subscriptions: []packet.Subscription{{Filter: filter, QoS: 1}}})
+	if err == nil && ack.Reasons[0] != 1 {
+		return fmt.Errorf("SUBACK has the reason %#x", uint8(ack.Reasons[0]))
+	}
+	return err
+}
+
+func (c *clientMQTT) receive() (delivery, error) {
+	if len(c.early) == 0 {
+		p, err := c.read()
+		m, ok := p.(*packet.Publish)
+		if err != nil || !ok {
+			return delivery{}, fmt.Errorf("got %T %v, want a message: %v", p, p, err)
+		}
+		c.early = append(c.early, m)
+	}
+	m := c.early[0]
+	c.early = c.early[1:]
+	return delivery{body: string(m.Payload), accept: func() error { return c.write(&packet.Puback{PacketID: m.PacketID}) }}, nil
+}
