@@ -1,6 +1,6 @@
 //go:build faults
 
-// Package inject lets test/cluster and test/health give a broker's process faults that cannot be made from outside. It is compiled only with the
+// Package inject lets test/cluster, test/health and test/everything give a broker's process faults that cannot be made from outside. It is compiled only with the
 // build tag faults, which no released binary has.
 //
 // The variable INJECT has the commands for the start, separated by semicolons. If it is set, further commands are read from the
@@ -75,6 +75,12 @@ func run(command string) (err error) {
 		bugs.ConfirmAlone = true
 	case command == "control no-barrier":
 		bugs.NoBarrier = true
+	case command == "control limit-deletes":
+		bugs.LimitDeletes = true
+	case command == "control drop-dead-letters":
+		bugs.DropDeadLetters = true
+	case command == "control settle-unrouted":
+		bugs.SettleUnrouted = true
 	case verb == "clock":
 		offset, err := time.ParseDuration(argument)
 		clockOffset.Store(int64(offset))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -29,7 +30,7 @@ func QueueOptions(a object.Arguments) queue.Options {
 	o.CountReturns = IsQuorum(a)
 	limit, limited, _ := a.Int("x-delivery-limit")
 	if o.CountReturns && !limited {
-		limit, limited, o.ImplicitLimit = QuorumDeliveryLimit, true, true
+		limit, limited, o.ImplicitLimit = QuorumDeliveryLimit, true, !bugs.LimitDeletes
 	}
 	if limited && limit >= 0 { // a negative limit is none
 		o.DeliveryLimit, o.HasDeliveryLimit = uint32(min(limit, math.MaxUint32)), true

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -85,7 +86,7 @@ func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.
 	if dead == nil && forward == nil {
 		return nil
 	}
-	d := &deadLetter{host: h, queue: q, dead: dead, forward: forward, buries: s.Buries, atMostOnce: s.AtMostOnce}
+	d := &deadLetter{host: h, queue: q, dead: dead, forward: forward, buries: s.Buries, atMostOnce: s.AtMostOnce || bugs.DropDeadLetters}
 	strategy, _, _ := a.Text(object.DeadLetterStrategy)
 	d.atLeastOnce = strategy == object.AtLeastOnce
 	s.CountsPending = d.atLeastOnce || s.Buries || forward != nil

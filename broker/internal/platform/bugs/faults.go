@@ -23,4 +23,8 @@ var (
 	KeepQueuesWhenDeposed bool // a deposed leader does not rebuild its shard
 	DecideAfterAbort      bool // a transaction that was aborted can be decided
 	NoBarrier             bool // a change of a shard is answered before the other nodes have applied it
+
+	LimitDeletes    bool // the implicit delivery limit deletes messages
+	DropDeadLetters bool // a dead letter that no queue takes is dropped
+	SettleUnrouted  bool // a link settles a message that its target in this broker cannot route
 )

@@ -23,4 +23,8 @@ const (
 	KeepQueuesWhenDeposed = false
 	DecideAfterAbort      = false
 	NoBarrier             = false
+
+	LimitDeletes    = false
+	DropDeadLetters = false
+	SettleUnrouted  = false
 )

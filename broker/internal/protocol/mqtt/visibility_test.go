@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 const linkLatency = time.Millisecond
@@ -69,6 +70,7 @@ func withTrio(t *testing.T, test func(*trio)) {
 }
 
 func (c *trio) start(i int) {
+	panics.Watch(c.T)
 	b, logger := &broker{TB: c.T, fs: vfs.NewMemory(), config: config.Default()}, slog.New(slog.DiscardHandler)
 	b.config.Storage.Shards, b.config.Storage.SegmentBytes, b.config.Limits.SessionQueueMessages = 3, 1<<20, 1300
 	h, err := hub.Open(hub.Options{

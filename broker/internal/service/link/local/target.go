@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
@@ -90,7 +91,7 @@ func (t *target) publish(m *message.Message) error {
 		err = end.NoQueue(route.Key)
 		t.outcomes.Fail(err) // before the confirmation, which then counts for nothing
 		return err
-	case queues == 0 && !m.Retain && t.end.Spec.NeedsRoute():
+	case queues == 0 && !m.Retain && t.end.Spec.NeedsRoute() && !bugs.SettleUnrouted:
 		t.outcomes.Answer(t.number, end.NoRoute(route.Exchange, route.Key))
 	}
 	return nil
