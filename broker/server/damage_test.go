@@ -18,6 +18,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // A site starts brokers with small segments on data directories.
@@ -52,6 +53,7 @@ func (s *site) run(dir string, use func(*managed)) error {
 	s.Helper()
 	c := s.config
 	c.DataDir = dir
+	panics.Watch(s.T)
 	b := &managed{Server: newServer(Options{Config: c, LogTo: io.Discard}), t: s.T}
 	var ctx context.Context
 	ctx, b.end = context.WithCancelCause(s.Context())

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // A managed is a whole broker on ports of its own. Its users have the password "pw":
@@ -43,6 +44,7 @@ func startManaged(t *testing.T, configure ...func(*config.Config)) *managed {
 		change(&c)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	panics.Watch(t)
 	b := &managed{Server: newServer(Options{Config: c, Version: "1.2.3", LogTo: io.Discard}), t: t}
 	t.Cleanup(func() {
 		cancel()
