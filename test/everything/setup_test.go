@@ -42,6 +42,7 @@ func newSetup(p *plan, dir string) (*setup, error) {
 	}
 	s.configure("storage.shards", 3)
 	s.configure("storage.segmentBytes", 1<<20)
+	s.configure("limits.messageBytes", 64<<10)
 	for _, name := range p.settings {
 		s.random = randomFor(p.seed, name)
 		settings[name](s)
