@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -87,7 +88,12 @@ func (e *End) own(ctx context.Context, q *hub.Queue) error {
 			return fmt.Errorf("queue %q has another %s than the link asks for: delete the queue, and the link makes a new one", e.Buffer, name)
 		}
 	}
-	o, err := object.New(object.KindQueue, e.Access.VirtualHost(), e.Buffer, object.QueueSpec{Durable: true, Arguments: e.End.QueueArguments})
+	arguments := object.Arguments{}
+	if kind, ok := spec.Arguments[object.QueueType]; ok { // it may be the default type of the virtual host
+		arguments[object.QueueType] = kind
+	}
+	maps.Copy(arguments, e.End.QueueArguments)
+	o, err := object.New(object.KindQueue, e.Access.VirtualHost(), e.Buffer, object.QueueSpec{Durable: true, Arguments: arguments})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,42 @@
+package local
+
+import (
+	"context"
+	"testing"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+)
+
+func TestBufferTakesTheDefaultTypeOfQueues(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Logger: digests.Logger(t, t, nil)})
+	check(err)
+	defer func() { check(h.Close(context.Background())) }()
+	put := func(kind object.Kind, vhost, name string, spec any) {
+		o, err := object.New(kind, vhost, name, spec)
+		check(err)
+		_, err = h.Apply(t.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
+		check(err)
+	}
+	put(object.KindVirtualHost, "", "jobs", object.VirtualHostSpec{DefaultQueueType: object.QueueQuorum})
+	put(object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
+	put(object.KindPermission, "jobs", "ann", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+	access, err := h.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "secret", VirtualHost: "jobs"})
+	check(err)
+	source := end.Options{Link: object.Key{Kind: object.KindLink, VirtualHost: "jobs", Name: "copy"}, End: &object.LinkEnd{Exchange: "amq.fanout"}}
+	buffer := New(Options{Options: source, Hub: h, Access: access, Buffer: "link:copy"})
+	for range 2 { // the second declaration finds the queue
+		check(buffer.Declare(t.Context()))
+	}
+}
