@@ -161,3 +161,13 @@ func TestMessagesEndWithTheirQueue(t *testing.T) {
 		}
 	})
 }
+
+func TestScheduledMessageHasOneFate(t *testing.T) {
+	onEveryTopology(t, func(b *bench) {
+		b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{object.Scheduling: true}})
+		b.sendAll("q", dueIn(time.Second, "later"))
+		b.expectFates("q", "")
+		b.settleNext("q", queue.Accept)
+		b.expectFates("q", "acknowledged 1")
+	})
+}

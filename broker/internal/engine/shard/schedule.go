@@ -44,7 +44,7 @@ func (q *Queue) activateDue(now int64) {
 		settled = append(settled, it)
 		o.Part.Items = append(o.Part.Items, Enqueue{Message: d.Message.Clone(), Queue: q, QoS: it.QoS}) // no two items may share a pointer
 	}
-	o.Settle = []Settlement{{Queue: q, withdrawn: settled}}
+	o.Settle = []Settlement{{Queue: q, due: settled}}
 	q.work.activating = true
 	q.Removal().Renew()
 	q.shard.Propose(now)

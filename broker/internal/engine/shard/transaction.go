@@ -23,12 +23,12 @@ type Settlement struct {
 	Locks    []queue.Token
 	Ready    []uint64 // IDs of items that no consumer has; the transaction fails if one is gone
 
-	withdrawn []queue.Item
+	due []queue.Item // scheduled items that are withdrawn already, and that the part enqueues anew
 }
 
 // withdraw takes the items of the settlement from their queue.
 func (s *Settlement) withdraw(now int64) []queue.Item {
-	items := s.withdrawn
+	items := s.due
 	for _, r := range s.Ranges {
 		items = append(items, s.Consumer.Withdraw(r.From, r.To)...)
 	}
@@ -242,7 +242,9 @@ func (o *PartOp) settle(s *Shard, p *state.Part) {
 				s.store.bodies.Add(-int64(it.Size))
 				it.Message = nil
 			}
-			p.Settled = append(p.Settled, state.SettledItem{Queue: &q.log, Item: it, Rejected: settlement.Outcome == queue.Reject, Fate: settlement.Outcome.Fate()})
+			p.Settled = append(p.Settled, state.SettledItem{
+				Queue: &q.log, Item: it, Rejected: settlement.Outcome == queue.Reject, Fate: settlement.Outcome.Fate(), Stays: settlement.due != nil,
+			})
 		}
 		q.Touch()
 	}
@@ -259,7 +261,7 @@ func (o *PartOp) settle(s *Shard, p *state.Part) {
 func countsOf(settled []state.SettledItem) (counts []record.Count) {
 	for i := range settled {
 		it := &settled[i]
-		if it.Rejected || !it.Item.Durable {
+		if it.Rejected || it.Stays || !it.Item.Durable {
 			continue
 		}
 		if n := len(counts); n == 0 || counts[n-1].Queue != it.Queue.ID || counts[n-1].Fate != it.Fate {

@@ -43,6 +43,7 @@ type SettledItem struct {
 	Item     queue.Item
 	Rejected bool      // it becomes a pending dead letter
 	Fate     fate.Fate // of another item; only its proposer knows it
+	Stays    bool      // the part enqueues it anew in the same queue, so it has no fate yet; only its proposer knows it
 }
 
 // A ProposedDelay is a delayed message on its way to the log.
@@ -203,7 +204,7 @@ func (ts *Transactions) finishSettled(now int64, p *Part) {
 		case s.Item.Durable:
 			ts.replica.RemoveLive(s.Item.Ref)
 		}
-		if p.Proposed && !s.Rejected {
+		if p.Proposed && !s.Rejected && !s.Stays {
 			q.Owner.Left(s.Fate, s.Item.Durable && len(p.Counts) > 0)
 		}
 		q.Items.FinishWithdrawn(&s.Item, s.Rejected)
