@@ -25,6 +25,7 @@ import (
 //   - When the source ends that wait, as after its consumer timeout, it stays closed until the target has taken a copy of the first message.
 //   - When a volatile source fails, its messages are still sent. It opens again after the last of them.
 //   - After a refusal nothing is sent until all answers are in, and a pause has passed. Then the refused message goes alone.
+//   - When the target ends twice without a confirmation, the messages in flight go one at a time: it may end for their number.
 //
 // Each turn of run does all that can be done without waiting, for all messages at once.
 type pump struct {
@@ -48,6 +49,7 @@ type pump struct {
 	diverts bool      // the window may have diverted messages
 	probing bool      // the window has only a copy of a message that is back at its source
 	refused bool      // nothing is sent until all answers are in
+	stalled bool      // the target has ended with messages in flight, and has confirmed none since
 
 	wish     wish
 	askAt    time.Time
@@ -371,11 +373,15 @@ func (p *pump) takeAnswers(ctx context.Context) {
 	if p.moved += confirmed; len(p.answers) > 0 {
 		p.answered.Store(time.Now().UnixNano())
 	}
+	if confirmed > 0 {
+		p.stalled = false
+	}
 	switch {
 	case failure != nil:
-		if _, isRefusal := errors.AsType[*end.Refusal](failure); isRefusal {
+		if _, isRefusal := errors.AsType[*end.Refusal](failure); isRefusal || p.stalled {
 			p.suspectAwaited()
 		}
+		p.stalled = p.stalled || len(p.awaited) > 0
 		p.closeTarget()
 		p.fail("target", failure)
 	case first != nil && !p.refused:

@@ -139,6 +139,10 @@ func (m *model) step(faults []string) {
 	if m.random.IntN(10) == 0 {
 		fault = faults[m.random.IntN(len(faults))]
 	}
+	if slices.Contains(faults, "bursts") && len(m.unanswered) > 1 { // the target ends its connection without an answer
+		m.outcomes.Fail(errFault)
+		m.unanswered = nil
+	}
 	if fault == "source" && m.inbox != nil {
 		m.inbox.Fail(errFault)
 	}
@@ -171,7 +175,7 @@ func (m *model) isEmpty() bool {
 
 func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 	const messages = 300
-	for _, faults := range [][]string{{"target"}, {"full"}, {"source", "target"}, {"source", "target", "full"}, {"source", "target", "forgetting"}} {
+	for _, faults := range [][]string{{"target"}, {"full"}, {"bursts"}, {"source", "target"}, {"source", "target", "full"}, {"source", "target", "forgetting"}} {
 		t.Run(fmt.Sprint(faults), func(t *testing.T) {
 			random := seed.Rand(t)
 			for range 10 {
