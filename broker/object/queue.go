@@ -29,6 +29,9 @@ const (
 // Metadata is an argument of queues and exchanges that the broker only stores: a table for the use of clients.
 const Metadata = "x-metadata"
 
+// InboxSuffix follows the name of an exchange in the name of its inbox: a queue that forwards to it, and keeps its scheduled messages.
+const InboxSuffix = "/$Inbox"
+
 // DeadLetterSuffix follows the name of a queue in the name of its sub-queue.
 const DeadLetterSuffix = "/$DeadLetterQueue"
 

@@ -208,3 +208,33 @@ func TestSubQueueOutlastsRestarts(t *testing.T) {
 		}
 	})
 }
+
+func TestForwardingKeepsWhatHasNoRoute(t *testing.T) {
+	onEveryTopology(t, func(b *bench) {
+		const inbox = "news" + object.InboxSuffix
+		news, _ := object.New(object.KindExchange, "/", "news", object.ExchangeSpec{Type: object.ExchangeFanout, Durable: true})
+		if _, err := b.hub.Apply(b.Context(), "", []object.Change{{Object: news}}, hub.ApplyOptions{}); err != nil {
+			b.Fatal(err)
+		}
+		for name, exchange := range map[string]string{"direct": "amq.direct", "fanout": "amq.fanout", "topic": "amq.topic", inbox: "news"} {
+			b.queue(name, object.QueueSpec{Durable: true, Arguments: object.Arguments{object.ForwardExchange: exchange}})
+			b.sendAll(name, "x")
+		}
+		b.expectAside("direct", "x forwarded")
+		b.expectAside("fanout", "x forwarded")
+		b.expectFates("topic", "filtered 1")
+		b.expectFates(inbox, "filtered 1")
+	})
+}
+
+func TestActiveMQLeavesFailedMessagesAtTheirQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := small()
+		c.ActiveMQ.VirtualHosts = []string{"/"}
+		b := open(t, vfs.NewMemory(), c)
+		b.queue("q", object.QueueSpec{Durable: true})
+		b.sendAll("q", "x")
+		b.settleNext("q", queue.SetAside)
+		b.expectAside("q", "x failed")
+	})
+}

@@ -20,8 +20,9 @@ const DeadLetterQueue = "ActiveMQ.DLQ"
 
 var defaultTarget = &target{key: DeadLetterQueue, hasKey: true}
 
-// takesByDefault reports whether DeadLetterQueue takes messages that have died for a reason. It would defeat a limit of the length.
-func takesByDefault(why queue.DeathReason) bool { return why != queue.MaxLen }
+// takesByDefault reports whether DeadLetterQueue takes messages that have died for a reason. It would defeat a limit of the length, and
+// what a link or a rule sets aside must stay where it can be returned.
+func takesByDefault(why queue.DeathReason) bool { return why != queue.MaxLen && why != queue.Failed }
 
 // dropsByDefault reports whether a dead letter is dropped because it is transient and has expired or was rejected, and only
 // DeadLetterQueue would get it.

@@ -375,12 +375,20 @@ func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token 
 	case err != nil:
 		a.Final = d.fallsBack(a) && errcode.CodeOf(err) == errcode.NotFound
 		return err
-	case a.Reason == queue.Forwarded && dead.Message.Exchange != "" && why == errNoQueue: // as for any publisher, no binding wants it
+	case a.Reason == queue.Forwarded && why == errNoQueue && d.offers(dead.Message.Exchange):
 		return nil
 	}
 	a.Loops = why == errCycle
 	a.Final = d.fallsBack(a) || a.Loops && !d.atLeastOnce && d.queue.Durable()
 	return why
+}
+
+// offers reports whether the queue forwards to subscribers, who may all decline a message: by their topics, or by the filters of a fanout
+// exchange's bindings. An inbox only stands in for the publishers of its exchange. In every other case a message needs a route.
+func (d *deadLetter) offers(exchange string) bool {
+	spec, _ := d.host.Router.Exchange(exchange)
+	return spec.Type == object.ExchangeTopic || spec.Type == object.ExchangeFanout && d.host.Router.InUse(exchange) ||
+		d.queue.Name() == exchange+object.InboxSuffix
 }
 
 // refused records that a queue refused the dead letter.

@@ -48,7 +48,7 @@ func CheckPath(kind Kind, path string) error {
 			return invalid("the name of a subscription must have 1 to %d characters, and no slash", maxShortName)
 		}
 	case Topic:
-		limit -= len(inboxSuffix)
+		limit -= len(object.InboxSuffix)
 	case Queue:
 	}
 	if len(path) > limit {
@@ -285,7 +285,7 @@ const maxDeletions = 100
 func (ns Namespace) deleteWithQueues(ctx context.Context, topic *Entity, exchange object.Object) error {
 	var deletions []object.Change
 	names, _ := ns.Host.Folder(filing, subscriptionFolder(topic.Name), 0, math.MaxInt)
-	for _, name := range append(names, topic.Name+inboxSuffix) {
+	for _, name := range append(names, topic.Name+object.InboxSuffix) {
 		o, ok := ns.stored(object.KindQueue, name)
 		if !ok {
 			continue

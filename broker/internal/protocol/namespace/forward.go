@@ -37,7 +37,7 @@ func (o outlet) addressOf(e *Entity) string {
 	if !ok {
 		return ""
 	}
-	path := cmp.Or(exchange, strings.TrimSuffix(textIn(e.Arguments, o.key), inboxSuffix))
+	path := cmp.Or(exchange, strings.TrimSuffix(textIn(e.Arguments, o.key), object.InboxSuffix))
 	if address := textIn(e.metadata(), o.address); strings.EqualFold(pathOf(address), path) {
 		return address
 	}
@@ -73,7 +73,7 @@ func (ns Namespace) direct(ctx context.Context, e *Entity, o outlet, a, m object
 		a[o.exchange], a[o.key] = "", target.Name
 	case target.NeedsInbox():
 		_, err = ns.Inbox(ctx, target)
-		a[o.exchange], a[o.key] = "", target.Name+inboxSuffix
+		a[o.exchange], a[o.key] = "", target.Name+object.InboxSuffix
 	default:
 		a[o.exchange] = target.Name
 	}

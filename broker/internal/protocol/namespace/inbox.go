@@ -11,15 +11,12 @@ import (
 
 // An exchange has no state, so a topic keeps its scheduled messages and the IDs of its messages in a queue that forwards to it: its inbox.
 
-// inboxSuffix follows the name of a topic in the name of its inbox.
-const inboxSuffix = "/$Inbox"
-
 // ExistingInbox returns the inbox of a topic; nil if it has none yet.
 func (ns Namespace) ExistingInbox(topic *Entity) *hub.Queue {
-	return ns.Host.Queues.Lookup(topic.Name + inboxSuffix)
+	return ns.Host.Queues.Lookup(topic.Name + object.InboxSuffix)
 }
 
-func isInbox(name string) bool { return strings.HasSuffix(name, inboxSuffix) }
+func isInbox(name string) bool { return strings.HasSuffix(name, object.InboxSuffix) }
 
 // Inbox returns the inbox of a topic, which it declares if need be. The caller has checked that the user may send to the topic.
 func (ns Namespace) Inbox(ctx context.Context, topic *Entity) (*hub.Queue, error) {
@@ -41,12 +38,12 @@ func (ns Namespace) Inbox(ctx context.Context, topic *Entity) (*hub.Queue, error
 		inbox := object.QueueSpec{Durable: true, Arguments: object.Arguments{object.Scheduling: true, object.ForwardExchange: topic.Name}}
 		followWindow(inbox.Arguments, spec.Arguments)
 		// The revision of the exchange keeps the inbox from outliving its topic, and from having an old window.
-		return ns.edit(ctx, hub.Edit{Changes: []object.Change{replacement(exchange, spec), ns.creation(object.KindQueue, topic.Name+inboxSuffix, inbox)}})
+		return ns.edit(ctx, hub.Edit{Changes: []object.Change{replacement(exchange, spec), ns.creation(object.KindQueue, topic.Name+object.InboxSuffix, inbox)}})
 	})
 	if err != nil {
 		return nil, err
 	}
-	return ns.Host.Queues.Get(topic.Name+inboxSuffix, 0)
+	return ns.Host.Queues.Get(topic.Name+object.InboxSuffix, 0)
 }
 
 // followWindow gives the arguments of an inbox the duplicate window in the arguments of its topic.
@@ -59,7 +56,7 @@ func followWindow(inbox, topic object.Arguments) {
 
 // inboxChange returns the change that keeps the inbox of a topic, if there is one, in step with the topic's new arguments.
 func (ns Namespace) inboxChange(topic string, a object.Arguments) (object.Change, error) {
-	inbox, ok := ns.stored(object.KindQueue, topic+inboxSuffix)
+	inbox, ok := ns.stored(object.KindQueue, topic+object.InboxSuffix)
 	if !ok {
 		return absence(inbox.Key), nil
 	}
