@@ -238,3 +238,22 @@ func TestActiveMQLeavesFailedMessagesAtTheirQueue(t *testing.T) {
 		b.expectAside("q", "x failed")
 	})
 }
+
+// A connection reuses the bytes of a message when Publish has returned.
+func TestMessageOfAFailedFilterHasItsOwnProperties(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		b.queue("q", object.QueueSpec{Durable: true})
+		check(t, b.host.Exchanges.Bind(t.Context(), b.access, hub.Binding{Source: "amq.direct", Destination: "q", Arguments: object.Arguments{object.FilterSQL: "body / 2 = 1"}}))
+		p, m := b.publisher(message.AMQP091), durable("x")
+		m.Properties, m.Owned = []byte("first"), false
+		p.send("amq.direct", "", m)
+		p.settle()
+		copy(m.Properties, "other")
+		c := b.consume("q"+object.DeadLetterSuffix, newSink(), hub.ConsumerOptions{Passive: true})
+		defer c.Close()
+		if d, _, ok := c.Get(); !ok || string(d.Message.Properties) != "first" {
+			t.Errorf("got %+v", d.Message)
+		}
+	})
+}

@@ -44,8 +44,8 @@ type copier struct {
 // makeCopies runs the actions that a message has met on a route.
 func (p *Publisher) makeCopies(r *Route, m *message.Message, e router.Effects[*client.Queue]) ([]*changedCopy, error) {
 	original := changedCopy{message: *m}
-	if !m.Owned { // the copies share one payload in memory
-		original.message.Payload, original.message.Owned = bytes.Clone(m.Payload), true
+	if c := &original.message; !c.Owned { // the copies share one payload in memory, and one that is set aside keeps its properties
+		c.Properties, c.Payload, c.Owned = bytes.Clone(m.Properties), bytes.Clone(m.Payload), true
 	}
 	c := copier{publisher: p, route: r, cost: e.Cost, failed: make(map[*client.Queue]bool)}
 	err := c.follow(&original, e, nil)
