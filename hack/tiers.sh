@@ -24,7 +24,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   beside topology operator-replicas manifests lint-new api web-page docs
   run unit layers injected-bugs race
   await
-  beside cluster-clients health kills awsiot dialects activemq   # these and the clients mostly wait, and need about one core each
+  beside cluster-clients health kills everything awsiot dialects activemq   # these and the clients mostly wait, and need about one core each
   run clients
   await
   run soak cluster
@@ -39,7 +39,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects activemq-long image kills-long soak-long exhaustion cluster-long cluster-random; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects activemq-long image kills-long everything-long soak-long exhaustion cluster-long cluster-random; }
 tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -260,6 +260,12 @@ step_kills() { ## seven kills under load for each protocol
 }
 step_kills-long() { ## kills for 40 seconds for each protocol
   in_test ./crash -args -crash.for=40s
+}
+step_everything() { ## features at random, with an account of all messages: one seed on one node, and one on three
+  in_test -short ./everything -args -everything.seeds=2
+}
+step_everything-long() { ## the same for 20 seeds, and with three injected bugs
+  in_test -parallel 2 ./everything -args -everything.seeds=20
 }
 step_soak() { ## all durable features at once, with kills, for 30 seconds
   in_test ./soak -args -soak.for=30s

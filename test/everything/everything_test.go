@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seeds    = flag.Uint64("everything.seeds", 4, "how many seeds run, from TEST_SEED on")
+	seeds    = flag.Uint64("everything.seeds", 2, "how many seeds run, from TEST_SEED on")
 	program  = flag.String("everything.program", "", "the broker's program; it is built if this is empty")
 	only     = flag.String("everything.only", "", "names of flows and settings, with commas, in place of those that a seed chooses")
 	patience = flag.Duration("everything.patience", time.Minute, "how long a flow waits for a state of the broker")
