@@ -61,6 +61,7 @@ func TestInjectedBugs(t *testing.T) {
 			t.Setenv("INJECT", "control "+bug)
 			p := newPlan(1)
 			p.keepOnly(t, flow)
+			p.variant = "local" // of the link
 			failures := p.play(t, path, *patience/4)
 			t.Log(failures)
 			if !slices.ContainsFunc(failures, missing.MatchString) {

@@ -3,6 +3,7 @@ package everything
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"runtime"
@@ -81,6 +82,9 @@ func (f *flow) awaitCalm() { <-f.disturbed[f.phase] }
 // choose picks a variant of a flow, and notes it for the report.
 func choose[T any](f *flow, from ...T) T {
 	chosen := pick(f.random, from...)
+	if i := slices.IndexFunc(from, func(v T) bool { return fmt.Sprint(v) == f.variant }); i >= 0 {
+		chosen = from[i]
+	}
 	f.choices = append(f.choices, chosen)
 	return chosen
 }

@@ -20,6 +20,7 @@ type plan struct {
 	seed            uint64
 	nodes           int
 	settings, flows []string
+	variant         string // is chosen by each flow that has it, whatever the seed
 	// The disturbances while the flows publish, while their messages wait, and while they fetch them.
 	underLoad, atRest, inRecovery disturbance
 }
