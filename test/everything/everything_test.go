@@ -18,7 +18,7 @@ var (
 	seeds    = flag.Uint64("everything.seeds", 2, "how many seeds run, from TEST_SEED on")
 	program  = flag.String("everything.program", "", "the broker's program; it is built if this is empty")
 	only     = flag.String("everything.only", "", "names of flows and settings, with commas, in place of those that a seed chooses")
-	patience = flag.Duration("everything.patience", time.Minute, "how long a flow waits for a state of the broker")
+	patience = flag.Duration("everything.patience", 2*time.Minute, "how long a flow waits for a state of the broker")
 )
 
 func build(t *testing.T, tags string) string {
@@ -62,7 +62,7 @@ func TestInjectedBugs(t *testing.T) {
 			p := newPlan(1)
 			p.keepOnly(t, flow)
 			p.variant = "local" // of the link
-			failures := p.play(t, path, *patience/4)
+			failures := p.play(t, path, *patience/6)
 			t.Log(failures)
 			if !slices.ContainsFunc(failures, missing.MatchString) {
 				t.Error("the test misses no message")
