@@ -151,7 +151,7 @@ func (g *guard) checkBacklog(ctx context.Context, before *object.Object, c objec
 		}
 		if g.options.DryRun || time.Now().After(g.deadline) || !syncs.Sleep(backlogInterval, ctx.Done()) {
 			r.Outcome, r.Reason = object.Refused, object.ReasonNotEmpty
-			r.Message = fmt.Sprintf("cannot %s %s: %s; let it finish them, return, move or purge them, or %[1]s it with discard", verb, c.Key, b.Text)
+			r.Message = fmt.Sprintf("cannot %s %s: %s; let it finish them, stop it and then return, move or purge them, or %[1]s it with discard", verb, c.Key, b.Text)
 			return r, nil
 		}
 	}

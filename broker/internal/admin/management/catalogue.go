@@ -152,7 +152,7 @@ func applyGuarded(ctx context.Context, by audit.Actor, g *guard) ([]object.Resul
 	results, err := g.apply(ctx)
 	if !g.options.DryRun {
 		by.Applied(g.changes, results, err)
-		prepareRules(ctx, g.hub, results)
+		prepareSources(ctx, g.hub, results)
 	}
 	return results, err
 }

@@ -77,18 +77,27 @@ func (cl *Cluster) runningRules() map[object.Key]client.Rule {
 	})
 }
 
-// maxPrepared is how many rules of one request get their queues before the answer. Further ones get them when they start.
+// maxPrepared is how many rules and links of one request get their queues before the answer. Further ones get them when they start.
 const maxPrepared = 16
 
-// prepareRules lets a client publish for a rule as soon as it has stored it, and adds warnings to the results.
-func prepareRules(ctx context.Context, h *hub.Hub, results []object.Result) {
+// prepareSources lets a client publish for a rule or a link as soon as it has stored it, and adds warnings to the results.
+func prepareSources(ctx context.Context, h *hub.Hub, results []object.Result) {
 	prepared := 0
 	for i, r := range results {
-		if r.Kind == object.KindRule && (r.Outcome == object.Created || r.Outcome == object.Updated) && prepared < maxPrepared {
+		if r.Outcome != object.Created && r.Outcome != object.Updated || prepared == maxPrepared {
+			continue
+		}
+		switch r.Kind {
+		case object.KindRule:
 			if plan, err := link.PrepareRule(ctx, h, r.Key); err != nil {
 				results[i].Warning = fmt.Sprintf("the rule cannot start yet, and may miss messages until it does: %v", err)
 			} else {
 				results[i].Warning = plan.Statement.Warning()
+			}
+			prepared++
+		case object.KindLink:
+			if err := link.PrepareLink(ctx, h, r.Key); err != nil && r.Warning == "" {
+				results[i].Warning = fmt.Sprintf("the link cannot start yet, and may miss messages until it does: %v", err)
 			}
 			prepared++
 		}

@@ -11,8 +11,10 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -149,6 +151,9 @@ func (f *flow) observe(ctx context.Context) {
 			continue
 		}
 		now, err := queue.Count(ctx)
+		if buffer, ok := queue.(*local.End); ok && buffer.Buffer != "" && errcode.CodeOf(err) == errcode.NotFound && buffer.IsCurrent() {
+			buffer.Declare(ctx) //nolint:errcheck // a pump that waits for its target does not notice the deletion; the next count tries again
+		}
 		if err != nil {
 			continue // the pump reports what is wrong with the source
 		}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
@@ -176,6 +178,7 @@ func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 		}
 		retains := other.Speaks().IsMQTT() && !other.MQTT.NoRetain || other.Speaks() == object.LinkLocal && other.Queue+other.Exchange+other.RoutingKey == ""
 		settings := local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: bufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}
+		settings.IsCurrent = r.isCurrent
 		if other.Speaks() == object.LinkLocal && cmp.Or(other.VirtualHost, r.object.VirtualHost) == access.VirtualHost() && len(r.spec.Topics) == 0 {
 			settings.SourceQueue = cmp.Or(other.Queue, bufferOf(o.Link, &r.spec, opposite(d)).Name)
 		}
@@ -194,4 +197,41 @@ func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 func (r *run) localEnd(e object.LinkEnd) *local.End {
 	o := end.Options{Link: r.object.Key, Spec: &r.spec, End: &e, Writes: true, Logger: r.Logger}
 	return local.New(local.Options{Options: o, Hub: r.Hub, Access: r.access})
+}
+
+// PrepareLink makes the buffers of a link with their bindings, whichever node is to run it. The link has all messages that come afterwards.
+func PrepareLink(ctx context.Context, h *hub.Hub, key object.Key) error {
+	o, exists := h.Catalog().Get(key)
+	if !exists {
+		return nil // it has done its work
+	}
+	spec, _ := specOf(&o)
+	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
+		if spec.Mode == object.LinkFederate || bufferOf(key, &spec, d).Name == "" {
+			continue
+		}
+		r, err := runToPrepare(h, key)
+		if err != nil {
+			return err
+		}
+		source, err := r.newEnd(d)
+		if buffer, ok := source.(*local.End); ok {
+			err = buffer.Declare(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runToPrepare returns a run that has the rights of its user, and is not started.
+func runToPrepare(h *hub.Hub, key object.Key) (r *run, err error) {
+	o, exists := h.Catalog().Get(key)
+	if !exists {
+		return nil, fmt.Errorf("no %s", key)
+	}
+	r = newRun(Options{Hub: h, Logger: slog.New(slog.DiscardHandler)}, &o)
+	r.access, err = r.login()
+	return r, err
 }

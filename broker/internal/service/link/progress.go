@@ -89,7 +89,7 @@ func (p *progress) giveUp(refusal error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now.Refused++
-	p.noteLocked("gives up messages that its target refuses", refusal)
+	p.noteLocked("gives up messages that it cannot pass on", refusal)
 }
 
 // loop counts messages that have passed too many links.

@@ -98,16 +98,10 @@ func (r *run) ruleSource() (*ruleplan.Plan, *local.End, error) {
 
 // PrepareRule makes the queue and the bindings of a rule, whichever node is to run it. The rule has all messages that come afterwards.
 func PrepareRule(ctx context.Context, h *hub.Hub, key object.Key) (*ruleplan.Plan, error) {
-	o, exists := h.Catalog().Get(key)
-	if !exists {
-		return nil, fmt.Errorf("no %s", key)
-	}
-	r := newRun(Options{Hub: h, Logger: slog.New(slog.DiscardHandler)}, &o)
-	access, err := r.login()
+	r, err := runToPrepare(h, key)
 	if err != nil {
 		return nil, err
 	}
-	r.access = access
 	plan, source, err := r.ruleSource()
 	if err != nil {
 		return nil, err
