@@ -3,9 +3,11 @@ package jms
 import (
 	"maps"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // Holds reports whether the subscription has an unsettled delivery with a number.
@@ -84,6 +86,8 @@ func (s *Subscription) Reject(from, to uint64, cause string, expired bool) {
 		case s.Browse:
 		case expired && s.client.dropsExpired(k.queue):
 			k.consumer.Settle(queue.Accept, t.Range)
+		case !expired && s.client.setsAside(k.queue):
+			k.consumer.SettleAnnotated(queue.SetAside, t.Range, annotations)
 		default:
 			k.consumer.SettleAnnotated(queue.Reject, t.Range, annotations)
 		}
@@ -188,4 +192,13 @@ func (c *Client) forgetSettledLocked() {
 	maps.Copy(kept, n.all)
 	c.Account().Add(int64(len(kept)-n.counted) * nameBytes)
 	n.all, n.counted = kept, len(kept)
+}
+
+// setsAside reports whether a message that an OpenWire client gives up is set aside. The client does that by its default policy, and expects
+// a dead-letter queue. So a queue deletes the message only by a setting.
+func (c *Client) setsAside(q *hub.Queue) bool {
+	a := c.Host.Queues.PoliciesOf(q).Arguments
+	strategy, _, _ := a.Text(object.DeadLetterStrategy)
+	hasSetting := a["x-dead-letter-exchange"] != nil || a[object.DeadLetterQueue] != nil || strategy == object.AtMostOnce
+	return q.Durable() && !hasSetting && !c.Host.IsActiveMQ()
 }
