@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 )
 
 // state returns a queue of the default virtual host.
@@ -69,6 +70,9 @@ func TestReturnOfPendingDeadLetters(t *testing.T) {
 		}
 
 		rejectAll()
+		listed := must(b.root.Peek(ctx, client.PeekRequest{Queue: "work", Count: 1}))
+		equal(t, "first listed", []any{listed.Messages[0].Payload, listed.Messages[0].State, listed.Messages[0].DeathReason}, []any{"a", client.StatePending, "rejected"})
+		equal(t, "next listed", must(b.root.Peek(ctx, client.PeekRequest{Queue: "work", From: listed.Next})).Messages[0].Payload, "b")
 		equal(t, "return without a permission", statusOf(b.as("ann").Return(ctx, client.ReturnRequest{Queue: "work"})), 403)
 		equal(t, "return", must(b.root.Return(ctx, client.ReturnRequest{Queue: "work"})), client.Moved{Messages: 2})
 		equal(t, "exchange and key", b.origin("work"), []string{"amq.direct", "orders"})
@@ -81,7 +85,23 @@ func TestReturnOfPendingDeadLetters(t *testing.T) {
 			return q.Messages+q.DeadLetters+q.SubQueueMessages == 0
 		})
 		equal(t, "return of nothing", must(b.root.Return(ctx, client.ReturnRequest{Queue: "work"})), client.Moved{})
+
+		b.fill("work", 1)
+		b.payloads("work", 1, client.Reject)
+		eventually(t, "the dead letter is pending", func() bool { return b.state("work").DeadLetters == 1 })
+		equal(t, "toll of the deletion", must(b.root.DeleteQueue(ctx, "", "work", client.Conditions{})).Messages, 1)
 	}
+}
+
+func TestLinkCollectsFromItsCreationOn(t *testing.T) {
+	b, ctx := startManaged(t), t.Context()
+	unreachable := object.LinkEnd{URLs: []string{"amqp://" + closedport.Reserve(t)}, Queue: "far"}
+	b.put(object.KindLink, "/", "out", object.LinkSpec{User: "root", Topics: []object.LinkTopic{{Filter: "a/#"}}, Target: unreachable})
+	isRouted := func() bool { return must(b.root.Publish(ctx, client.PublishRequest{Topic: "a/b", QoS: 1})).Routed }
+	equal(t, "first message is routed", isRouted(), true)
+
+	must(b.root.DeleteQueue(ctx, "", "link:out", client.Conditions{}))
+	eventually(t, "the link has its queue again", isRouted)
 }
 
 func TestReturnOfUnroutedMessages(t *testing.T) {

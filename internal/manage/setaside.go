@@ -14,7 +14,7 @@ func returnMessages() verb {
 	var r client.ReturnRequest
 	return verb{
 		use: "return QUEUE", short: "Return the messages that a queue has set aside, or discard them", complete: []completer{queueNames}, timeout: noTimeout,
-		example: "  turnstone queues peek 'orders/$DeadLetterQueue'\n  turnstone queues return orders\n  turnstone queues return orders --discard",
+		example: "  turnstone queues peek orders --state pending\n  turnstone queues peek 'orders/$DeadLetterQueue'\n  turnstone queues return orders\n  turnstone queues return orders --discard",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&r.Discard, "discard", false, "delete the messages instead")
 		},

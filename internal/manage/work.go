@@ -26,7 +26,7 @@ func peekMessages() verb {
 		flags: func(set *pflag.FlagSet) {
 			set.IntVarP(&r.Count, "count", "n", 10, "print at most `N` messages")
 			set.Uint64Var(&r.From, "from", 0, "begin at the sequence `NUMBER`")
-			set.StringSliceVar(&states, "state", nil, "only these `STATES`: ready, delivered, retrying, deferred, scheduled")
+			set.StringSliceVar(&states, "state", nil, "only these `STATES`: ready, delivered, retrying, deferred, scheduled, pending")
 			set.StringVar(&group, "group", "", "only the exclusive `GROUP`")
 		},
 		run: func(ctx context.Context, c *call, args []string) error {

@@ -19,6 +19,7 @@ const (
 	StateRetrying  MessageState = "retrying"
 	StateDeferred  MessageState = "deferred"
 	StateScheduled MessageState = "scheduled"
+	StatePending   MessageState = "pending" // a dead letter that no queue takes
 )
 
 // A QueuedMessage is a message with its place in a queue.

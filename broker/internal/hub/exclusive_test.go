@@ -267,9 +267,10 @@ func TestDeletionOfAnEmptyVirtualHostSealsTheQueuesOfAllNodes(t *testing.T) {
 				r, err := p.Route([]byte("amq.topic"), []byte(key))
 				check(f.T, err)
 				m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, message.MQTT
-				p.token++
-				if _, err := p.Publish(r, &m, nil, p.token); err != nil {
+				if _, err := p.Publish(r, &m, nil, p.token+1); err != nil {
 					refused++
+				} else {
+					p.token++
 				}
 			}
 			return refused + len(p.settle())

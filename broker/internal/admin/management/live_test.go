@@ -2,6 +2,7 @@ package management
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -18,10 +19,12 @@ func TestLiveViewDropsAndEnds(t *testing.T) {
 		if e := must(view.Next(t.Context())); e.Message != nil {
 			t.Fatalf("first event is %+v", e)
 		}
-		for range maxLiveMessages + 3 {
-			must(f.Publish(t.Context(), f.root, client.PublishRequest{Topic: "a/b", QoS: 1, Payload: "aéb"}))
+		const kept = 64
+		payload := "aéb" + strings.Repeat("c", maxLiveBytes/kept)
+		for range kept + 3 {
+			must(f.Publish(t.Context(), f.root, client.PublishRequest{Topic: "a/b", QoS: 1, Payload: payload}))
 		}
-		for range maxLiveMessages {
+		for range kept {
 			if e := must(view.Next(t.Context())); e.Dropped != 3 || e.Message.Payload != "a" || !e.Message.Truncated {
 				t.Fatalf("event is %+v with %+v", e, e.Message)
 			}

@@ -217,12 +217,22 @@ func (s *Service) DeleteQueue(ctx context.Context, c *Caller, vhost, name string
 	if err := access.Configure(auth.OnQueue, name); err != nil {
 		return client.Removed{}, err
 	}
-	if _, err := v.Queues.Get(name, noConnection); err != nil { // it must then delete nothing, also no queue that is declared meanwhile
+	q, err := v.Queues.Get(name, noConnection)
+	if err != nil { // it must then delete nothing, also no queue that is declared meanwhile
 		return client.Removed{}, err
 	}
+	m := q.Metrics()
+	setAside := m.DeadLetters + hub.SubQueueMessages(q)
+	notReady := m.Unacked + m.Scheduled + m.Deferred + m.Retrying + setAside
 	n, err := v.Queues.Delete(ctx, access, name, noConnection, on.IfUnused, on.IfEmpty)
+	if on.IfEmpty && setAside > 0 && errcode.CodeOf(err) == errcode.Precondition {
+		err = errcode.Wrapf(errcode.Precondition, err, "%v: it has set messages aside, which \"turnstone queues return\" returns or discards", err)
+	}
 	if err != nil {
 		return client.Removed{}, err
+	}
+	if !on.IfEmpty {
+		n += notReady
 	}
 	s.options.logAction(c, "queue deleted", "vhost", v.Name(), "queue", name, "messages", n)
 	return client.Removed{Messages: n}, nil

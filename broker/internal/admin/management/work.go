@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
@@ -48,7 +49,7 @@ func checkNamed(field string, n int) error {
 
 var messageStates = map[client.MessageState]queue.State{
 	client.StateReady: queue.StateReady, client.StateDelivered: queue.StateDelivered, client.StateRetrying: queue.StateRetrying,
-	client.StateDeferred: queue.StateDeferred, client.StateScheduled: queue.StateScheduled,
+	client.StateDeferred: queue.StateDeferred, client.StateScheduled: queue.StateScheduled, client.StatePending: queue.StatePending,
 }
 
 // Peek lists messages of a queue in the order of their sequence numbers, and changes nothing.
@@ -65,9 +66,13 @@ func (s *Service) Peek(c *Caller, r client.PeekRequest) (out client.QueuedMessag
 	for _, name := range r.States {
 		state, known := messageStates[name]
 		if !known {
-			return out, errcode.Errorf(errcode.Invalid, "state %q is not one of ready, delivered, retrying, deferred and scheduled", name)
+			return out, errcode.Errorf(errcode.Invalid, "state %q is not one of ready, delivered, retrying, deferred, scheduled and pending", name)
 		}
 		view.States |= queue.StatesOf(state)
+	}
+	view.States = cmp.Or(view.States, queue.EveryState)
+	if s.hub.Node().AwaitsLevel(feature.Fates) && view.States == queue.EveryState { // an older member does not know all of them
+		view.States = 0
 	}
 	if r.Group != nil && !hasExclusiveGroups(q) {
 		return out, errcode.Errorf(errcode.Invalid, "queue '%s' has no exclusive groups to select from", q.Name())
@@ -96,6 +101,9 @@ func (s *Service) Peek(c *Caller, r client.PeekRequest) (out client.QueuedMessag
 // queued adds to the description of a message what its queue knows of it.
 func queued(q *hub.Queue, p *queue.Peeked, m client.Message) client.QueuedMessage {
 	m.Redelivered, m.DeliveryCount, m.DeathReason = p.Returned, p.Count, deathReason(q, &p.Delivery)
+	if p.State == queue.StatePending {
+		m.DeathReason = queue.DeathReason(p.Priority).String()
+	}
 	m.Error = mapping.ErrorIn(p.Annotations)
 	out := client.QueuedMessage{Message: m, Sequence: p.ID, State: client.MessageState(p.State.String())}
 	if p.Due != 0 {

@@ -227,6 +227,7 @@ func (q *Queue) peek(now int64, w *shardrpc.Work, r *shardrpc.WorkResult) error 
 		v.Group = queue.GroupKey([]byte(w.Group))
 	}
 	found, next := q.Items().Peek(now, v)
+	found, next = queue.AddPending(found, next, q.log.Dead.Pending(), v)
 	var bytes int64
 	for i := range found {
 		if bytes >= maxPeekedBytes {

@@ -216,7 +216,7 @@ func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
 func (d *Delivery) set(q *Queue, it *Item, tag uint64) {
 	d.Item = *it
 	d.Tag, d.Annotations, d.Returned = tag, q.Annotations.Of(it.ID), it.Returned
-	if it.ID < q.MaybeDelivered || it.Returned && it.ID < q.lostBelow {
+	if it.ID < q.MaybeDelivered || it.Returned && q.work != nil && it.ID < q.work.lostBelow {
 		d.Returned = true
 		d.Flags |= Unsure
 	}

@@ -16,10 +16,11 @@ const (
 	StateRetrying
 	StateDeferred
 	StateScheduled
+	StatePending // a pending dead letter; only a set that names it has it
 )
 
 func (s State) String() string {
-	return [...]string{"ready", "delivered", "retrying", "deferred", "scheduled"}[s]
+	return [...]string{"ready", "delivered", "retrying", "deferred", "scheduled", "pending"}[s]
 }
 
 // States is a set of states. The empty set stands for all.
@@ -34,6 +35,9 @@ func StatesOf(all ...State) (set States) {
 }
 
 func (set States) has(s State) bool { return set == 0 || set&(1<<s) != 0 }
+
+// EveryState is the set that also has StatePending.
+const EveryState States = 1<<(StatePending+1) - 1
 
 // A View selects the items of Peek.
 type View struct {
@@ -103,6 +107,28 @@ func (q *Queue) Peek(now int64, v View) (found []Peeked, next uint64) {
 		return found, 0
 	}
 	return found, end
+}
+
+// AddPending adds to a result of Peek the pending dead letters of that queue which the view selects. They are in a queue of their own.
+func AddPending(found []Peeked, next uint64, pending *Queue, v View) (_ []Peeked, _ uint64) {
+	if pending == nil || v.States&StatesOf(StatePending) == 0 || v.Group != 0 {
+		return found, next
+	}
+	const beforeAnyExpiry = 0
+	letters, more := pending.Peek(beforeAnyExpiry, View{From: v.From, Count: v.Count})
+	for i := range letters {
+		letters[i].State = StatePending
+	}
+	found = append(found, letters...)
+	slices.SortFunc(found, func(a, b Peeked) int { return cmp.Compare(a.ID, b.ID) })
+	end := min(cmp.Or(next, math.MaxUint64), cmp.Or(more, math.MaxUint64))
+	if len(found) > v.Count {
+		end = min(end, found[v.Count].ID)
+	}
+	if end == math.MaxUint64 {
+		return found, 0
+	}
+	return slices.DeleteFunc(found, func(p Peeked) bool { return p.ID >= end }), end
 }
 
 func (e *asideItem) state() (_ State, due int64) {

@@ -41,7 +41,6 @@ type Queue struct {
 	held      int64  // of items that are in memory only: ready and unacked ones that are not durable
 	unacked   int
 	next      uint64 // ID of the next item
-	lostBelow uint64 // see NoteLostConsumer
 	selection selection
 	refusals  refusals
 	groups    *groups // nil without groups
@@ -186,7 +185,11 @@ func (q *Queue) SoleTaker() *Consumer {
 func (q *Queue) NextID() uint64 { return q.next }
 
 // NoteLostConsumer makes the returns among the present items Unsure: a consumer has gone without saying which of them it has had.
-func (q *Queue) NoteLostConsumer() { q.lostBelow = q.next }
+func (q *Queue) NoteLostConsumer() {
+	if q.next > 1 {
+		q.working().lostBelow = q.next
+	}
+}
 
 // MayRefuse reports whether the queue's overflow rule refuses items.
 func (q *Queue) MayRefuse() bool { return q.options.Overflow != DropHead }

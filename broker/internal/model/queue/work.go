@@ -33,6 +33,7 @@ type work struct {
 	locks     locks
 	groups    groupTable
 	exclusive *exclusive // nil without exclusive groups
+	lostBelow uint64     // see NoteLostConsumer
 }
 
 // working returns the state of a work queue, which it makes at the first call.

@@ -26,7 +26,12 @@ export function Work({ queue }: Props) {
     <>
       {waits && (
         <OnRequest title="Scheduled, deferred and retrying messages" label="Show messages">
-          <Waiting queue={queue} />
+          <Waiting queue={queue} state="scheduled,deferred,retrying" />
+        </OnRequest>
+      )}
+      {!!queue.deadLetters && (
+        <OnRequest title="Pending dead letters" label="Show dead letters">
+          <Waiting queue={queue} state="pending" />
         </OnRequest>
       )}
       {settings["x-exclusive-groups"] === true && (
@@ -67,10 +72,10 @@ function Pages({ at, next, onMove }: { at: number; next?: number; onMove(to: num
   );
 }
 
-function Waiting({ queue }: Props) {
+function Waiting({ queue, state }: Props & { state: string }) {
   const [from, setFrom] = useState(0);
   const { vhost, name } = queue;
-  const query = { vhost, name, from, count: pageSize, state: "scheduled,deferred,retrying", truncate: maxPayloadBytes };
+  const query = { vhost, name, from, count: pageSize, state, truncate: maxPayloadBytes };
   const page = usePoll(() => api.get("/v1/queue/messages", query), [from], reloadInterval);
   return (
     <Loaded from={page}>

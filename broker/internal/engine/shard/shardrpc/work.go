@@ -115,7 +115,7 @@ func codeToken(c *coder, t *queue.Token) { numbers(c, &t.ID, &t.Secret) }
 func (r *WorkResult) code(c *coder) {
 	list(c, &r.Items, func(c *coder, p *queue.Peeked) {
 		number(c, &p.State)
-		c.Require(p.State <= queue.StateScheduled)
+		c.Require(p.State <= queue.StatePending)
 		c.time(&p.Due)
 		codeDelivery(c, &p.Delivery)
 		scheduled, deferred := p.Has(queue.Scheduled), p.Has(queue.Deferred)
