@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 

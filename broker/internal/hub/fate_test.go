@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	fates "github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	fates "github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )

@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // MaxPurged is the largest number of ready messages that leave a queue together.

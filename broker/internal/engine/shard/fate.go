@@ -2,8 +2,8 @@ package shard
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"

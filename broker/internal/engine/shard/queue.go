@@ -6,8 +6,8 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )

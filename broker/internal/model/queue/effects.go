@@ -3,7 +3,7 @@ package queue
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // Effects are the results of a queue's steps, until its owner takes them.

@@ -1,7 +1,7 @@
 package queue
 
 import (
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // A last-value queue keeps only the newest of the waiting items with one Key: a new item replaces the previous one,

@@ -3,7 +3,7 @@ package queue
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // An item leaves its queue in one of three ways. Most pass leave, which takes their fate. A dead item has its fate only when its owner knows

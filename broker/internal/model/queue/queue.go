@@ -11,8 +11,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // Queue is the state machine. Make it with New. It has its parts by value, and they do not point back to it, so that an idle queue

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // A consumer that selects takes only the items that its filter matches, wherever they wait; one that browses gets a

@@ -3,7 +3,7 @@ package queue
 import (
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // A transaction withdraws the deliveries that it settles from their consumer. When it is committed, they are

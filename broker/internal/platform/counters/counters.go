@@ -4,7 +4,7 @@ package counters
 import (
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // Totals are counts since the start, read by package metrics.

@@ -7,9 +7,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // A Record is a record in the stream of changes:

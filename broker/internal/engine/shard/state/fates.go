@@ -5,7 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // Fates count the messages that have left a queue. The counts of durable items follow from the log, so they are the same on every replica,

@@ -6,9 +6,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // Transactions has the shard's share of the open transactions; package transaction describes the protocol. Of the records Decide and

@@ -4,8 +4,8 @@ package tally
 import (
 	"sync/atomic"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
 // QueueStats are the counts that clients can ask for.
