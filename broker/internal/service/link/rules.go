@@ -2,8 +2,6 @@ package link
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
