@@ -282,3 +282,23 @@ func TestReplyQueueIsOnAllNodes(t *testing.T) {
 		f.expectQueue(name, false, f.nodes...)
 	})
 }
+
+func TestTransientObjectsOutlastAllProcessesOfTheirDeclaration(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		f.nodes[0].transients()
+		f.replace(f.nodes[2], f.powerOff(f.nodes[2])).enter()
+		f.awaitLeases()
+		time.Sleep(time.Second)
+		first, second := f.powerOff(f.nodes[0]), f.powerOff(f.nodes[1])
+		f.isolate(2)
+		restarted := []*failoverNode{f.replace(f.nodes[0], first), f.replace(f.nodes[1], second)}
+		time.Sleep(5 * time.Second)
+		f.heal()
+		for _, n := range restarted {
+			n.enter()
+		}
+		f.awaitLeases()
+		time.Sleep(2 * time.Second)
+		f.expectQueue("q", true, f.nodes...)
+	})
+}

@@ -26,11 +26,18 @@ func (r *Registry) SessionEnded(saved *state.Session) {
 // SessionLed does what was left to the leader of a session.
 func (r *Registry) SessionLed(saved *state.Session) { r.clientOf(saved).sweepSoon() }
 
-// ClaimChanged follows the holder of a session.
+// ClaimChanged follows the holder of a session. Every node notes a lost client, since the leader may change before it has reported that.
 func (r *Registry) ClaimChanged(clientID string, fenced bool) {
 	if c := r.session(clientID); c != nil {
-		c.lost.Store(fenced && c.IsLed() && !c.isTap() && r.o.ReportsLost())
+		c.lost.Store(fenced && !c.isTap() && r.o.ReportsLost())
 		c.followHolder(true)
+	}
+}
+
+// TaskEnded notes that a sweep has reported the client, if it was lost.
+func (r *Registry) TaskEnded(clientID string) {
+	if c := r.session(clientID); c != nil {
+		c.lost.Store(false)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // A transient object lasts for as long as the cluster runs without a moment at which all its processes have ended, as it lasts on a single
-// node until that restarts. The leader renews the object's lifetime before the last of its processes ends, or else afterwards, if the
-// leader's own process has run beside one of them.
+// node until that restarts. The leader renews the object's lifetime whenever another process runs, if its own process has run beside
+// one of the object's processes.
 
 // processes are those that this process knows of. They are immutable.
 type processes struct {
@@ -74,16 +74,10 @@ func (k *Keeper) Reap() error {
 	})
 }
 
-// isDue reports whether a lifetime has at most one running process, and may depend on further ones.
+// isDue reports whether a lifetime lacks a running process, and may be renewed.
 func isDue(life *catalog.Lifetime, running, met []uint64) bool {
-	left, continuous := 0, false
-	for _, process := range life.Processes {
-		if slices.Contains(running, process) {
-			left++
-		}
-		continuous = continuous || slices.Contains(met, process)
-	}
-	return life.Origin == 0 && continuous && left <= 1 && len(running) > left
+	lacks := slices.ContainsFunc(running, func(process uint64) bool { return !slices.Contains(life.Processes, process) })
+	return life.Origin == 0 && lacks && slices.ContainsFunc(life.Processes, func(process uint64) bool { return slices.Contains(met, process) })
 }
 
 // unknownProcess stands for the process of a member that has never reported to this one.

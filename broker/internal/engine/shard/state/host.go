@@ -131,6 +131,8 @@ type SessionObserver interface {
 	// ClaimChanged reports that a claim was acquired for a client or freed since, or that this is not known. Fenced means
 	// that its holder was lost.
 	ClaimChanged(name string, fenced bool)
+	// TaskEnded reports that a task of the broker, on any node, has released the claim of a name.
+	TaskEnded(name string)
 }
 
 // A ProducerObserver follows the producers of a virtual host, as a SessionObserver follows its sessions.

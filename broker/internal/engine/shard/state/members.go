@@ -50,6 +50,7 @@ func (m *Members) apply(_ entry, rec record.Record) bool {
 	case *record.Release:
 		if m.replica.owner.Releasing(rec); m.Claims.Release(rec) {
 			m.report(&rec.Claim, false)
+			m.reportTask(&rec.Claim)
 		}
 	default:
 		return false
@@ -72,6 +73,13 @@ func (m *Members) report(c *record.Claim, fenced bool) {
 	m.replica.owner.ClaimChanged(c.Name)
 	if h := m.replica.set.Host(c.VirtualHost); h != nil && c.Serves && !m.replica.recovering {
 		m.tellObservers(h, c.Name, fenced)
+	}
+}
+
+// reportTask reports the release of a claim that a task has held.
+func (m *Members) reportTask(c *record.Claim) {
+	if h := m.replica.set.Host(c.VirtualHost); h != nil && !c.Serves && !m.replica.recovering && h.Observers() != nil {
+		h.Observers().TaskEnded(c.Name)
 	}
 }
 
