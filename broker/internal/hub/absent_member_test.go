@@ -78,7 +78,7 @@ func TestUnacknowledgedSharedMessagesGoToAnotherMember(t *testing.T) {
 			b.subscribes(leaving, "$share/g/t", 2)
 			b.tellAll(qos, []string{"x"})
 			got := newSink()
-			staying, _ := b.session("staying", true, got)
+			staying, _ := b.session("staying", false, got)
 			b.subscribes(staying, "$share/g/t", 2)
 			time.Sleep(time.Minute)
 			check(b.T, leave(leaving))
@@ -88,4 +88,42 @@ func TestUnacknowledgedSharedMessagesGoToAnotherMember(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSharedMessagesWaitForAMemberThatAcknowledges(t *testing.T) {
+	onEveryTopology(t, func(b *bench) {
+		absent, _ := b.session("absent", false, newSink())
+		b.subscribes(absent, "$share/g/t", 1)
+		check(b.T, leave(absent))
+		want := numbered(1500)
+		b.tellAll(1, want)
+
+		careless, _ := b.session("careless", true, newSink())
+		b.subscribes(careless, "$share/g/t", 0)
+		time.Sleep(time.Minute)
+		if n := absent.Backlog(); n != len(want) {
+			b.Errorf("%d of %d messages wait beside a member with QoS 0", n, len(want))
+		}
+
+		got := newSink()
+		clean, _ := b.session("clean", true, got)
+		b.subscribes(clean, "$share/g/t", 1)
+		time.Sleep(time.Minute)
+		if clean.InCluster() { // which has the shared messages of clean sessions on disk
+			if n := absent.Backlog(); n != 0 || len(got.all()) == 0 {
+				b.Errorf("%d messages wait for the absent member, and the clean one has %d", n, len(got.all()))
+			}
+			return
+		}
+		if n := absent.Backlog(); n != len(want) {
+			b.Errorf("only %d of %d messages are on disk, although none is acknowledged", n, len(want))
+		}
+		for range 5 {
+			acknowledgeAll(clean, got)
+			time.Sleep(5 * time.Second)
+		}
+		if all := got.all(); !slices.Equal(all, want) || absent.Backlog() != 0 {
+			b.Errorf("the clean member has %d of %d messages, and %d wait for the other", len(all), len(want), absent.Backlog())
+		}
+	})
 }

@@ -74,7 +74,8 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v.sessions = session.New(session.Options{
 		Host: v.state, Router: v.router, Authority: h.authority, Config: h.Configuration, Stats: h.Stats(), Logger: h.logger, Traces: &v.Traces,
 		Running: h.running, Done: h.store.Done(), Unbound: v.Exchanges.unbound, Forward: v.publishers.Forward, HandOver: v.publishers.HandOver,
-		Created: created, AwaitLease: h.node.AwaitLease, OnLost: v.publishLost, ReportsLost: v.ReportsDisconnects,
+		SettleHandedOver: v.publishers.SettleHandedOver,
+		Created:          created, AwaitLease: h.node.AwaitLease, OnLost: v.publishLost, ReportsLost: v.ReportsDisconnects,
 	})
 	v.state.Declare(v.sessions, v.producers)
 	return v

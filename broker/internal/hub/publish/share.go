@@ -36,30 +36,39 @@ func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *clie
 	return refused
 }
 
-// HandOver is Forward for messages that wait in a queue which this node leads. Each leaves that queue in the transaction that gives it to its
-// new member, and stays if there is none. HandOver returns how many have left.
-func (h *Host) HandOver(from *client.Queue, left []queue.Delivery, group func(*message.Message) *client.Queue) (n int, err error) {
+// HandOver is Forward for messages that wait in a queue which this node leads, and returns the IDs of those that have found a member.
+func (h *Host) HandOver(o session.HandOver) (handed []uint64, err error) {
 	for _, e := range message.Encodings {
 		p := h.NewPublisher(Options{Access: internal, Encoding: e})
+		p.picker.Only = o.To
 		var ids []uint64
-		for _, d := range left {
+		for _, d := range o.Messages {
 			if d.Message.Encoding != e {
 				continue
 			}
-			if g := group(d.Message); g != nil && p.forward(d.Message, g, 0) {
+			if g := o.Group(d.Message); g != nil && p.forward(d.Message, g, 0) {
 				ids = append(ids, d.ID)
 			}
 		}
 		if len(ids) == 0 {
 			continue
 		}
-		if err := p.batch.HandOver(from, ids); err != nil {
-			return n, err
+		leaving := ids
+		if o.Copies {
+			leaving = nil
+		}
+		if err := p.batch.HandOver(o.From, leaving); err != nil {
+			return handed, err
 		}
 		p.Submit()
-		n += len(ids)
+		handed = append(handed, ids...)
 	}
-	return n, nil
+	return handed, nil
+}
+
+// SettleHandedOver removes waiting messages of which HandOver has made copies.
+func (h *Host) SettleHandedOver(from *client.Queue, ids []uint64) error {
+	return h.NewPublisher(Options{Access: internal}).batch.HandOver(from, ids)
 }
 
 // maxReroutes is how many other members a stray may try before it is refused.

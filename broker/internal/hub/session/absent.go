@@ -14,7 +14,25 @@ import (
 
 // The messages of a shared subscription do not wait for an absent member while another member is connected, or while the absent member's user
 // may not read them. The leader of the absent member's session hands them over, in transactions, so that QoS 2 stays exactly once.
-// MQTT 5 §4.8.2 allows that for all but the messages of QoS 2 that were sent.
+// MQTT 5 §4.8.2 allows that for all but the messages of QoS 2 that were sent. They go only to members that acknowledge them, and that
+// have them on disk meanwhile. For the clean members of a standalone node see loan.go.
+
+// A HandOver asks for messages of a session's queue to be given to other members.
+type HandOver struct {
+	From     *client.Queue
+	Messages []queue.Delivery
+	Group    func(*message.Message) *client.Queue // returns nil for none
+	To       Eligible
+	// Copies leaves the messages in their queue. Otherwise each leaves it in the transaction that gives it to its new member.
+	Copies bool
+}
+
+// progress is how far the messages of an absent member are handed over. The caller of forwardStranded owns it.
+type progress struct {
+	done uint64 // the ID below which no message waits for another member
+	next uint64 // where the present examination continues
+	loan *loan  // nil for none
+}
 
 // A group is examined absenceGrace after a member has come or gone, so that a client which reconnects at once keeps its messages. While it
 // has both kinds of members it is examined again, at intervals that double: another node may still have chosen an absent member.
@@ -94,40 +112,75 @@ func (c *Client) forwardStranded() error {
 	if !c.strands.Swap(false) {
 		return nil
 	}
+	known, _ := c.host.handedOver.LoadOrStore(c, new(progress))
+	err := c.continueHandOver(known.(*progress))
+	if err != nil {
+		c.strands.Store(true)
+	}
+	return err
+}
+
+// continueHandOver examines the session's messages page by page, up to their end or to the next loan.
+func (c *Client) continueHandOver(p *progress) error {
+	if p.loan == nil {
+		p.next = p.done
+	} else if settled, err := c.settleLoan(p.loan); !settled {
+		return err
+	}
+	p.loan = nil
 	access, shares := c.ownerAccess(), c.shares()
-	complete := true // no message that was examined stays
-	known, _ := c.host.handedOver.Load(c)
-	from, _ := known.(uint64)
-	for more := true; more; {
-		var left []queue.Delivery
-		left, from, more = c.ListShared(from)
-		listed := len(left)
-		left = slices.DeleteFunc(left, func(d queue.Delivery) bool { return d.Message == nil || !c.isStranded(access, shares, d.Message) })
-		n, err := c.host.o.HandOver(c.Queue(), left, func(m *message.Message) *client.Queue { return c.host.groupFor(shares, m) })
+	hand := func(page []queue.Delivery, to Eligible, copies bool) ([]uint64, error) {
+		stays := func(d queue.Delivery) bool {
+			return d.Message == nil || copies && d.QoS == 2 || !c.isStranded(access, shares, d.Message, to)
+		}
+		group := func(m *message.Message) *client.Queue { return c.host.groupFor(shares, m) }
+		return c.host.o.HandOver(HandOver{From: c.Queue(), Messages: slices.DeleteFunc(slices.Clone(page), stays), Group: group, To: to, Copies: copies})
+	}
+	for more := true; more && p.loan == nil; {
+		first := p.next
+		var page []queue.Delivery
+		page, p.next, more = c.ListShared(first)
+		const copies = true
+		moved, err := hand(page, c.inherits, !copies)
 		if err != nil {
-			c.strands.Store(true)
 			return err
 		}
-		if complete = complete && n == listed; complete {
-			c.host.handedOver.Store(c, from)
+		if len(moved) == len(page) && p.done == first {
+			p.done = p.next
+		}
+		if len(moved) == len(page) || c.Replicated() {
+			continue
+		}
+		l := &loan{first: first, borrowers: make(map[*Client]uint64)}
+		page = slices.DeleteFunc(page, func(d queue.Delivery) bool { return slices.Contains(moved, d.ID) })
+		if l.ids, err = hand(page, l.admit(c), copies); len(l.ids) > 0 {
+			p.loan = l
+			c.beginLoan(l)
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// isStranded reports whether another member should get a message that waits for this absent one. Access is nil for a deleted user.
-func (c *Client) isStranded(access *auth.Access, shares []string, m *message.Message) bool {
+// inherits is Eligible for the members to which the session's messages can move.
+func (c *Client) inherits(member *Client, qos uint8) bool {
+	return member != c && qos > 0 && (member.IsPersistent() || c.Replicated())
+}
+
+// isStranded reports whether an eligible member should get a message that waits for this absent one. Access is nil for a deleted user.
+func (c *Client) isStranded(access *auth.Access, shares []string, m *message.Message, eligible Eligible) bool {
 	g := c.host.groupFor(shares, m)
 	if g == nil {
 		return false
 	}
 	takers := takers(g.Shared().(*Group).members.list(), m)
 	certain := len(slices.Compact(slices.Sorted(slices.Values(matching(shares, m))))) == 1 // otherwise it is not known by which subscription the message has come
-	if certain && slices.ContainsFunc(takers, func(to member) bool { return to.session.IsConnected() }) {
+	if certain && slices.ContainsFunc(takers, func(to member) bool { return to.session.IsConnected() && eligible(to.session, to.options.QoS) }) {
 		return true
 	}
 	if access == nil || access.Read(auth.OnExchange, c.host.o.Config().MQTT.Exchange) == nil && c.mayHave(access, m.Topic()) {
 		return false
 	}
-	return slices.ContainsFunc(takers, func(to member) bool { return to.session != c })
+	return slices.ContainsFunc(takers, func(to member) bool { return eligible(to.session, to.options.QoS) })
 }

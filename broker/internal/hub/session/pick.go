@@ -10,10 +10,16 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 )
 
+// Eligible reports whether a member with the QoS of its subscription may be chosen.
+type Eligible func(member *Client, qos uint8) bool
+
 // A Picker chooses the members of shared subscriptions for one publisher. It reads a group once for a run of messages in a batch, and
 // counts their turns by itself: publishers that wrote the group's turn for each message would slow each other down. The zero value is
 // ready. It is not safe for concurrent use.
 type Picker struct {
+	// Only restricts the members, unless it is nil.
+	Only Eligible
+
 	group    *Group // of the last message; nil after Done
 	members  []member
 	strategy string
@@ -27,7 +33,7 @@ func (p *Picker) Done() {
 	if p.taken > 1 {
 		p.group.turn.Add(p.taken - 1)
 	}
-	*p = Picker{}
+	*p = Picker{Only: p.Only}
 }
 
 // read begins a run of messages for a group, unless the last message went to it.
@@ -37,6 +43,9 @@ func (p *Picker) read(g *Group) {
 	}
 	p.Done()
 	p.group, p.members, p.strategy = g, g.members.list(), g.host.o.Config().MQTT.SharedSubscriptions
+	if p.Only != nil {
+		p.members = slices.DeleteFunc(slices.Clone(p.members), func(m member) bool { return !p.Only(m.session, m.options.QoS) })
+	}
 	p.filtered = slices.ContainsFunc(p.members, func(m member) bool { return m.session.Filtered() })
 }
 

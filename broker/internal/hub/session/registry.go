@@ -45,7 +45,7 @@ type Registry struct {
 	// replica of one shard is behind that of another.
 	exclusive map[string][]*Client
 
-	// handedOver has for an absent *Client the uint64 ID below which none of its messages waits for another member; see absent.go.
+	// handedOver has the progress of each absent *Client whose messages are handed over; see absent.go.
 	handedOver sync.Map
 
 	// Members of shared subscriptions have a sweeper of their own: their end waits while other members cannot take their messages.
@@ -76,8 +76,9 @@ type Options struct {
 	// Forward publishes deliveries to members of the shared subscriptions that group returns, nil for none, and
 	// returns those that a member has refused.
 	Forward func(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused []queue.Delivery)
-	// HandOver is Forward that also removes the messages from their queue, in one transaction. It returns how many have found a member.
-	HandOver func(from *client.Queue, left []queue.Delivery, group func(*message.Message) *client.Queue) (int, error)
+	// HandOver returns the IDs of the messages that have found a member. SettleHandedOver removes messages of which it has made copies.
+	HandOver         func(HandOver) ([]uint64, error)
+	SettleHandedOver func(from *client.Queue, ids []uint64) error
 }
 
 // New returns an empty registry for a virtual host.

@@ -141,6 +141,7 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 		if err := old.Hold(ctx, held); err != nil {
 			return nil, false, err
 		}
+		old.endLoan()
 		old.displace()
 		defer func(displaced *Client) {
 			if err != nil { // no connection has taken the place
@@ -355,6 +356,7 @@ func (c *Client) end(ctx context.Context) error {
 	if c.Replicated() {
 		return c.endReplicated(ctx)
 	}
+	c.endLoan()
 	switch again := c.close(); {
 	case !again:
 		if err := c.handOver(); err != nil && c.Durable() {

@@ -112,10 +112,12 @@ func (b *Batch) MoveDead(from *client.Shard, decide transaction.Decision) error 
 }
 
 // HandOver puts the batch's messages into their queues, and in the same transaction settles the items with some IDs, which wait in a
-// queue that this node leads. After an error the batch is void; otherwise Submit handles its rest.
+// queue that this node leads. No message may have QoS 0. After an error the batch is void; otherwise Submit handles its rest.
 func (b *Batch) HandOver(from *client.Queue, ids []uint64) error {
 	h := heldMessages{local: b.takeLocal()}
-	h.parts.Part(from.Shard()).PassOn = []shard.Settlement{{Queue: from.Unwrap(), Outcome: queue.AcceptPassedOn, Ready: ids}}
+	if len(ids) > 0 {
+		h.parts.Part(from.Shard()).PassOn = []shard.Settlement{{Queue: from.Unwrap(), Outcome: queue.AcceptPassedOn, Ready: ids}}
+	}
 	for _, s := range b.shard {
 		h.parts.Part(s.shard).Add(b.keep(s.items))
 		s.items = s.items[:0]
