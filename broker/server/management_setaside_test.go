@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -96,7 +97,8 @@ func TestReturnOfPendingDeadLetters(t *testing.T) {
 func TestLinkCollectsFromItsCreationOn(t *testing.T) {
 	b, ctx := startManaged(t), t.Context()
 	unreachable := object.LinkEnd{URLs: []string{"amqp://" + closedport.Reserve(t)}, Queue: "far"}
-	b.put(object.KindLink, "/", "out", object.LinkSpec{User: "root", Topics: []object.LinkTopic{{Filter: "a/#"}}, Target: unreachable})
+	link := must(object.New(object.KindLink, "/", "out", object.LinkSpec{User: "root", Topics: []object.LinkTopic{{Filter: "a/#"}}, Target: unreachable}))
+	equal(t, "creation", must(b.root.Apply(ctx, client.ApplyRequest{Changes: []object.Change{{Object: link}}})).Results[0].Outcome, object.Created)
 	isRouted := func() bool { return must(b.root.Publish(ctx, client.PublishRequest{Topic: "a/b", QoS: 1})).Routed }
 	equal(t, "first message is routed", isRouted(), true)
 
@@ -126,4 +128,49 @@ func TestReturnOfUnroutedMessages(t *testing.T) {
 	equal(t, "still set aside", b.payloads(subQueue, 9, client.Ack), "lonely")
 	eventually(t, "the sub-queue is empty", func() bool { return b.state(object.UnroutedQueue).SubQueueMessages == 0 })
 	equal(t, "get from the emptied sub-queue", b.payloads(subQueue, 9, client.Ack), "")
+}
+
+func TestFullQueueThatDeadLettersLosesAndRepeatsNothing(t *testing.T) {
+	b, ctx := startManaged(t), t.Context()
+	full := func(deadLetterKey string) object.QueueSpec {
+		return object.QueueSpec{Durable: true, Arguments: object.Arguments{
+			"x-max-length": 1, "x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": deadLetterKey,
+		}}
+	}
+	b.put(object.KindQueue, "/", "unbound", full("missing"))
+	b.put(object.KindExchange, "/", "later", object.ExchangeSpec{Type: "x-delayed-message", Durable: true, Arguments: object.Arguments{"x-delayed-type": "fanout"}})
+	must(b.root.Bind(ctx, "", toQueue("later", "unbound", "")))
+	for range 3 {
+		must(b.root.Publish(ctx, client.PublishRequest{Exchange: "later", Properties: &client.Properties{DeliveryMode: 2, Headers: object.Arguments{object.DelayHeader: 1}}}))
+	}
+	eventually(t, "the due messages without room are set aside", func() bool { return b.state("unbound").SubQueueMessages == 2 })
+
+	b.put(object.KindQueue, "/", "last", durable)
+	b.put(object.KindQueue, "/", "middle", full("last"))
+	b.put(object.KindQueue, "/", "first", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "middle"}})
+	b.fill("middle", 1)
+	b.fill("first", 1)
+	b.payloads("first", 1, client.Reject)
+	eventually(t, "the dead letter is pending", func() bool { return b.state("first").DeadLetters == 1 })
+	b.payloads("middle", 1, client.Ack)
+	eventually(t, "the dead letter has arrived", func() bool { return b.state("middle").Ready == 1 })
+	equal(t, "copies of its attempts", b.state("last").Ready, 0)
+}
+
+func TestTransientDeadLettersWaitOnDisk(t *testing.T) {
+	const n = 30
+	for keeper, isDurable := range map[string]bool{"work": true, object.UnroutedQueue: false} {
+		b, ctx := startManaged(t), t.Context()
+		must(b.root.DeclareQueue(ctx, "", "work", object.QueueSpec{Durable: isDurable, Arguments: object.Arguments{"x-max-length": 0, "x-dead-letter-exchange": "missing"}}))
+		for i := range n {
+			must(b.root.Publish(ctx, client.PublishRequest{RoutingKey: "work", Payload: strings.Repeat("x", 100<<10), Properties: &client.Properties{DeliveryMode: 1}}))
+			eventually(t, "the dead letter is kept", func() bool {
+				details, _ := b.root.Queue(ctx, "", keeper) // it may not exist yet
+				return b.state("work").DeadLetters+details.Queue.SubQueueMessages == i+1
+			})
+		}
+		if inMemory := b.state("work").DeadLetters; inMemory > n/2 {
+			t.Errorf("%d of %d dead letters are in memory", inMemory, n)
+		}
+	}
 }

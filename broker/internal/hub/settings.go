@@ -37,6 +37,9 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 		s.Timeout = min(ms, object.MaxMillis) // clients write the largest number for "never", which timers cannot hold
 	}
 	ms, _, _ := a.Int("x-expires")
+	if q.Name() == object.UnroutedQueue { // it has no consumers, and a policy for all queues does not mean it
+		ms = 0
+	}
 	s.Expires = time.Duration(ms) * time.Millisecond
 	return s
 }

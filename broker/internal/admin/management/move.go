@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -139,10 +138,8 @@ func (m *move) gather(ctx context.Context) (tags []uint64, problem error) {
 			moved.Exchange, moved.Key = exchange, key
 		}
 		moved.Retain = false // or it would replace the retained message of its topic
-		if m.source.Queue().IsSubQueue() && moved.Expiry <= time.Now().UnixMilli() {
-			moved.Expiry = 0 // or it would die again at once
-		}
 		if m.source.Queue().IsSubQueue() {
+			moved.Expiry = 0           // its time has passed while no consumer could get it
 			mapping.ForgetHops(&moved) // or it would count as looped again
 		}
 		// A target that has seen the message's ID would drop the message and confirm it.

@@ -110,6 +110,7 @@ func (r *rerouting) add(ctx context.Context, d *inproc.Delivery) error {
 	if r.batch == nil {
 		r.batch, r.encoding = r.user.NewBatch(ctx, m.Encoding), m.Encoding
 		r.batch.IgnoreDelays()
+		r.batch.SpareHeads()
 	}
 	queues, err := r.batch.Add(&inproc.Outgoing{Message: m, Attributes: r.formats.Attributes(&m)})
 	switch {

@@ -28,8 +28,10 @@ const (
 	FlagRetained = uint8(queue.Retained)
 	FlagShared   = uint8(queue.Shared)
 
-	// FlagSparesHead is only in a delivery: a full queue refuses the message, and neither drops another one nor dead-letters this one.
+	// These are only in deliveries, and not in those to a sub-queue. With FlagSparesHead a full queue refuses the message instead of
+	// dropping another one. With FlagKept it does not dead-letter a message that it refuses, since the sender tries again.
 	FlagSparesHead = flagScheduled
+	FlagKept       = flagCloses
 
 	flagKey       = 0x10 // the item has a key, which follows
 	flagCloses    = uint8(queue.Closes)

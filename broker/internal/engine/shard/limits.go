@@ -63,11 +63,18 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 // refuse counts a message that the queue has no room for, dead-letters it if the queue is configured so, and returns
 // the error for its publisher.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
-	q.host.store.Stats().Refused.Add(1)
-	if q.deadLettersRefused() && delivery&record.FlagSparesHead == 0 {
-		q.exchange().Publish([]deadletter.Letter{{Dead: queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}}})
-	}
+	const confirmed = false
+	q.noteRefusal(m, delivery, confirmed)
 	return queue.ErrNoRoom(q.name, q.sealed)
+}
+
+// noteRefusal is refuse without the error. A confirmed message has no publisher that could repeat it.
+func (q limits) noteRefusal(m *message.Message, delivery uint8, confirmed bool) {
+	q.host.store.Stats().Refused.Add(1)
+	if q.deadLettersRefused() && delivery&record.FlagKept == 0 {
+		dead := queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}
+		q.exchange().Publish([]deadletter.Letter{{Dead: dead, IsConfirmed: confirmed}})
+	}
 }
 
 // deadLettersRefused reports whether the messages that the queue refuses go to its dead-letter exchange.

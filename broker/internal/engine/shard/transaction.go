@@ -213,7 +213,8 @@ func (o *PartOp) admitMove(s *Shard) error {
 	admitted := o.Part.Items[:0]
 	for _, it := range o.Part.Items {
 		if q := it.Queue; accepts(it) && q.limits().full(it.Message) {
-			q.limits().refuse(it.Message, it.QoS) //nolint:errcheck // no publisher waits
+			const confirmed = true
+			q.limits().noteRefusal(it.Message, it.QoS, confirmed)
 			if q.limits().deadLettersRefused() || !s.countsFates() {
 				continue
 			}

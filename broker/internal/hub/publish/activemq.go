@@ -1,8 +1,6 @@
 package publish
 
 import (
-	"time"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
@@ -10,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // What differs for publishers where Host.ActiveMQ is set.
@@ -40,15 +37,11 @@ func (h *Host) MaySendTo(access *auth.Access, name string) error {
 	return err
 }
 
-// schedule delays the next message as the headers of ActiveMQ and Artemis say. The message's time to live begins when it is due.
+// schedule delays the next message as the headers of ActiveMQ and Artemis say.
 func (p *Publisher) schedule(m *message.Message, a router.Attributes) {
 	header := func(name string) int64 {
 		v, _ := a.Header(name)
 		return milliseconds(v)
 	}
-	if ms := min(max(header(known.ScheduledDelay), max(header(known.ScheduledDelivery), 0)-p.host.Node.Now()), object.MaxMillis); ms > 0 {
-		if p.Delay(time.Duration(ms) * time.Millisecond); m.Expiry != 0 {
-			m.Expiry += ms
-		}
-	}
+	p.delayBy(m, max(header(known.ScheduledDelay), max(header(known.ScheduledDelivery), 0)-p.host.Node.Now()))
 }

@@ -1,8 +1,11 @@
 package publish
 
 import (
+	"slices"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -42,4 +45,60 @@ func (p *Publisher) asideFor(q *client.Queue, why queue.DeathReason) (d destinat
 		return d, false
 	}
 	return destination{Target: p.batch.Target(sub), burial: record.Burial(0, why)}, true
+}
+
+// maxPendingBytes is about how much memory the transient pending dead letters of a queue take. Further ones are set aside on disk.
+const maxPendingBytes = 1 << 20
+
+// setAside stores those failed letters of an attempt that cannot be pending: the ones that never were in their queue, and transient ones beyond
+// maxPendingBytes. Letters that count against their queue's limits are bounded by those.
+func (d *deadLetter) setAside(letters []deadletter.Letter) {
+	pending := d.queue.Metrics().DeadLetters
+	var chosen []*deadletter.Letter
+	for i := range letters {
+		switch l := &letters[i]; {
+		case l.Err == nil || len(l.Has) > 0 || l.Message == nil || l.WasPending() || l.Reason > queue.FilterFailed:
+		case l.IsConfirmed:
+			chosen = append(chosen, l)
+		case l.ID == 0 || l.Durable || l.Final || d.atLeastOnce:
+		case (pending+1)*(l.Message.Size()+message.Overhead) <= maxPendingBytes:
+			pending++
+		default:
+			chosen = append(chosen, l)
+		}
+	}
+	for _, e := range message.Encodings {
+		d.host.store(d.queue, slices.DeleteFunc(slices.Clone(chosen), func(l *deadletter.Letter) bool { return l.Message.Encoding != e }))
+	}
+}
+
+// store publishes dead letters of one encoding to the sub-queue of their queue, or else to that of object.UnroutedQueue.
+func (h *Host) store(of *client.Queue, letters []*deadletter.Letter) {
+	if len(letters) == 0 {
+		return
+	}
+	if !of.Durable() {
+		of, _ = h.DeclareQueue(object.UnroutedQueue) // without it the letters stay pending
+	}
+	p, done := h.newForwarder(letters[0].Message.Encoding)
+	var sent []*deadletter.Letter
+	for _, l := range letters {
+		if to, ok := p.asideFor(of, l.Reason); ok {
+			sent = append(sent, l)
+			p.batch.SetToken(uint64(len(sent)))
+			p.add(p.batch.Add(l.Message), &to, uint64(len(sent)))
+		}
+	}
+	if len(sent) == 0 {
+		return
+	}
+	p.Submit()
+	for _, r := range <-done {
+		sent[r.Token-1] = nil
+	}
+	for _, l := range sent {
+		if l != nil {
+			l.Err, l.IsSetAside = nil, true
+		}
+	}
 }

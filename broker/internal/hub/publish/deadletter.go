@@ -265,6 +265,7 @@ func sameEncoding(dead []Dead) (n int, e message.Encoding) {
 }
 
 func (d *deadLetter) report(letters []deadletter.Letter) {
+	d.setAside(letters)
 	d.host.State.Memory().AddTransient(-refusedBytes(letters))
 	d.queue.Unwrap().DeadLetters().Sent(letters)
 }
@@ -272,6 +273,9 @@ func (d *deadLetter) report(letters []deadletter.Letter) {
 // routeAll returns a publisher whose batch has the dead letters. Confirmed may be nil.
 func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e message.Encoding, confirmed func(batch.Confirmation)) *Publisher {
 	p := d.host.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: confirmed})
+	if !d.atMostOnce {
+		p.KeepRefused()
+	}
 	p.batch.ReportEachRefusal()
 	p.batch.Rerouter = nil // a refused dead letter stays pending, and must know which queues have it
 	for i := range letters {

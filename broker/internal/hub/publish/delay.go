@@ -33,12 +33,21 @@ func (p *Publisher) IgnoreDelays() { p.undelayed = true }
 func (p *Publisher) delayAsHeaders(r *Route, m *message.Message, a router.Attributes) {
 	if r.Delays {
 		v, _ := a.Header(object.DelayHeader)
-		if ms := milliseconds(v); ms > 0 {
-			p.Delay(time.Duration(min(ms, object.MaxMillis)) * time.Millisecond)
-		}
+		p.delayBy(m, milliseconds(v))
 	}
 	if p.host.ActiveMQ && p.delayUntil == 0 && p.access != internal && known.MayBeInProperties(m.Properties) {
 		p.schedule(m, a)
+	}
+}
+
+// delayBy delays the next message by some milliseconds, if they are positive. Its time to live begins when it is due.
+func (p *Publisher) delayBy(m *message.Message, ms int64) {
+	if ms = min(ms, object.MaxMillis); ms <= 0 {
+		return
+	}
+	p.Delay(time.Duration(ms) * time.Millisecond)
+	if m.Expiry != 0 {
+		m.Expiry += ms
 	}
 }
 

@@ -48,7 +48,7 @@ type Publisher struct {
 	byClient    bool                          // no-local compares the client id of the message
 	undelayed   bool                          // see IgnoreDelays
 	unstamped   bool                          // see KeepSenders
-	flags       uint8                         // of all deliveries; see SpareHeads
+	flags       uint8                         // of deliveries; see takesFlags
 	ownShare    bool                          // messages go only to the destinations of this node; see Host.serves
 	copies      *batch.Copies                 // nil unless changed copies are being added
 	observed    map[*Route]struct{}           // see Observe
@@ -269,7 +269,10 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 	if p.skip != nil && p.skip(d.Queue.Name()) {
 		return 0
 	}
-	qos := min(published.QoS, d.options.QoS) | d.burial | p.flags // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
+	qos := min(published.QoS, d.options.QoS) | d.burial // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
+	if p.flags != 0 && p.takesFlags(d) {
+		qos |= p.flags
+	}
 	if p.copies != nil {
 		p.copies.Enqueue(i, d.Target, share, qos, token)
 	} else {
@@ -278,9 +281,16 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 	return 1
 }
 
-// SpareHeads has full queues refuse the following messages instead of dropping their oldest ones. The messages must go to no MQTT session
-// and to no exclusive queue.
-func (p *Publisher) SpareHeads() { p.flags |= record.FlagSparesHead }
+// takesFlags reports whether the deliveries to a destination can have the publisher's flags.
+func (p *Publisher) takesFlags(d *destination) bool {
+	return !d.Queue.IsSubQueue() && !d.Queue.IsSession() && d.Queue.Ephemeral() == nil && p.host.State.Store().FeatureLevel() >= feature.Fates
+}
+
+// SpareHeads has full queues refuse the following messages, and neither drop their oldest ones nor make dead letters.
+func (p *Publisher) SpareHeads() { p.flags |= record.FlagSparesHead | record.FlagKept }
+
+// KeepRefused has full queues make no dead letters of the following messages, since the publisher sends them again.
+func (p *Publisher) KeepRefused() { p.flags |= record.FlagKept }
 
 // Confirm confirms a token without a message, in the order of confirmations.
 func (p *Publisher) Confirm(token uint64) { p.batch.SetToken(token) }

@@ -134,7 +134,7 @@ func (d *Draft) routes(vhost string, to *object.LinkEnd, queue string) bool {
 			return false
 		}
 		b := Stored[object.BindingSpec](d.get(k))
-		return b.Source == to.Exchange && len(b.Arguments) == 0 && (isFanout || to.RoutingKey == "" || to.RoutingKey == b.RoutingKey)
+		return b.Source == to.Exchange && len(b.Arguments) == 0 && (isFanout || to.RoutingKey != "" && to.RoutingKey == b.RoutingKey)
 	})
 }
 

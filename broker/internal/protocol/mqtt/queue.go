@@ -255,7 +255,7 @@ func (q *queueConsumer) append(dst []byte, d *queue.Delivery) []byte {
 		o.inflight.takeQueueDelivery(id)
 		tag := d.Tag
 		c.Spawn(func() { // the hub must not be called here
-			q.consumer.Settle(queue.Accept, hub.Range{From: tag, To: tag})
+			q.consumer.Settle(queue.SetAside, hub.Range{From: tag, To: tag})
 			c.queues.giveFlow(1)
 		})
 	}

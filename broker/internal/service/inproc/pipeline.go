@@ -35,7 +35,9 @@ func (c *Client) newPipeline(ctx context.Context, o hub.PublisherOptions) *Pipel
 	o.Access, o.Ended, o.ReportsUnretained = c.access, ctx.Done(), true
 	o.Relays = true
 	o.RateLimiter = c.hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.access})
-	return &Pipeline{publisher: c.host.NewPublisher(o)}
+	p := &Pipeline{publisher: c.host.NewPublisher(o)}
+	p.publisher.KeepRefused()
+	return p
 }
 
 // Route returns the route of messages to an exchange, which is valid until the next call. An error refuses the next message.

@@ -78,7 +78,7 @@ func (c *Client) NewBatch(ctx context.Context, keys message.Encoding) *Batch {
 	return b
 }
 
-// SpareHeads is hub.Publisher.SpareHeads, for AddToQueue.
+// SpareHeads is hub.Publisher.SpareHeads.
 func (b *Batch) SpareHeads() { b.publisher.SpareHeads() }
 
 // KeepSenders is hub.Publisher.KeepSenders.

@@ -29,6 +29,11 @@ import (
 // Letter is a dead letter on its way to the exchange.
 type Letter struct {
 	queue.Dead
+	// IsConfirmed marks a letter without an ID whose publisher has had a confirmation: a due message that a full queue has refused.
+	IsConfirmed bool
+	// IsSetAside means that the attempt has published the letter to a sub-queue.
+	IsSetAside bool
+
 	epoch  uint32   // of the backlog when it was sent
 	again  bool     // it was pending before this attempt
 	logged bool     // the log has it as pending
@@ -47,6 +52,9 @@ func (l *Letter) WasPending() bool { return l.again }
 
 // fate returns the fate of a letter that is done with.
 func (l *Letter) fate() fate.Fate {
+	if l.IsSetAside {
+		return fate.SetAside
+	}
 	if len(l.Has) > 0 {
 		return fate.PassedOn
 	}
