@@ -247,7 +247,7 @@ func (p *plugin) subCommand() *cobra.Command {
 	l.addFlags(c)
 	l.output.addFormat(c, formatJSON, formatRaw)
 	f := c.Flags()
-	f.StringVar(&l.queue, "queue", "", "`QUEUE` to read from, over AMQP; without --ack, each read counts towards its delivery limit")
+	f.StringVar(&l.queue, "queue", "", "`QUEUE` to read from, over AMQP")
 	f.BoolVar(&l.ack, "ack", false, "take messages out of the queue")
 	f.StringVar(&l.exchange, "exchange", "", "`EXCHANGE` to listen to, over AMQP")
 	f.StringArrayVar(&l.keys, "key", nil, "binding `KEY` for the exchange; repeatable (default #)")

@@ -458,8 +458,15 @@ var _ = Describe("pub and sub", func() {
 		Expect(b.ask(ctx, "top", "broker", "--once", "--interval", "100ms").code).To(Equal(0))
 	})
 
-	It("warn that a peek counts towards the delivery limit", func(ctx SpecContext) {
-		Expect(run(ctx, "", nil, "sub", "--help").out).To(ContainSubstring("counts towards the queue's delivery limit"))
+	It("peek without using up the delivery limit", func(ctx SpecContext) {
+		b := newBroker(ctx)
+		b.want(ctx, object.KindQueue, "/", "orders", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-delivery-limit": 0}})
+		Expect(run(ctx, b.namespace, nil, "pub", "broker", "--queue", "orders", "order", "--address", b.amqps).code).To(Equal(0))
+		for range 3 {
+			Eventually(func() string {
+				return run(ctx, b.namespace, nil, "sub", "broker", "--queue", "orders", "--address", b.amqps).err
+			}).Should(Equal("1 message waits in queue \"orders\"\n"))
+		}
 	})
 
 	It("leave the messages after --count undelivered", func(ctx SpecContext) {

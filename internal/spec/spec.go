@@ -129,7 +129,7 @@ func (c *converter) value(n *yaml.Node, t reflect.Type, at place) error {
 }
 
 func (c *converter) text(s string) {
-	quoted, _ := json.Marshal(s) //nolint:errcheck // a string has a form
+	quoted, _ := json.Marshal(s) // a string has no error
 	c.out = append(c.out, quoted...)
 }
 
@@ -243,7 +243,7 @@ func fieldOf(t reflect.Type, key string) (name string, _ reflect.Type, _ error) 
 	}
 	const maxTypos = 2
 	if i := slices.IndexFunc(names, func(name string) bool { return distance(name, key) <= maxTypos }); i >= 0 {
-		return key, anyType, fmt.Errorf("unknown field %q: did you mean %q?", key, names[i]) //nolint:staticcheck // it is a question
+		return key, anyType, fmt.Errorf("unknown field %q: did you mean %q?", key, names[i])
 	}
 	return key, anyType, fmt.Errorf("unknown field %q: there are %s", key, strings.Join(names, ", "))
 }

@@ -133,12 +133,14 @@ func same(o, back object.Object) error {
 	return nil
 }
 
-// sameMeaning returns an object as its manifest states it: a policy with its default, and a virtual host without its protection from
-// deletion, which is the manifest's deletionPolicy.
+// sameMeaning returns an object as its manifest states it: a policy with its default, a queue with its type, and a virtual host without
+// its protection from deletion, which is the manifest's deletionPolicy.
 func sameMeaning(o object.Object) object.Object {
 	switch o.Kind {
 	case object.KindVirtualHost:
 		return edited(o, func(s *object.VirtualHostSpec) { s.ProtectedFromDeletion = false })
+	case object.KindQueue:
+		return edited(o, func(s *object.QueueSpec) { s.TypeIsDefault = false })
 	case object.KindLink:
 		return edited(o, func(s *object.LinkSpec) { s.Federation.Sets = slices.Sorted(slices.Values(s.Federation.Sets)) })
 	case object.KindPolicy, object.KindOperatorPolicy:

@@ -121,6 +121,7 @@ func TestSampleIsWhole(t *testing.T) {
 	secret := []string{ // of a user: nothing that export writes
 		"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous", "primaryKey", "secondaryKey", "noKeys", "sealedKeys",
 	}
+	ownTests := []string{"noAccess", "standbyFor", "typeIsDefault"}
 	had := make(map[object.Kind]map[string]any)
 	for _, kind := range object.Kinds {
 		if specs[kind] == nil {
@@ -137,7 +138,7 @@ func TestSampleIsWhole(t *testing.T) {
 	for kind, spec := range specs {
 		for i := range spec.NumField() {
 			name, _, _ := strings.Cut(spec.Field(i).Tag.Get("json"), ",")
-			if _, ok := had[kind][name]; !ok && !(kind == object.KindUser && slices.Contains(secret, name)) && name != "noAccess" && name != "standbyFor" { // see the next tests
+			if _, ok := had[kind][name]; !ok && !(kind == object.KindUser && slices.Contains(secret, name)) && !slices.Contains(ownTests, name) {
 				t.Errorf("no sample of %s has %s", kind, name)
 			}
 		}
@@ -148,6 +149,14 @@ func TestTopicPermissionsAloneGetNoManifest(t *testing.T) {
 	alone := make2(t, object.KindPermission, "/", "app", object.PermissionSpec{NoAccess: true, TopicPermissions: []object.TopicPermission{{Exchange: "x"}}})
 	if made, skipped := Export(sources([]object.Object{alone}), Target{}); len(made) != 0 || len(skipped) != 1 {
 		t.Errorf("made %v, and skipped %v", made, skipped)
+	}
+}
+
+func TestDefaultTypeOfAQueueIsExported(t *testing.T) {
+	queue := make2(t, object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{object.QueueType: object.QueueQuorum}, TypeIsDefault: true})
+	made, skipped := Export(sources([]object.Object{queue}), Target{Namespace: "n", Broker: "b"})
+	if text, err := json.Marshal(made); err != nil || !bytes.Contains(text, []byte(`"x-queue-type":"quorum"`)) {
+		t.Errorf("made %s, and skipped %v: %v", text, skipped, err)
 	}
 }
 

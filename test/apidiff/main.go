@@ -29,6 +29,9 @@ var promised = []string{
 // announced are the breaking changes since the last release for which the changelog has an upgrade step.
 var announced = []string{
 	"github.com/turnstone-mq/turnstone/broker/definitions: (*Imported).OmitLabels: removed",
+	"github.com/turnstone-mq/turnstone/broker/object: (*RuleSpec).BufferArguments: removed",
+	"github.com/turnstone-mq/turnstone/broker/object: DefaultRuleQueueBytes: removed",
+	"github.com/turnstone-mq/turnstone/broker/object: DefaultRuleQueueLength: removed",
 }
 
 func main() {
@@ -61,7 +64,7 @@ func run(commit string) error {
 	}
 	changes = slices.DeleteFunc(changes, func(c string) bool { return slices.Contains(announced, c) })
 	if len(changes) > 0 {
-		return fmt.Errorf("these changes break programs written for %s; add the new and keep the old as a deprecated alias:\n\t%s",
+		return fmt.Errorf("these changes break programs written for %s; keep the old names, or announce an upgrade step in the changelog and in this program:\n\t%s",
 			commit, strings.Join(changes, "\n\t"))
 	}
 	fmt.Printf("the promised packages are compatible with %s\n", commit)

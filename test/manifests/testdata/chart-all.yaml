@@ -763,6 +763,18 @@ spec:
       for: 10m
       labels:
         severity: warning
+    - alert: TurnstoneMessagesSetAside
+      annotations:
+        description: '{{ $value | humanize }} messages could not be passed on, and
+          wait until they are returned or discarded.'
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneMessagesSetAside.md
+        summary: Broker {{ $labels.namespace }}/{{ $labels.broker }} has set messages
+          aside
+      expr: sum by (namespace, broker) (turnstone_messages_set_aside + turnstone_dead_letters_pending)
+        > 0
+      for: 10m
+      labels:
+        severity: warning
     - alert: TurnstoneCertificateEnds
       annotations:
         description: It should have been renewed before. Clients will refuse the broker.
