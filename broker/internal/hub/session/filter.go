@@ -19,6 +19,9 @@ import (
 // exceeds reports whether one of the filters matches more than a client may read, although it may have the subscription.
 func (c *Client) exceeds(access *auth.Access, filters []string) bool {
 	return access != nil && slices.ContainsFunc(filters, func(f string) bool {
+		if isShared(f) && access.DependsOnCertificate() { // without the certificate, any filter may seem to be allowed
+			return true
+		}
 		kind, _, err := topic.Parse(f)
 		return err == nil && kind != topic.OfQueue && c.asSubscribed(access, f).NeedsFilter(f)
 	})
