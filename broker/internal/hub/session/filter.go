@@ -19,12 +19,14 @@ import (
 // exceeds reports whether one of the filters matches more than a client may read, although it may have the subscription.
 func (c *Client) exceeds(access *auth.Access, filters []string) bool {
 	return access != nil && slices.ContainsFunc(filters, func(f string) bool {
-		if isShared(f) && access.DependsOnCertificate() { // without the certificate, any filter may seem to be allowed
-			return true
-		}
 		kind, _, err := topic.Parse(f)
 		return err == nil && kind != topic.OfQueue && c.asSubscribed(access, f).NeedsFilter(f)
 	})
+}
+
+// needsFiltering is exceeds that also covers the members which are chosen by their certificates: without one, any filter may seem allowed.
+func (c *Client) needsFiltering(access *auth.Access, filters []string) bool {
+	return c.exceeds(access, filters) || access != nil && access.DependsOnCertificate() && slices.ContainsFunc(filters, isShared)
 }
 
 // Filtered reports whether Takes must be called for each topic.

@@ -122,7 +122,7 @@ func (c *Client) enforce(access *auth.Access, filters []string) (failed []string
 	if c.ended() {
 		return nil, nil
 	}
-	if c.exceeds(access, filters) {
+	if c.needsFiltering(access, filters) {
 		c.filtered.Store(true)
 	}
 	for i, f := range filters {
@@ -159,7 +159,7 @@ func (c *Client) reviewLocked(access *auth.Access) (changed bool, denied error) 
 		return false, nil
 	}
 	e.rules = rules
-	filtered := c.exceeds(access, c.Filters())
+	filtered := c.needsFiltering(access, c.Filters())
 	if was := c.filtered.Swap(filtered); was || filtered {
 		c.host.o.Router.Refresh() // routes made since the change of the rules have the former filtering
 	}
@@ -200,7 +200,7 @@ func (c *Client) install(filters []string) {
 	if current := c.connection(); current != nil {
 		access = current.access
 	}
-	if c.exceeds(access, filters) {
+	if c.needsFiltering(access, filters) {
 		c.filtered.Store(true)
 	}
 	for _, f := range filters {
