@@ -132,7 +132,7 @@ func ReadStream(name string, file []byte) ([]Document, error) {
 	}
 }
 
-// toJSON converts a document as kubectl does, so that a plan shows what kubectl will apply. The escapes of JSON are not those of YAML, so
+// toJSON converts a document as kubectl does, so that a plan shows what kubectl will apply. JSON and YAML have different escapes, so
 // JSON first gets those that both have.
 func toJSON(text []byte) ([]byte, error) {
 	if json.Valid(text) {

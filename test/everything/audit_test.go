@@ -35,7 +35,7 @@ func (f *flow) checkFates(ctx context.Context) error {
 		}
 		for fate, n := range deletions(q.Fates) {
 			if n > 0 && !f.asked[fate] {
-				return final{fmt.Errorf("queue %s counts %d messages as %s, which nobody has asked for; %v", queue, n, fate, f.account.missing())}
+				return final{fmt.Errorf("queue %s counts %d messages as %s, which the test has not asked for; %v", queue, n, fate, f.account.missing())}
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func (a *Access) UserLimiter() *rate.Limiter {
 	return limiter
 }
 
-// accountOrLookup also serves an access that no login has made, such as that of a link.
+// accountOrLookup also serves an access that no login has made, such as a link's access.
 func (a *Access) accountOrLookup() (_ *rate.Limiter, hasName bool) {
 	if a.account == nil {
 		return a.authority.limiterOf(a.principal)

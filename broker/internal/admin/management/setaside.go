@@ -16,7 +16,7 @@ import (
 
 // Return returns or discards what a queue has set aside: its pending dead letters and the messages in its sub-queue. They go back to the end
 // of that queue alone, with their first exchange and key, since the other queues of that exchange have had them. The messages of
-// object.UnroutedQueue have been in no queue, and are routed anew. It needs the permissions of Move, or to discard those of Purge.
+// object.UnroutedQueue have been in no queue, and are routed anew. It needs Move's permissions, or Purge's for a discard.
 func (s *Service) Return(ctx context.Context, c *Caller, r client.ReturnRequest) (client.Moved, error) {
 	q, err := s.readable(c, r.VirtualHost, r.Queue)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // QuorumDeliveryLimit is the default delivery limit of quorum queues, as in RabbitMQ 4. Messages beyond it are set aside.
 const QuorumDeliveryLimit = 20
 
-// IsQuorum reports whether the arguments are those of a quorum queue.
+// IsQuorum reports whether the arguments declare a quorum queue.
 func IsQuorum(a object.Arguments) bool {
 	kind, _, _ := a.Text("x-queue-type")
 	return kind == "quorum"

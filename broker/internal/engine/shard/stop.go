@@ -14,7 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
-// A standalone node keeps transient messages only in memory, until an orderly stop writes those of its durable queues to the log. They keep
+// A standalone node keeps transient messages only in memory, until an orderly stop logs its durable queues' transient messages. They keep
 // their IDs, and thus their places among the persistent ones. The shard applies these entries from their bytes, as the next start does.
 
 // The stop waits up to deadLetterTimeout for the dead letters that are on their way to other queues.

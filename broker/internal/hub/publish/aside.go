@@ -72,7 +72,7 @@ func (d *deadLetter) setAside(letters []deadletter.Letter) {
 	}
 }
 
-// store publishes dead letters of one encoding to the sub-queue of their queue, or else to that of object.UnroutedQueue.
+// store publishes dead letters of one encoding to their queue's sub-queue, or else to the sub-queue of object.UnroutedQueue.
 func (h *Host) store(of *client.Queue, letters []*deadletter.Letter) {
 	if len(letters) == 0 {
 		return

@@ -97,7 +97,7 @@ func (q *Queue) putAside(it Item, due int64) {
 	}
 }
 
-// breaksOrder reports whether the position of a new item does not lie between those of its neighbours.
+// breaksOrder reports whether the position of a new item does not lie between its neighbours' positions.
 func (a *aside) breaksOrder(it *Item) (breaks bool) {
 	a.items.Descend(it.ID, func(_ uint64, before asideItem) bool {
 		breaks = before.Ref.Index > it.Ref.Index

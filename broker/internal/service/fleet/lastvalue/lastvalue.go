@@ -1,7 +1,7 @@
 // Package lastvalue keeps the last values that the devices of a registry have sent, by name.
 //
 // A node notes a value in memory, and writes all values of a device into one document: before it confirms a message, or else once in
-// writeInterval. Its own readers see a value at once, and those of other nodes after that write.
+// writeInterval. Its own readers see a value at once, and readers on other nodes see it after that write.
 package lastvalue
 
 import (
