@@ -52,6 +52,14 @@ func (q *Queue) keyOf(m *message.Message) (k seenKey, ok bool) {
 
 // isDuplicate reports whether the queue drops a message with a key. With an error it refuses the message.
 func (q *Queue) isDuplicate(now int64, k seenKey) (bool, error) {
+	if seen, err := q.hasSeen(now, k); seen || err != nil {
+		return seen, err
+	}
+	return false, q.host.memory.CheckStates(state.SeenBytes, "an ID in the duplicate window")
+}
+
+// hasSeen reports whether the queue has had a message with a key. It returns ErrUndecided if that depends on a transaction.
+func (q *Queue) hasSeen(now int64, k seenKey) (bool, error) {
 	s := q.shard
 	if a := s.duplicates.pending[k]; a != nil && a.undecided && !a.refused {
 		return false, ErrUndecided
@@ -61,10 +69,8 @@ func (q *Queue) isDuplicate(now int64, k seenKey) (bool, error) {
 	item, seen := q.log.Seen.Find(now, k.hash)
 	if seen && s.Replica.Transactions.IsPrepared(&q.log, item) {
 		return false, ErrUndecided
-	} else if !seen {
-		return false, q.host.memory.CheckStates(state.SeenBytes, "an ID in the duplicate window")
 	}
-	return true, nil
+	return seen, nil
 }
 
 // writeSeen writes the ID of a new item. It must not be called between the records of a part.
@@ -138,15 +144,24 @@ func (a *enqueueAction) dropDuplicate(e *Enqueue) {
 func (o *PartOp) dropDuplicates(now int64) (err error) {
 	var own map[seenKey]bool
 	o.Part.Items = slices.DeleteFunc(o.Part.Items, func(it Enqueue) bool {
-		if !accepts(it) || !it.Queue.detectsDuplicates() || err != nil {
+		if !accepts(it) || err != nil {
 			return false
 		}
-		k, ok := it.Queue.keyOf(it.Message)
+		var k seenKey
+		var ok, duplicate bool
+		if it.Queue.detectsDuplicates() {
+			if k, ok = it.Queue.keyOf(it.Message); ok {
+				duplicate, err = it.Queue.isDuplicate(now, k)
+			}
+		} else if s, isSend := o.dueSendOf(it.Queue, it.Message); isSend {
+			_, _, k = s.keys()
+			ok = true
+			duplicate, err = it.Queue.hasSend(now, s)
+		}
 		if !ok {
 			return false
 		}
-		var duplicate bool
-		if duplicate, err = it.Queue.isDuplicate(now, k); duplicate || own[k] {
+		if duplicate || own[k] {
 			it.Queue.host.store.Stats().Duplicates.Add(1)
 			return true
 		}
@@ -163,11 +178,16 @@ func (o *PartOp) dropDuplicates(now int64) (err error) {
 func (o *PartOp) writeSeen(now int64, p *state.Part) {
 	for i := 0; i < len(p.Enqueues) && !o.Part.mayRepeat; i++ {
 		it, q := &p.Enqueues[i].Item, QueueOf(p.Enqueues[i].Queue)
-		if !q.detectsDuplicates() || !it.Durable && o.Prepare != nil { // a replay of the rollback would not know the item
+		if !it.Durable && o.Prepare != nil { // a replay of the rollback would not know the item
 			continue
 		}
-		if k, ok := q.keyOf(it.Message); ok {
-			q.writeSeen(now, k, it.ID, q.work.DuplicateWindow).undecided = o.Prepare != nil
+		if q.detectsDuplicates() {
+			if k, ok := q.keyOf(it.Message); ok {
+				q.writeSeen(now, k, it.ID, q.work.DuplicateWindow).undecided = o.Prepare != nil
+			}
+		} else if s, ok := o.dueSendOf(q, it.Message); ok && q.hasRoomForSend() {
+			_, _, k := s.keys()
+			q.writeSeen(now, k, it.ID, sendMillis).undecided = o.Prepare != nil
 		}
 	}
 }

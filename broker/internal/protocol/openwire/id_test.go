@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms/jmstest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/openwire"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -106,6 +107,43 @@ func TestRepeatedSendIsStoredOnce(t *testing.T) {
 		if got := c.receive().ID.Sequence; got != want {
 			t.Fatalf("got the message %d, want %d", got, want)
 		}
+	}
+}
+
+// The copies of a send are due together or one after the other, or only one of them waits, as when its time passes during the failover.
+func TestRepeatedDelayedSendIsStoredOnce(t *testing.T) {
+	b := jmstest.Start(t, openwire.Protocol, jmstest.Config())
+	c := connect(t, b, false)
+	c.consume(100)
+	send := func(sequence int64, header string, millis int64) {
+		m := c.message(nil)
+		m.Persistent, m.ID.Sequence = true, sequence
+		m.Properties = command.Value{Kind: command.Long, Bits: uint64(millis)}.Append(command.AppendName(command.AppendCount(nil, 1), []byte(header)))
+		c.must(m)
+	}
+	expect := func(want int64) {
+		t.Helper()
+		if got := c.receive().ID.Sequence; got != want {
+			t.Fatalf("got the message %d, want %d", got, want)
+		}
+	}
+	for i, delays := range [][2]int64{{1, 1}, {1, 0}, {0, 1}} {
+		sequence := int64(i + 1)
+		send(sequence, known.ScheduledDelay, delays[0])
+		expect(sequence)
+		send(sequence, known.ScheduledDelay, delays[1])
+	}
+	due := time.Now().UnixMilli() + 200
+	for _, sequence := range []int64{4, 5, 4, 5} {
+		send(sequence, known.ScheduledDelivery, due)
+	}
+	send(6, known.ScheduledDelay, 250)
+	for got := []int64{}; len(got) < 3; {
+		sequence := c.receive().ID.Sequence
+		if sequence < 4 || slices.Contains(got, sequence) {
+			t.Fatalf("got the message %d again", sequence)
+		}
+		got = append(got, sequence)
 	}
 }
 
