@@ -369,3 +369,52 @@ func TestDelayedMessagesAreRetainedWhenTheyAreDue(t *testing.T) {
 		}
 	})
 }
+
+// delayHeader is the attributes of a message that has only the header x-delay.
+type delayHeader time.Duration
+
+func (d delayHeader) Header(name string) (any, bool) {
+	if name != object.DelayHeader {
+		return nil, false
+	}
+	return time.Duration(d).Milliseconds(), true
+}
+
+func (delayHeader) Property(string) string { return "" }
+
+func TestTimeToLiveBeginsAfterTheDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		b.want(object.KindExchange, "/", "later", object.ExchangeSpec{Type: "x-delayed-message", Durable: true, Arguments: object.Arguments{"x-delayed-type": "fanout"}})
+		b.queue("q", object.QueueSpec{Durable: true})
+		b.bind("later", "q", "")
+		p, m := b.publisher(message.AMQP091), durable("x")
+		r, err := p.Route([]byte("later"), nil)
+		check(t, err)
+		m.Exchange, m.Encoding, m.Expiry = r.Exchange, message.AMQP091, time.Now().Add(10*time.Second).UnixMilli()
+		_, err = p.Publish(r, &m, delayHeader(time.Minute), 0)
+		check(t, err)
+		p.Flush()
+		time.Sleep(time.Minute + 9*time.Second)
+		if n := b.ready("q"); n != 1 {
+			t.Errorf("%d messages are ready before the end of their time", n)
+		}
+		time.Sleep(2 * time.Second)
+		b.expectFates("q", "expired 1")
+	})
+}
+
+func TestUnroutedQueueDoesNotExpire(t *testing.T) {
+	onEveryTopology(t, func(b *bench) {
+		b.want(object.KindPolicy, "/", "all", object.PolicySpec{Pattern: ".*", Definition: object.Arguments{"expires": 10_000}})
+		b.queue("unused", object.QueueSpec{Durable: true})
+		p := b.publisher(message.AMQP091)
+		p.later(time.Second, "amq.direct", "nowhere", durable("unrouted"))
+		p.settle()
+		time.Sleep(time.Minute)
+		b.expectAside(object.UnroutedQueue, "unrouted unroutable")
+		if b.host.Queues.Lookup("unused") != nil {
+			b.Error("the policy has ended no queue")
+		}
+	})
+}

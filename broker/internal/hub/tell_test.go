@@ -4,11 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"testing"
+	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -102,4 +106,80 @@ func TestStormOfEvents(t *testing.T) {
 	if n := s.EventsPublished.Load() + s.EventsDropped.Load(); n != storm {
 		t.Errorf("%d published and %d dropped of %d", s.EventsPublished.Load(), s.EventsDropped.Load(), storm)
 	}
+}
+
+var watchedClients = []string{"a", "b", "c", "d", "e", "f", "g", "h"}
+
+// withWatchedClients runs a test on three nodes. The last node has the watchedClients, and the queue "lost" gets the events of their ends.
+func withWatchedClients(t *testing.T, test func(f *failover)) {
+	withMembers(t, 3, func(f *failover) {
+		first := f.nodes[0]
+		first.events(object.EventDisconnected)
+		first.queue("lost", object.QueueSpec{Durable: true})
+		first.bind("amq.topic", "lost", "$events.clients.*.disconnected")
+		for _, client := range watchedClients {
+			f.nodes[2].back(client, nil)
+		}
+		test(f)
+		time.Sleep(10 * time.Second)
+		var got []string
+		for _, body := range f.nodes[0].bodies("lost") {
+			var e events.Event
+			check(t, json.Unmarshal([]byte(body), &e))
+			got = append(got, e.ClientID)
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, watchedClients) {
+			t.Errorf("got the events of %q, want one for each of %q", got, watchedClients)
+		}
+	})
+}
+
+func TestLostClientsAreReportedOnceThroughChangesOfLeader(t *testing.T) {
+	withWatchedClients(t, func(f *failover) {
+		f.powerOff(f.nodes[2])
+		time.Sleep(20 * time.Second)
+		f.nodes = f.nodes[:2]
+		f.lead(f.nodes[1])
+	})
+}
+
+// The leader is cut off when a follower has just learnt that a client is lost.
+func TestLostClientsAreReportedByTheNextLeader(t *testing.T) {
+	withWatchedClients(t, func(f *failover) {
+		follower := f.nodes[1].host
+		knows := func() bool {
+			return slices.ContainsFunc(watchedClients, func(client string) bool { return follower.Holder(client) == 0 })
+		}
+		time.Sleep(time.Second) // for the last claim
+		f.isolate(2)
+		f.loses.Store(new(func(replication.Message) bool { return knows() }))
+		eventually(t, "a client is lost", knows)
+		f.heal()
+		f.isolate(0)
+		f.loses.Store(nil)
+		f.nodes[1].hub.Node().HandOver(false) // the others may lead again
+		f.nodes[2].hub.Node().HandOver(false)
+		time.Sleep(20 * time.Second)
+		f.nodes = f.nodes[1:]
+	})
+}
+
+func TestLostClientsAreReportedAfterACrashOfAllNodes(t *testing.T) {
+	withWatchedClients(t, func(f *failover) {
+		var disks []*vfstest.Crash
+		for _, n := range f.nodes {
+			f.isolate(n.number)
+		}
+		for _, n := range f.nodes {
+			disks = append(disks, f.powerOff(n))
+		}
+		for i, disk := range disks {
+			f.replace(f.nodes[i], disk)
+		}
+		for _, n := range f.nodes {
+			n.enter()
+		}
+		f.awaitLeases()
+	})
 }

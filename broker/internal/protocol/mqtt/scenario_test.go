@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -32,6 +33,7 @@ import (
 //	outage            the node has had no quorum for a long time
 //	hashed NAME       a user whose password, which is its name, came as a hash
 //	queue NAME FILTER a durable queue is bound to the exchange of MQTT with a filter
+//	aside NAME N      waits until a queue has set so many messages aside
 //	events KIND...    the virtual host has events of these kinds alone; of their fields, time, version, address and connection
 //	                  are left out
 //	policy NAME SPEC  a topic policy, as JSON without blanks
@@ -134,6 +136,15 @@ func (s *scenario) line(words []string) {
 				s.Fatalf("%d subscriptions are suspended, want %d", s.hub.SuspendedSubscriptions(), n)
 			}
 			runtime.Gosched()
+		}
+		return
+	case "aside":
+		n, _ := strconv.ParseUint(words[2], 10, 64)
+		v, _ := s.other()
+		for deadline := time.Now().Add(waitTimeout); v.Queues.Lookup(words[1]).Metrics().Fates[fate.SetAside] != n; runtime.Gosched() {
+			if time.Now().After(deadline) {
+				s.Fatalf("queue %s has the fates %v, want %d set aside", words[1], v.Queues.Lookup(words[1]).Metrics().Fates, n)
+			}
 		}
 		return
 	case "without":

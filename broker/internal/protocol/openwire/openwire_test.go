@@ -3,13 +3,17 @@ package openwire_test
 import (
 	"bytes"
 	"compress/zlib"
+	"context"
 	"crypto/rand"
+	"errors"
 	"io"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms/jmstest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/openwire"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -213,6 +217,25 @@ func TestAcknowledgementsCoverOnlyWhatTheClientHasCounted(t *testing.T) {
 	c.consume(10)
 	if left := string(c.receive().Content) + string(c.receive().Content) + string(c.receive().Content); left != "035" {
 		t.Errorf("messages %s are left", left)
+	}
+}
+
+// The virtual host lacks ActiveMQ's queue for dead letters.
+func TestPoisonIsSetAside(t *testing.T) {
+	b := jmstest.Start(t, openwire.Protocol, jmstest.Config())
+	b.Apply(t, object.KindQueue, "rabbit", "q", object.QueueSpec{Durable: true})
+	c, info := greet(t, b), login(false)
+	info.User = []byte("rabbit:ann")
+	c.must(info)
+	c.must(c.message([]byte("poison")))
+	c.consume(1)
+	c.must(&command.MessageAck{Consumer: consumer, Type: command.Poison, Last: c.receive().ID, Count: 1})
+	v, err := b.Hub.VirtualHost("rabbit")
+	jmstest.Check(t, err)
+	ctx, cancel := context.WithTimeoutCause(t.Context(), jmstest.WaitTimeout, errors.New("the message is not set aside"))
+	defer cancel()
+	for tick := time.Tick(time.Millisecond); v.Queues.Lookup("q").Metrics().Fates[fate.SetAside] != 1; <-tick {
+		jmstest.Check(t, context.Cause(ctx))
 	}
 }
 
