@@ -50,7 +50,7 @@ func (f *flow) peek(ctx context.Context, queue string) (bodies []string, _ error
 			return nil, fmt.Errorf("peek at %s: %w", queue, err)
 		}
 		for _, m := range page.Messages {
-			bodies = append(bodies, m.Payload)
+			bodies = append(bodies, bodyOf(m.Payload))
 		}
 		if from = page.Next; from == 0 {
 			return bodies, nil

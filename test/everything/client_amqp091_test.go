@@ -7,24 +7,39 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-func init() { protocols["amqp091"] = protocol{"amqp", open091} }
+func init() {
+	protocols["amqp091"] = protocol{"amqp", func(socket net.Conn, l login) (client, error) {
+		c, err := open091(socket, l)
+		if err != nil {
+			return nil, err
+		}
+		return c, c.channel.Confirm(false)
+	}}
+	protocols["amqp091-tx"] = protocol{"amqp", func(socket net.Conn, l login) (client, error) {
+		c, err := open091(socket, l)
+		if err != nil {
+			return nil, err
+		}
+		return committing{c}, c.channel.Tx()
+	}}
+}
 
 type client091 struct {
 	channel    *amqp.Channel
 	deliveries <-chan amqp.Delivery
 }
 
-func open091(socket net.Conn, l login) (client, error) {
+func open091(socket net.Conn, l login) (*client091, error) {
 	conn, err := amqp.Open(socket, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: l.user, Password: l.password}}, Vhost: "/", Locale: "en_US"})
 	if err != nil {
 		return nil, err
 	}
 	channel, err := conn.Channel()
-	if err != nil {
-		return nil, err
-	}
-	return &client091{channel: channel}, channel.Confirm(false)
+	return &client091{channel: channel}, err
 }
+
+func (c *client091) commit() error   { return c.channel.TxCommit() }
+func (c *client091) rollBack() error { return c.channel.TxRollback() }
 
 func (c *client091) send(m message) error {
 	if m.exchange == "" && !m.toQueue {
@@ -35,7 +50,7 @@ func (c *client091) send(m message) error {
 		p.DeliveryMode = amqp.Transient
 	}
 	confirmation, err := c.channel.PublishWithDeferredConfirm(m.exchange, m.key, false, false, p)
-	if err == nil && !confirmation.Wait() {
+	if err == nil && confirmation != nil && !confirmation.Wait() { // a transaction has none
 		return errors.New("the message is not confirmed")
 	}
 	return err

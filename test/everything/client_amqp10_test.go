@@ -8,35 +8,54 @@ import (
 	"github.com/Azure/go-amqp"
 )
 
-func init() { protocols["amqp10"] = protocol{"amqp", open10} }
+func init() {
+	protocols["amqp10"] = protocol{"amqp", func(socket net.Conn, l login) (client, error) { return open10(socket, l, address10) }}
+	protocols["servicebus"] = protocol{"sb", func(socket net.Conn, _ login) (client, error) {
+		return open10(socket, login{application.user, applicationKey}, entityOf)
+	}}
+}
+
+func address10(m message) string {
+	if m.toQueue {
+		return "/queues/" + m.key
+	}
+	return "/exchanges/amq.topic/" + m.key
+}
+
+// entityOf returns the address of a message in Service Bus. An exchange routes by the subject there.
+func entityOf(m message) string {
+	if m.toQueue {
+		return m.key
+	}
+	return busTopic
+}
 
 type client10 struct {
+	address  func(message) string
 	session  *amqp.Session
 	sender   *amqp.Sender
 	receiver *amqp.Receiver
 }
 
-func open10(socket net.Conn, l login) (client, error) {
+func open10(socket net.Conn, l login, address func(message) string) (client, error) {
 	conn, err := amqp.NewConn(context.Background(), socket, &amqp.ConnOptions{SASLType: amqp.SASLTypePlain(l.user, l.password), IdleTimeout: -1})
 	if err != nil {
 		return nil, err
 	}
 	session, err := conn.NewSession(context.Background(), nil)
-	return &client10{session: session}, err
+	return &client10{address: address, session: session}, err
 }
 
 // send keeps the target of the first message.
 func (c *client10) send(m message) (err error) {
 	if c.sender == nil {
-		address := "/exchanges/amq.topic/" + m.key
-		if m.toQueue {
-			address = "/queues/" + m.key
-		}
-		if c.sender, err = c.session.NewSender(context.Background(), address, nil); err != nil {
+		if c.sender, err = c.session.NewSender(context.Background(), c.address(m), nil); err != nil {
 			return err
 		}
 	}
-	receipt, err := c.sender.SendWithReceipt(context.Background(), &amqp.Message{Header: &amqp.MessageHeader{Durable: !m.transient}, Data: [][]byte{[]byte(m.body)}}, nil)
+	receipt, err := c.sender.SendWithReceipt(context.Background(), &amqp.Message{
+		Header: &amqp.MessageHeader{Durable: !m.transient}, Properties: &amqp.MessageProperties{Subject: &m.key}, Data: [][]byte{[]byte(m.body)},
+	}, nil)
 	if err != nil {
 		return err
 	}

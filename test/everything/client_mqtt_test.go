@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net"
 
@@ -12,9 +13,21 @@ import (
 
 func init() {
 	for name, version := range map[string]packet.Version{"mqtt311": packet.V311, "mqtt5": packet.V5} {
-		protocols[name] = protocol{"mqtt", func(socket net.Conn, l login) (client, error) {
-			return openMQTT(socket, l, packet.Connect{Version: version, CleanStart: true, ClientID: rand.Text()})
-		}}
+		protocols[name] = protocol{"mqtt", cleanMQTT(version, 1, "")}
+		protocols[name+"-qos2"] = protocol{"mqtt", cleanMQTT(version, 2, "")}
+	}
+	for name, prefix := range map[string]string{"adafruit-io": "", "aws-iot": "", "watson-iot": "a:000000:"} {
+		open := cleanMQTT(packet.V311, 1, prefix)
+		protocols[name] = protocol{"iot", func(socket net.Conn, _ login) (client, error) { return open(socket, application) }}
+	}
+}
+
+// cleanMQTT returns a function that opens a clean session, whose client id has a prefix and whose messages have a QoS.
+func cleanMQTT(version packet.Version, qos uint8, prefix string) func(net.Conn, login) (client, error) {
+	return func(socket net.Conn, l login) (client, error) {
+		c, err := openMQTT(socket, l, packet.Connect{Version: version, CleanStart: true, ClientID: prefix + rand.Text()})
+		c.qos = qos
+		return c, err
 	}
 }
 
@@ -23,6 +36,7 @@ type clientMQTT struct {
 	socket   net.Conn
 	packets  *bufio.Scanner
 	version  packet.Version
+	qos      uint8 // of the messages that it sends
 	packetID uint16
 	early    []*packet.Publish // messages that came before an awaited packet
 }
@@ -93,19 +107,44 @@ func ask[P packet.Packet](c *clientMQTT, request packet.Packet) (none P, err err
 
 func (c *clientMQTT) send(m message) error {
 	c.packetID++
-	ack, err := ask[*packet.Puback](c, &packet.Publish{QoS: 1, PacketID: c.packetID, Topic: []byte(m.key), Payload: []byte(m.body)})
+	p := &packet.Publish{QoS: c.qos, PacketID: c.packetID, Topic: []byte(m.key), Payload: []byte(m.body)}
+	if c.qos == 2 {
+		if err := c.offer(p); err != nil {
+			return err
+		}
+		return c.release(p.PacketID)
+	}
+	ack, err := ask[*packet.Puback](c, p)
 	if err == nil && ack.Reason >= packet.Failure {
 		return fmt.Errorf("PUBACK has the reason %#x", uint8(ack.Reason))
 	}
 	return err
 }
 
-func (c *clientMQTT) subscribe(queue string) error { return c.subscribeTo("$queue/" + queue) }
+// errRefused means that a PUBREC has refused a message, which ends its exchange.
+var errRefused = errors.New("PUBREC refuses the message")
 
-func (c *clientMQTT) subscribeTo(filter string) error {
+// offer is the first half of an exchange of QoS 2.
+func (c *clientMQTT) offer(p *packet.Publish) error {
+	ack, err := ask[*packet.Pubrec](c, p)
+	if err == nil && ack.Reason >= packet.Failure {
+		return fmt.Errorf("%w with the reason %#x", errRefused, uint8(ack.Reason))
+	}
+	return err
+}
+
+// release is the second half of an exchange of QoS 2.
+func (c *clientMQTT) release(packetID uint16) error {
+	_, err := ask[*packet.Pubcomp](c, &packet.Pubrel{PacketID: packetID})
+	return err
+}
+
+func (c *clientMQTT) subscribe(queue string) error { return c.subscribeTo("$queue/"+queue, 1) }
+
+func (c *clientMQTT) subscribeTo(filter string, qos uint8) error {
 	c.packetID++
-	ack, err := ask[*packet.Suback](c, &packet.Subscribe{PacketID: c.packetID, Subscriptions: []packet.Subscription{{Filter: filter, QoS: 1}}})
-	if err == nil && ack.Reasons[0] != 1 {
+	ack, err := ask[*packet.Suback](c, &packet.Subscribe{PacketID: c.packetID, Subscriptions: []packet.Subscription{{Filter: filter, QoS: qos}}})
+	if err == nil && uint8(ack.Reasons[0]) != qos {
 		return fmt.Errorf("SUBACK has the reason %#x", uint8(ack.Reasons[0]))
 	}
 	return err

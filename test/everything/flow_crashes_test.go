@@ -18,7 +18,7 @@ func crashes(f *flow) {
 	}
 	f.enter(loading)
 	stop := f.repeat(func(ctx context.Context) error {
-		return f.with(ctx, nil, func(c client) error {
+		return f.with(ctx, f.setup.consumers, func(c client) error {
 			err := c.subscribe(queue)
 			if err == nil {
 				_, err = c.receive()

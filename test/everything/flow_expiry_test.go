@@ -11,7 +11,7 @@ func init() { flows["expiry"] = expiry }
 func expiry(f *flow) {
 	id, topic := f.own("client"), f.own("topic")
 	credentials := func() login { return newToken(3 * time.Second) }
-	f.subscribeSession(id, topic, credentials)
+	f.subscribeSession(id, topic, 1, credentials)
 	f.enter(loading)
 	f.await("stay until the broker ends the connection", func(ctx context.Context) error {
 		return f.inSession(ctx, id, credentials(), func(c *clientMQTT) error {

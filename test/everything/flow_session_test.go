@@ -9,19 +9,19 @@ func init() { flows["session"] = session }
 // session publishes to a persistent session of MQTT whose client is away.
 func session(f *flow) {
 	id, topic := f.own("client"), f.own("topic")
-	f.subscribeSession(id, topic, f.setup.login)
+	f.subscribeSession(id, topic, 1, f.login)
 	f.enter(loading)
 	f.publish(message{key: topic})
 	f.keeps(f.waitInSessions(id))
 	f.enter(recovering)
-	defer f.resume(id, f.setup.login)()
+	defer f.resume(id, f.login)()
 	f.awaitAll()
 }
 
 // subscribeSession makes a persistent session with a subscription, and leaves it.
-func (f *flow) subscribeSession(id, filter string, credentials func() login) {
+func (f *flow) subscribeSession(id, filter string, qos uint8, credentials func() login) {
 	f.await("subscribe to "+filter, func(ctx context.Context) error {
-		return f.inSession(ctx, id, credentials(), func(c *clientMQTT) error { return c.subscribeTo(filter) })
+		return f.inSession(ctx, id, credentials(), func(c *clientMQTT) error { return c.subscribeTo(filter, qos) })
 	})
 }
 

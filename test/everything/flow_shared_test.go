@@ -6,14 +6,14 @@ func init() { flows["shared"] = shared }
 func shared(f *flow) {
 	absent, present, topic := f.own("absent"), f.own("present"), f.own("topic")
 	for _, id := range []string{absent, present} {
-		f.subscribeSession(id, "$share/group/"+topic, f.setup.login)
+		f.subscribeSession(id, "$share/group/"+topic, 1, f.login)
 	}
 	f.enter(loading)
-	leave := f.resume(present, f.setup.login)
+	leave := f.resume(present, f.login)
 	f.publish(message{key: topic})
 	leave()
 	f.publish(message{key: topic})
 	f.enter(recovering)
-	defer f.resume(present, f.setup.login)()
+	defer f.resume(present, f.login)()
 	f.awaitAll()
 }

@@ -23,6 +23,7 @@ type flow struct {
 	random  *rand.Rand // belongs to the script's goroutine
 	choices []any      // for the report
 	account *account
+	login   func() login // returns the credentials for a new connection
 	phase   phase
 	queues  []string        // whose fates are checked
 	asked   map[string]bool // the deleting fates that the flow has asked for
@@ -33,6 +34,7 @@ type flow struct {
 
 func newFlow(r *run, name string) *flow {
 	f := &flow{run: r, name: name, random: randomFor(r.seed, name), account: &account{prefix: name, entries: map[string]*entry{}}, asked: map[string]bool{}}
+	f.login = pick(randomFor(r.seed, "login of "+name), r.setup.logins...)
 	f.turn.Store(uint64(f.random.Uint32()))
 	return f
 }

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -76,20 +74,15 @@ func (p *plan) play(t *testing.T, program string, patience time.Duration) []stri
 	return r.failures
 }
 
-func (r *run) start(t *testing.T, program string) (err error) {
+func (r *run) start(t *testing.T, program string) error {
 	dir := t.TempDir()
-	if r.setup, err = newSetup(r.plan, dir); err != nil {
-		return err
-	}
+	r.setup = newSetup(t, r.plan, dir)
 	config, err := json.Marshal(r.setup.config)
 	if err != nil {
 		return err
 	}
 	t.Logf("the configuration is %s", config)
-	file := filepath.Join(dir, "turnstone.yaml")
-	if err := os.WriteFile(file, config, 0o600); err != nil {
-		return err
-	}
+	file := r.setup.file("turnstone.yaml", string(config))
 	r.cluster, err = loopback.Start(r.ctx, loopback.Options{
 		Program: program, Dir: dir, Size: r.nodes, Standalone: r.nodes == 1, Schemes: r.setup.schemes, User: administrator.user, Password: administrator.password,
 		Args: []string{"--config", file, "--user", administrator.user + ":" + administrator.password},

@@ -1,8 +1,6 @@
 package everything
 
 import (
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -13,15 +11,13 @@ import (
 const tokenSecret = "a secret of more than thirty-two bytes"
 
 // admitTokens adds the login source for the tokens of newToken.
-func (s *setup) admitTokens(dir string) error {
-	file := filepath.Join(dir, "token-secret")
-	s.configure("auth.sources", []any{map[string]any{
+func (s *setup) admitTokens() {
+	s.sources = append(s.sources, map[string]any{
 		"name":   "tokens",
-		"token":  map[string]any{"keys": []any{map[string]any{"secretFile": file}}, "anyAudience": true},
-		"grants": []any{map[string]any{"roles": []string{"all"}}},
-	}})
+		"token":  map[string]any{"keys": []any{map[string]any{"secretFile": s.file("token-secret", tokenSecret)}}, "anyAudience": true},
+		"grants": []any{map[string]any{"roles": []string{"all"}, "tags": []string{clientTag}}},
+	})
 	s.add(object.KindRole, "/", "all", object.RoleSpec{Configure: ".*", Write: ".*", Read: ".*"})
-	return os.WriteFile(file, []byte(tokenSecret), 0o600)
 }
 
 // newToken returns a login that ends after a time.

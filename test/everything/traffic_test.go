@@ -17,7 +17,7 @@ type protocol struct {
 	open   func(net.Conn, login) (client, error)
 }
 
-// protocols are those that can send to a topic and consume from a queue, by their names. The file of each adds it.
+// protocols are all protocols by their names. The file of each adds it. The setup lists those with which all flows publish and consume.
 var protocols = map[string]protocol{}
 
 // A client is a connection that either sends or consumes. Its calls have no deadline: they end when its socket is closed.
@@ -56,14 +56,11 @@ func (f *flow) connect(ctx context.Context, scheme string, use func(net.Conn) er
 	return use(socket)
 }
 
-// with uses a client of one of some protocols, or else of any.
+// with uses a client of one of some protocols.
 func (f *flow) with(ctx context.Context, among []string, use func(client) error) error {
-	if len(among) == 0 {
-		among = f.setup.protocols
-	}
 	name := pick(randomFor(f.turn.Load(), "protocol"), among...)
 	err := f.connect(ctx, protocols[name].scheme, func(socket net.Conn) error {
-		c, err := protocols[name].open(socket, f.setup.login())
+		c, err := protocols[name].open(socket, f.login())
 		if err != nil {
 			return err
 		}
@@ -84,25 +81,30 @@ const (
 
 // publish sends messages like a model over changing connections, in some protocols or in all.
 func (f *flow) publish(model message, among ...string) {
-	confirmed := 0
-	isDone := func() bool { return confirmed >= maxMessages || confirmed >= minMessages && !f.isDisturbed() }
+	if len(among) == 0 {
+		among = f.setup.publishers
+	}
+	f.publishThrough(model, func(ctx context.Context, use func(client) error) error { return f.with(ctx, among, use) })
+}
+
+// publishThrough is publish with the clients that a function opens.
+func (f *flow) publishThrough(model message, with func(context.Context, func(client) error) error) {
+	earlier := f.account.count(isConfirmed)
+	confirmed := func() int { return f.account.count(isConfirmed) - earlier }
+	isDone := func() bool { return confirmed() >= maxMessages || confirmed() >= minMessages && !f.isDisturbed() }
 	for !isDone() {
-		before := confirmed
+		before := confirmed()
 		f.must("publish to "+model.key, f.retry(func(ctx context.Context) error {
-			err := f.with(ctx, among, func(c client) error {
+			err := with(ctx, func(c client) error {
 				for range messagesPerConnection {
-					m := model
-					m.body = f.account.issue()
-					if err := c.send(m); err != nil {
+					if err := f.send(c, model); err != nil {
 						return err
 					}
-					f.account.update(m.body, func(e *entry) { e.confirmed = true })
-					confirmed++
 					f.pause(sendInterval)
 				}
 				return nil
 			})
-			if confirmed > before {
+			if confirmed() > before {
 				return nil
 			}
 			return err
@@ -110,12 +112,22 @@ func (f *flow) publish(model message, among ...string) {
 	}
 }
 
+// send sends a new message like a model, and enters it in the account.
+func (f *flow) send(c client, m message) error {
+	m.body = f.account.issue()
+	err := c.send(m)
+	if err == nil {
+		f.account.update(m.body, func(e *entry) { e.confirmed = true })
+	}
+	return err
+}
+
 // to returns the model of messages for one of the flow's queues.
 func (f *flow) to(queue string) message { return message{key: queue, toQueue: f.random.IntN(2) == 0} }
 
 // accept enters a delivery in the account, and acknowledges it.
 func (f *flow) accept(d delivery) error {
-	if !f.account.update(d.body, func(e *entry) { e.received = true }) {
+	if !f.account.update(bodyOf(d.body), func(e *entry) { e.received = true }) {
 		f.fail("flow %s has received %q, which it has not sent", f.name, d.body)
 	}
 	return d.accept()
@@ -156,6 +168,9 @@ func each(c client, handle func(delivery) error) error {
 
 // consume keeps a consumer on a queue, in some protocols or in all.
 func (f *flow) consume(queue string, handle func(delivery) error, among ...string) (stop func()) {
+	if len(among) == 0 {
+		among = f.setup.consumers
+	}
 	return f.repeat(func(ctx context.Context) error {
 		return f.with(ctx, among, func(c client) error {
 			if err := c.subscribe(queue); err != nil {
