@@ -20,6 +20,8 @@ import (
 type Broker struct {
 	Dial  func() (net.Conn, error) // connects to an iot listener that has a certificate
 	Track request.Tracker          // may be nil
+	// OnFailure gets the error of Client.Run when it occurs, since Run returns only after the client's other requests. It may be nil.
+	OnFailure func(error)
 }
 
 func (b Broker) track(name string) (done func()) {
@@ -114,7 +116,12 @@ func (c *Client) Run(ctx context.Context, b Broker, stop <-chan struct{}) (err e
 		running.Go(func() { // the same
 			defer end()
 			if failure := c.work(ctx, b, seed, ending.Done(), part); failure != nil {
-				failed.Do(func() { err = failure })
+				failed.Do(func() {
+					err = failure
+					if b.OnFailure != nil {
+						b.OnFailure(failure)
+					}
+				})
 			}
 		})
 	}

@@ -48,7 +48,7 @@ func (w *Workload) StartFleet(ctx context.Context) error {
 }
 
 func (s *session) fleet() fleet.Broker {
-	return fleet.Broker{Dial: func() (net.Conn, error) { return s.dial(brokers.FleetPort) }, Track: s.track}
+	return fleet.Broker{Dial: func() (net.Conn, error) { return s.dial(brokers.FleetPort) }, Track: s.track, OnFailure: s.fail}
 }
 
 // inspectFleet finishes the jobs, and inspects each member.

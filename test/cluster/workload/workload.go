@@ -54,6 +54,7 @@ type session struct {
 	track   request.Tracker
 	// published counts the messages of the connection.
 	published uint32
+	failed    sync.Once
 }
 
 // dial returns a socket that is closed when the session is over.
@@ -184,10 +185,13 @@ func (w *Workload) connect(ctx context.Context, c client, n *brokers.Node, rando
 	}
 	s.end()
 	if err != nil {
-		w.history.Fail(s.Connection, err)
+		s.fail(err)
 	}
 	return err
 }
+
+// fail records the session's first failure. Its time decides whether a fault excuses it.
+func (s *session) fail(err error) { s.failed.Do(func() { s.history.Fail(s.Connection, err) }) }
 
 func (w *Workload) register(s *session, abort context.CancelFunc) (done func()) {
 	w.mu.Lock()
