@@ -20,7 +20,9 @@ func (b *bench) tellAll(qos uint8, bodies []string) {
 		m.QoS = qos
 		p.send("amq.topic", "t", m)
 	}
-	p.settle()
+	if refused := p.settle(); len(refused) > 0 {
+		b.Fatalf("%d messages are refused: %v", len(refused), refused[0].Err)
+	}
 }
 
 // acknowledgeAll acknowledges the deliveries of a session until no more come.
@@ -55,8 +57,10 @@ func TestSharedMessagesDoNotWaitForAnAbsentMember(t *testing.T) {
 			absent, _ := b.session("absent", false, newSink())
 			b.subscribes(absent, "$share/g/t", 2)
 			check(b.T, leave(absent))
-			want := numbered(1500) // more than one step takes
-			b.tellAll(qos, want)
+			want := numbered(9000) // more than one examination takes
+			for some := range slices.Chunk(want, 1000) {
+				b.tellAll(qos, some)
+			}
 			time.Sleep(time.Minute)
 
 			got := newSink()
@@ -64,7 +68,8 @@ func TestSharedMessagesDoNotWaitForAnAbsentMember(t *testing.T) {
 			b.subscribes(present, "$share/g/t", 2)
 			time.Sleep(5 * time.Second)
 			if all := acknowledgeAll(present, got); !slices.Equal(all, want) || absent.Backlog() != 0 {
-				b.Errorf("QoS %d: the connected member has %d of %d messages, and %d wait for the other", qos, len(all), len(want), absent.Backlog())
+				b.Errorf("QoS %d: the connected member has %d of %d messages, %d wait for it, and %d for the other",
+					qos, len(all), len(want), present.Backlog(), absent.Backlog())
 			}
 		})
 	}
@@ -124,6 +129,66 @@ func TestSharedMessagesWaitForAMemberThatAcknowledges(t *testing.T) {
 		}
 		if all := got.all(); !slices.Equal(all, want) || absent.Backlog() != 0 {
 			b.Errorf("the clean member has %d of %d messages, and %d wait for the other", len(all), len(want), absent.Backlog())
+		}
+	})
+}
+
+// lend leaves a backlog with an absent member, of which a clean member has borrowed the first page.
+func (b *bench) lend(want []string) (lender, borrower *hub.Session) {
+	lender, _ = b.session("lender", false, newSink())
+	b.subscribes(lender, "$share/g/t", 1)
+	check(b.T, leave(lender))
+	b.tellAll(1, want)
+	borrower, _ = b.session("borrower", true, newSink())
+	b.subscribes(borrower, "$share/g/t", 1)
+	time.Sleep(time.Minute)
+	return lender, borrower
+}
+
+func TestUnacknowledgedLoanStaysOnDisk(t *testing.T) {
+	want := numbered(50)
+	for name, end := range map[string]func(b *bench, borrower *hub.Session){
+		"the borrower ends": func(b *bench, borrower *hub.Session) {
+			careless, _ := b.session("careless", true, newSink())
+			b.subscribes(careless, "$share/g/t", 0)
+			check(b.T, leave(borrower))
+		},
+		"the lender returns": func(b *bench, _ *hub.Session) {
+			returned, _ := b.session("lender", false, newSink())
+			check(b.T, leave(returned))
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := open(t, vfs.NewMemory(), small())
+			lender, borrower := b.lend(want)
+			end(b, borrower)
+			time.Sleep(time.Minute)
+			if n := lender.Backlog(); n != len(want) {
+				t.Errorf("%s: %d of %d messages are on disk", name, n, len(want))
+			}
+		})
+	}
+}
+
+func TestStalledMemberDoesNotHoldUpLoans(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		stalled, _ := b.session("stalled", true, newSink())
+		b.subscribes(stalled, "t", 1)
+		absent, _ := b.session("absent", false, newSink())
+		b.subscribes(absent, "$share/g/t", 1)
+		check(t, leave(absent))
+		b.tellAll(1, numbered(200))
+		got := newSink()
+		healthy, _ := b.session("healthy", true, got)
+		b.subscribes(healthy, "$share/g/t", 1)
+		b.subscribes(stalled, "$share/g/t", 1)
+		for range 5 {
+			time.Sleep(5 * time.Second)
+			acknowledgeAll(healthy, got)
+		}
+		if n := absent.Backlog(); n != 0 {
+			t.Errorf("%d messages wait for the absent member, and the healthy member has had %d", n, len(got.all()))
 		}
 	})
 }

@@ -14,10 +14,11 @@ import (
 )
 
 // Forward publishes messages to members of shared subscriptions, each to a member of the group that group returns,
-// and returns those that a member has refused.
-func (h *Host) Forward(left []queue.Delivery, group func(*message.Message) *client.Queue) (refused []queue.Delivery) {
+// and returns those that a member has refused. See session.Options.Forward for preferred.
+func (h *Host) Forward(left []queue.Delivery, preferred session.Eligible, group func(*message.Message) *client.Queue) (refused []queue.Delivery) {
 	for _, e := range message.Encodings {
 		p, done := h.newForwarder(e)
+		p.picker.Prefers = preferred
 		for i, d := range left {
 			if d.Message == nil || d.Message.Encoding != e {
 				continue

@@ -32,7 +32,11 @@ type progress struct {
 	done uint64 // the ID below which no message waits for another member
 	next uint64 // where the present examination continues
 	loan *loan  // nil for none
+	more bool   // the present examination has paused
 }
+
+// maxPages is how many pages are examined at a time. A client that returns waits for them.
+const maxPages = 8
 
 // A group is examined absenceGrace after a member has come or gone, so that a client which reconnects at once keeps its messages. While it
 // has both kinds of members it is examined again, at intervals that double: another node may still have chosen an absent member.
@@ -78,7 +82,7 @@ func (g *Group) examineAfter(interval time.Duration) {
 	w.timer, w.interval = crash.AfterFunc(interval, g.examine), interval
 }
 
-// examine has the absent members swept that have messages, if another member is connected.
+// examine has the absent members swept that have messages, if a member that could take them is connected.
 func (g *Group) examine() {
 	w := &g.absence
 	w.mu.Lock()
@@ -86,7 +90,8 @@ func (g *Group) examine() {
 	w.timer = nil
 	w.mu.Unlock()
 	members := g.members.list()
-	if g.host.stopping() || !slices.ContainsFunc(members, func(m member) bool { return m.session.IsConnected() }) {
+	acknowledges := func(m member) bool { return m.options.QoS > 0 && m.session.IsConnected() }
+	if g.host.stopping() || !slices.ContainsFunc(members, acknowledges) {
 		return
 	}
 	for _, m := range members {
@@ -120,14 +125,16 @@ func (c *Client) forwardStranded() error {
 	return err
 }
 
-// continueHandOver examines the session's messages page by page, up to their end or to the next loan.
+// continueHandOver examines the session's messages page by page, up to their end, to the next loan, or to maxPages.
 func (c *Client) continueHandOver(p *progress) error {
-	if p.loan == nil {
+	if p.loan != nil {
+		if settled, err := c.settleLoan(p.loan); !settled {
+			return err
+		}
+	} else if !p.more {
 		p.next = p.done
-	} else if settled, err := c.settleLoan(p.loan); !settled {
-		return err
 	}
-	p.loan = nil
+	p.loan, p.more = nil, false
 	access, shares := c.ownerAccess(), c.shares()
 	hand := func(page []queue.Delivery, to Eligible, copies bool) ([]uint64, error) {
 		stays := func(d queue.Delivery) bool {
@@ -136,7 +143,12 @@ func (c *Client) continueHandOver(p *progress) error {
 		group := func(m *message.Message) *client.Queue { return c.host.groupFor(shares, m) }
 		return c.host.o.HandOver(HandOver{From: c.Queue(), Messages: slices.DeleteFunc(slices.Clone(page), stays), Group: group, To: to, Copies: copies})
 	}
-	for more := true; more && p.loan == nil; {
+	for pages, more := 0, true; more && p.loan == nil; pages++ {
+		if pages == maxPages {
+			p.more = true
+			c.strands.Store(true)
+			return nil
+		}
 		first := p.next
 		var page []queue.Delivery
 		page, p.next, more = c.ListShared(first)
@@ -151,7 +163,7 @@ func (c *Client) continueHandOver(p *progress) error {
 		if len(moved) == len(page) || c.Replicated() {
 			continue
 		}
-		l := &loan{first: first, borrowers: make(map[*Client]uint64)}
+		l := &loan{first: first}
 		page = slices.DeleteFunc(page, func(d queue.Delivery) bool { return slices.Contains(moved, d.ID) })
 		if l.ids, err = hand(page, l.admit(c), copies); len(l.ids) > 0 {
 			p.loan = l

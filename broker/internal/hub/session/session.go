@@ -34,9 +34,10 @@ type Client struct {
 	filtered atomic.Bool // see filter.go
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
 	strands  atomic.Bool // other members may have to take its messages; see absent.go
+	borrows  atomic.Bool // it may have copies of an absent member's messages; see loan.go
 
 	exchangeSteps atomic.Int32                // see memory.go
-	absent        atomic.Pointer[absentOwner] // see absentAccess
+	absent        atomic.Pointer[absentOwner] // see ownerAccess
 
 	mu      sync.Mutex
 	current *Session        // guarded by mu; nil while no connection is attached

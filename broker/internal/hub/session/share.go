@@ -76,9 +76,9 @@ func (r *Registry) unshare(share string, s *Client) {
 	}
 }
 
-// forwardForgotten forwards the messages that none of the shares matches. They came by a subscription that ended before a restart, which
-// the log of a standalone node does not record. Every group that matches gets one of QoS 1, since a duplicate is better than a loss. One of
-// QoS 2 is forwarded only if there is no choice.
+// forwardForgotten forwards the messages that none of the shares matches. They came by a former subscription that the session's record
+// does not list. Every group that matches gets one of QoS 1, since a duplicate is better than a loss. One of QoS 2
+// is forwarded only if there is no choice.
 func (c *Client) forwardForgotten(shares []string, left []queue.Delivery) error {
 	if len(left) == 0 {
 		return nil
@@ -132,7 +132,7 @@ func (r *Registry) shareNames() []string {
 func (c *Client) forward(shares []string, left []queue.Delivery) error {
 	r := c.host
 	for {
-		left = r.o.Forward(left, func(m *message.Message) *client.Queue { return r.groupFor(shares, m) })
+		left = r.o.Forward(left, c.heirs(), func(m *message.Message) *client.Queue { return r.groupFor(shares, m) })
 		if len(left) == 0 || r.o.Host.Deleted() {
 			return nil
 		}
