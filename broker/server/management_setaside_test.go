@@ -143,7 +143,7 @@ func TestFullQueueThatDeadLettersLosesAndRepeatsNothing(t *testing.T) {
 	for range 3 {
 		must(b.root.Publish(ctx, client.PublishRequest{Exchange: "later", Properties: &client.Properties{DeliveryMode: 2, Headers: object.Arguments{object.DelayHeader: 1}}}))
 	}
-	eventually(t, "the due messages without room are set aside", func() bool { return b.state("unbound").SubQueueMessages == 2 })
+	eventually(t, "the due messages without room are pending", func() bool { return b.state("unbound").DeadLetters == 2 })
 
 	b.put(object.KindQueue, "/", "last", durable)
 	b.put(object.KindQueue, "/", "middle", full("last"))
@@ -172,5 +172,43 @@ func TestTransientDeadLettersWaitOnDisk(t *testing.T) {
 		if inMemory := b.state("work").DeadLetters; inMemory > n/2 {
 			t.Errorf("%d of %d dead letters are in memory", inMemory, n)
 		}
+	}
+}
+
+func TestReturnOfAnUnroutedMessageUsesAllItsKeys(t *testing.T) {
+	b, ctx := startManaged(t), t.Context()
+	b.put(object.KindExchange, "/", "later", object.ExchangeSpec{Type: "x-delayed-message", Durable: true, Arguments: object.Arguments{"x-delayed-type": "direct"}})
+	delayed := client.Properties{DeliveryMode: 2, Headers: object.Arguments{object.DelayHeader: 1, "CC": []any{"copy"}, "BCC": []any{"blind"}}}
+	must(b.root.Publish(ctx, client.PublishRequest{Exchange: "later", RoutingKey: "first", Payload: "x", Properties: &delayed}))
+	eventually(t, "the due message is set aside", func() bool {
+		details, err := b.root.Queue(ctx, "", object.UnroutedQueue)
+		return err == nil && details.Queue.SubQueueMessages == 1
+	})
+	for _, key := range []string{"copy", "blind"} {
+		b.put(object.KindQueue, "/", key, durable)
+		must(b.root.Bind(ctx, "", toQueue("later", key, key)))
+	}
+	equal(t, "return", must(b.root.Return(ctx, client.ReturnRequest{Queue: object.UnroutedQueue})), client.Moved{Messages: 1})
+	equal(t, "blind copy", b.payloads("blind", 9, ""), "x")
+	equal(t, "BCC of the copy", must(b.root.Get(ctx, client.GetRequest{Queue: "copy"}))[0].Properties.Headers["BCC"], nil)
+}
+
+func TestReturnSparesANewerLastValue(t *testing.T) {
+	for _, isDurable := range []bool{true, false} {
+		b, ctx := startManaged(t), t.Context()
+		must(b.root.DeclareQueue(ctx, "", "prices", object.QueueSpec{Durable: isDurable, Arguments: object.Arguments{
+			"x-last-value-key": "$routing-key", "x-dead-letter-exchange": "missing",
+		}}))
+		must(b.root.Publish(ctx, client.PublishRequest{RoutingKey: "prices", Payload: "old"}))
+		b.payloads("prices", 1, client.Reject)
+		eventually(t, "the dead letter is pending", func() bool { return b.state("prices").DeadLetters == 1 })
+		must(b.root.Publish(ctx, client.PublishRequest{RoutingKey: "prices", Payload: "new"}))
+
+		if _, err := b.root.Return(ctx, client.ReturnRequest{Queue: "prices"}); err == nil || !strings.Contains(err.Error(), "last values") {
+			t.Errorf("return beside a newer value: %v", err)
+		}
+		equal(t, "last value", b.payloads("prices", 9, client.Ack), "new")
+		equal(t, "return", must(b.root.Return(ctx, client.ReturnRequest{Queue: "prices"})), client.Moved{Messages: 1})
+		equal(t, "returned value", b.payloads("prices", 9, client.Ack), "old")
 	}
 }

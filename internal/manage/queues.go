@@ -234,7 +234,7 @@ func moveMessages() verb {
 		example: "  turnstone queues move orders-failed orders",
 		flags: func(set *pflag.FlagSet) {
 			set.IntVarP(&r.Count, "count", "n", 0, "move at most `N` messages (default all)")
-			set.BoolVar(&r.Overflow, "overflow", false, "let a full target drop its oldest messages, instead of stopping")
+			set.BoolVar(&r.Overflow, "overflow", false, "let the target drop its oldest messages or replace last values, instead of stopping")
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if c.given("count") && r.Count < 1 {

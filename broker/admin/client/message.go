@@ -148,7 +148,7 @@ type MoveRequest struct {
 	From        string `json:"from"`
 	To          string `json:"to"`
 	Count       int    `json:"count,omitempty"` // zero is all that are ready at the start
-	// Overflow lets a full target drop its oldest messages, if it is set to. Otherwise the move stops.
+	// Overflow lets the target drop its oldest messages or replace its last values, if it is set to. Otherwise the move stops.
 	Overflow bool `json:"overflow,omitempty"`
 }
 

@@ -160,7 +160,7 @@ func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bo
 	if l.dryRun {
 		return true
 	}
-	v.publishers.Seals.Add(1)
+	v.state.Seals.Add(1)
 	l.sealed = append(l.sealed, v)
 	if !l.emptyQueues(v, c, t, lock) || !l.emptyStores(v, c, t) {
 		return false
@@ -173,6 +173,9 @@ func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bo
 
 // emptyStores reports whether a virtual host has neither retained nor delayed messages; otherwise it refuses the change.
 func (l *deletionLocks) emptyStores(v *VirtualHost, c object.Change, t object.Toll) bool {
+	if v.state.Retained().HasStaged() {
+		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: a retained message is being stored", v.Name())
+	}
 	if n := v.state.RetainedCount(); n > 0 {
 		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: it has %d retained messages", v.Name(), n)
 	}
@@ -239,7 +242,7 @@ func (l *deletionLocks) Unlock(applied []catalog.Change) {
 // unlockExcept unlocks the queues, unless they or their virtual host are gone.
 func (l *deletionLocks) unlockExcept(gone map[object.Key]bool) {
 	for _, v := range l.sealed {
-		v.publishers.Seals.Add(-1)
+		v.state.Seals.Add(-1)
 	}
 	for _, q := range l.locked {
 		queue := object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost(), Name: q.Name()}

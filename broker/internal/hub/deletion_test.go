@@ -3,6 +3,7 @@ package hub_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -240,4 +241,20 @@ func TestFailedDeletionLosesNoMessage(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A publisher that has begun its batch before the deletion either stops the deletion or is refused.
+func TestEmptyHostWaitsForARetainedMessage(t *testing.T) {
+	onEveryTopology(t, func(b *bench) {
+		p, m := b.publisher(message.MQTT), durable("x")
+		m.Retain = true
+		p.send("amq.topic", "t", m)
+		submitted := time.AfterFunc(time.Second, p.Flush)
+		defer submitted.Stop()
+		results, err := b.hub.Apply(b.Context(), "", []object.Change{deletion(object.KindVirtualHost, "", "/", object.DeleteIfEmpty)}, hub.ApplyOptions{})
+		if err == nil && results[0].Reason != object.ReasonNotEmpty || err != nil && !strings.Contains(err.Error(), "not empty") {
+			b.Errorf("the deletion gives %+v and %v", results, err)
+		}
+		p.await()
+	})
 }

@@ -16,6 +16,8 @@ type Formats interface {
 	ReadFields(*message.Message, *rule.Fields)
 	// Change gives a message new properties, with the changes of an action. It returns false if it cannot.
 	Change(*message.Message, []rule.Change) bool
+	// WithKeys returns a message that names all its further routing keys, so that it can be routed anew.
+	WithKeys(m *message.Message, keys []string) *message.Message
 	// Payload returns the payload of a message as a client of MQTT gets it.
 	Payload(*message.Message) []byte
 	// Header returns a header of a message as text; nil when it has none of that name.
@@ -48,3 +50,5 @@ func (PlainFormats) RetryAt([]byte) int64                          { return 0 }
 func (PlainFormats) Group(*message.Message) ([]byte, bool)         { return nil, false }
 func (PlainFormats) DeadLetter(m *message.Message, _ Death) Dead   { return Dead{Message: m} }
 func (PlainFormats) Annotate(old, added []byte) []byte             { return slices.Concat(old, added) }
+
+func (PlainFormats) WithKeys(m *message.Message, _ []string) *message.Message { return m }

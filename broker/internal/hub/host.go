@@ -66,7 +66,8 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v.publishers = &publish.Host{
 		Node: h.store.Node, Running: h.running, State: v.state, Router: v.router, Authority: h.authority,
 		DeadLetter: h.formats.DeadLetter, Attributes: h.formats.Attributes, ReadFields: h.formats.ReadFields, Change: h.formats.Change,
-		Closing: h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect, Traces: &v.Traces, Payload: h.formats.Payload,
+		WithKeys: h.formats.WithKeys,
+		Closing:  h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect, Traces: &v.Traces, Payload: h.formats.Payload,
 		ActiveMQ: h.Configuration().IsActiveMQ(name), DeclareQueue: v.Queues.declareOwn, Heeds: v.Queues.heeds,
 	}
 	v.documents = document.NewStore(v.publishers, &h.documentTotals)

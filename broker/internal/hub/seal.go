@@ -22,7 +22,7 @@ type seal struct {
 // sealHere seals the virtual host on this node, and reports whether the node has no message of it.
 func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 	s = &seal{host: v}
-	v.publishers.Seals.Add(1)
+	v.state.Seals.Add(1)
 	for _, q := range append(v.Queues.Append(nil), v.sessions.Queues()...) {
 		if in := q.Shard(); in != nil && in.IsLeader() && q.Metrics().Total() > 0 { // it may be too new to have a claim
 			return s, false
@@ -38,7 +38,12 @@ func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 			s.locked = append(s.locked, q)
 		}
 	}
-	return s, v.state.RetainedCount() == 0 && v.state.Delayed() == 0
+	return s, v.storesNothing()
+}
+
+// storesNothing reports whether this node knows of no retained or delayed message of the virtual host.
+func (v *VirtualHost) storesNothing() bool {
+	return !v.state.Retained().HasStaged() && v.state.RetainedCount() == 0 && v.state.Delayed() == 0
 }
 
 // seal seals the virtual host on all nodes, under a lease. The caller ends the result, also after an error.
@@ -50,6 +55,10 @@ func (v *VirtualHost) seal(ctx context.Context, lease uint64) (*seal, error) {
 		if err := s.ref.AwaitVisible(ctx); err != nil {
 			return s, err
 		}
+		if err := v.state.AwaitStaged(ctx, everyTopic); err != nil { // on other nodes, before the seal reached them
+			return s, err
+		}
+		empty = v.storesNothing()
 	}
 	if !empty || s.ref.Objected() {
 		return s, errcode.Errorf(errcode.Precondition, "vhost '%s' not empty", v.Name())
@@ -70,7 +79,7 @@ func (s *seal) Yield(lost bool)                      { s.End(lost) }
 func (s *seal) End(bool) {
 	s.ending.Do(func() {
 		s.ref.End()
-		s.host.publishers.Seals.Add(-1)
+		s.host.state.Seals.Add(-1)
 		for _, q := range s.locked {
 			q.UnlockDeletion()
 		}

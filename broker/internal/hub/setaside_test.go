@@ -1,8 +1,11 @@
 package hub_test
 
 import (
+	"errors"
 	"fmt"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -254,6 +257,118 @@ func TestMessageOfAFailedFilterHasItsOwnProperties(t *testing.T) {
 		defer c.Close()
 		if d, _, ok := c.Get(); !ok || string(d.Message.Properties) != "first" {
 			t.Errorf("got %+v", d.Message)
+		}
+	})
+}
+
+func (b *bench) expectPending(name string, want int) {
+	b.Helper()
+	time.Sleep(5 * time.Second)
+	if got := b.host.Queues.LookupAny(name).Metrics().DeadLetters; got != want {
+		b.Errorf("%d dead letters are pending at %s, want %d", got, name, want)
+	}
+}
+
+// withTransientQueue runs a test for a transient queue: on a standalone node, and on another node than the publisher's.
+func withTransientQueue(t *testing.T, arguments object.Arguments, test func(home, publishing *bench)) {
+	t.Run("standalone", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			b := open(t, vfs.NewMemory(), small())
+			b.queue("q", object.QueueSpec{Arguments: arguments})
+			test(b, b)
+		})
+	})
+	t.Run("three", func(t *testing.T) {
+		withMembers(t, 3, func(f *failover) {
+			home := f.nodes[2].bench
+			_, err := home.host.Queues.Declare(home.Context(), home.access, hub.QueueDeclaration{
+				Name: "q", Spec: object.QueueSpec{Arguments: arguments}, Exclusive: true, Origin: 1,
+			})
+			check(home.T, err)
+			test(home, f.nodes[1].bench)
+		})
+	})
+}
+
+func TestFullTransientQueueKeepsDueMessages(t *testing.T) {
+	withTransientQueue(t, one, func(home, publishing *bench) {
+		p := publishing.publisher(message.AMQP091)
+		for i, body := range numbered(3) {
+			p.later(time.Duration(i+1)*time.Second, "", "q", durable(body))
+		}
+		p.settle()
+		home.expectPending("q", 2)
+		work := home.host.Queues.LookupAny("q").Work()
+		if n, err := work.ReleasePending(home.Context(), false); n != 0 || err == nil {
+			home.Errorf("%d messages have returned to a full queue: %v", n, err)
+		}
+		var got []string
+		for range 3 {
+			got = append(got, home.holds("q")...)
+			work.ReleasePending(home.Context(), false) //nolint:errcheck // there is room for only one
+		}
+		if !slices.Equal(got, numbered(3)) {
+			home.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestTransientQueueKeepsMessagesOfAFailedFilter(t *testing.T) {
+	withTransientQueue(t, nil, func(home, publishing *bench) {
+		failing := hub.Binding{Source: "amq.direct", Destination: "q", Arguments: object.Arguments{object.FilterSQL: "body / 2 = 1"}, Origin: 1}
+		check(home.T, home.host.Exchanges.Bind(home.Context(), home.access, failing))
+		p := publishing.publisher(message.AMQP091)
+		route, err := p.Route([]byte("amq.direct"), nil)
+		check(home.T, err)
+		_, err = p.Publish(route, &message.Message{Exchange: route.Exchange, Encoding: message.AMQP091, Payload: []byte("x")}, nil, 0)
+		check(home.T, errors.Join(err, p.Hold(), p.Commit(nil)))
+		home.expectPending("q", 1)
+
+		const n = 30
+		for range n {
+			p.send("amq.direct", "", durable(strings.Repeat("x", 100<<10)))
+		}
+		refused := len(p.settle())
+		if refused == 0 || refused == n {
+			home.Errorf("%d of %d messages are refused", refused, n)
+		}
+		home.expectPending("q", 1+n-refused)
+	})
+}
+
+// The log has a due message from its confirmation until the dead-letter exchange has taken it.
+func TestRefusedDueMessageOutlastsACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, crashed := vfstest.NewCrash(), make(chan struct{})
+		formats := deadLetterFormats{convert: func(m *message.Message, _ hub.Death) hub.Dead {
+			<-crashed
+			return hub.Dead{Message: m}
+		}}
+		h, err := hub.Open(hub.Options{Config: small(), FS: disk, Dir: "data", Logger: digests.Logger(t, t, nil), Formats: formats})
+		check(t, err)
+		b := &bench{T: t, hub: h}
+		b.host, err = h.VirtualHost("/")
+		check(t, err)
+		b.access = b.login("guest", "", "/")
+		b.queue("dead", object.QueueSpec{Durable: true})
+		b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{
+			"x-max-length": int64(1), "x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead",
+		}})
+		b.sendAll("q", "first")
+		p := b.publisher(message.AMQP091)
+		p.later(time.Second, "", "q", durable("due"))
+		p.settle()
+		time.Sleep(5 * time.Second)
+		image := disk.Durable()
+		close(crashed)
+		time.Sleep(time.Second)
+		if got := b.holds("dead"); !slices.Equal(got, []string{"due"}) || b.ready("q") != 1 {
+			t.Errorf("the dead letters are %q, and %d messages wait", got, b.ready("q"))
+		}
+		b.close()
+		b = open(t, image, small())
+		if got := append(b.holds("q"), b.holds("dead")...); !slices.Equal(got, []string{"first", "due"}) {
+			t.Errorf("after the crash: %q", got)
 		}
 	})
 }

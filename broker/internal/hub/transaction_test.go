@@ -2,10 +2,13 @@ package hub_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
@@ -316,5 +319,30 @@ func moveUntilLoss(b *bench, loss *powerLoss, rng *rand.Rand) *vfstest.Crash {
 		if err := p.Commit(settled); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func TestTransactionReachesASubscriberOfQoS0(t *testing.T) {
+	const n = 1200
+	for _, clean := range []bool{true, false} {
+		onEveryTopology(t, func(b *bench) {
+			got := newSink()
+			s, _ := b.session("subscriber", clean, got)
+			b.subscribes(s, "t", 0)
+			p := b.publisher(message.AMQP091)
+			route, err := p.Route([]byte("amq.topic"), []byte("t"))
+			check(b.T, err)
+			for _, body := range numbered(n) {
+				m := durable(body)
+				m.Exchange, m.Key, m.Encoding = route.Exchange, route.Key, message.AMQP091
+				_, err := p.Publish(route, &m, nil, 0)
+				check(b.T, err)
+			}
+			check(b.T, errors.Join(p.Hold(), p.Commit(nil)))
+			time.Sleep(time.Second)
+			if all := got.all(); !slices.Equal(all, numbered(n)) {
+				b.Errorf("got %d of %d messages", len(all), n)
+			}
+		})
 	}
 }

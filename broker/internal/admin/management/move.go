@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -50,7 +52,7 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 		return client.Moved{}, errcode.Errorf(errcode.Invalid, "cannot move messages to '%s': a sub-queue gets only the dead letters of its queue", r.To)
 	}
 	if !r.Overflow {
-		if err := m.spareTarget(); err != nil {
+		if err := m.spareTarget(s.hub.Node().AwaitsLevel(feature.Fates)); err != nil {
 			return client.Moved{}, err
 		}
 	}
@@ -74,10 +76,15 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 		return client.Moved{}, err
 	}
 	s.options.logAction(c, "messages moved", "vhost", v.Name(), "from", r.From, "to", r.To, "messages", m.moved)
-	if err != nil {
-		return client.Moved{Messages: m.moved, Problem: err.Error()}, nil
+	return movedUntil(m.moved, err), nil
+}
+
+// movedUntil returns the result of a move that has stopped for a problem, which may be nil.
+func movedUntil(n int, problem error) client.Moved {
+	if problem != nil {
+		return client.Moved{Messages: n, Problem: problem.Error()}
 	}
-	return client.Moved{Messages: m.moved}, nil
+	return client.Moved{Messages: n}
 }
 
 // A move is the state of one call of Move.
@@ -86,19 +93,21 @@ type move struct {
 	formats     mapping.Formats
 	source      *inproc.Consumer
 	target      *hub.Queue
+	limits      queue.Options // of the target; zero if it may overflow
 	batch       *inproc.Batch
 	left, moved int
 }
 
-// spareTarget has a full target refuse messages. An exclusive queue may be on another node, which cannot be asked for that.
-func (m *move) spareTarget() error {
-	if !m.target.Exclusive() {
+// spareTarget has the target refuse messages for which it would drop others. An exclusive queue may be on another node, which cannot be asked
+// for that, and neither can an older member.
+func (m *move) spareTarget(hasOlderMembers bool) error {
+	m.limits = arguments.QueueOptions(m.host.Queues.PoliciesOf(m.target).Arguments)
+	if !m.target.Exclusive() && !hasOlderMembers {
 		m.batch.SpareHeads()
 		return nil
 	}
-	o := arguments.QueueOptions(m.host.Queues.PoliciesOf(m.target).Arguments)
-	if o.Overflow == queue.DropHead && (o.HasMaxLength || o.HasMaxBytes) {
-		return errcode.Errorf(errcode.Precondition, "exclusive queue '%s' drops messages when it is full: allow overflow to move messages to it", m.target.Name())
+	if o := &m.limits; o.LastValue || o.Overflow == queue.DropHead && (o.HasMaxLength || o.HasMaxBytes) {
+		return errcode.Errorf(errcode.Precondition, "queue '%s' may drop messages for new ones: allow overflow to move messages to it", m.target.Name())
 	}
 	return nil
 }
@@ -108,6 +117,9 @@ func (m *move) step(ctx context.Context) error {
 	tags, problem := m.gather(ctx)
 	var confirmed []uint64
 	for i, refusal := range m.batch.Publish() {
+		if errors.As(refusal, new(queue.FullError)) && !errors.Is(refusal, queue.ErrSealed) && m.limits.LastValue {
+			refusal = m.limits.ErrSpares(m.target.Name())
+		}
 		if problem = cmp.Or(problem, refusal); refusal == nil && i < len(tags) {
 			confirmed = append(confirmed, tags[i])
 		}

@@ -16,7 +16,7 @@ import (
 
 // Return returns or discards what a queue has set aside: its pending dead letters and the messages in its sub-queue. They go back to the end
 // of that queue alone, with their first exchange and key, since the other queues of that exchange have had them. The messages of
-// object.UnroutedQueue have been in no queue, and are routed anew. It needs Move's permissions, or Purge's for a discard.
+// object.UnroutedQueue have no such queue, and are routed anew. It needs Move's permissions, or Purge's for a discard.
 func (s *Service) Return(ctx context.Context, c *Caller, r client.ReturnRequest) (client.Moved, error) {
 	q, err := s.readable(c, r.VirtualHost, r.Queue)
 	if err != nil {
@@ -34,12 +34,12 @@ func (s *Service) Return(ctx context.Context, c *Caller, r client.ReturnRequest)
 		return client.Moved{}, err
 	}
 	released, err := q.Work().ReleasePending(ctx, r.Discard)
-	if err != nil {
+	if err != nil && (released == 0 || q.Durable()) {
 		return client.Moved{}, err
 	}
 	if !q.Durable() {
 		s.options.logAction(c, "pending dead letters released", "vhost", q.VirtualHost(), "queue", r.Queue, "messages", released, "discarded", r.Discard)
-		return client.Moved{Messages: released}, nil
+		return movedUntil(released, err), nil
 	}
 	some, err := user.Host().Queues.AwaitSetAside(ctx, q)
 	sub := r.Queue + object.DeadLetterSuffix
@@ -78,10 +78,7 @@ func (s *Service) reroute(ctx context.Context, c *Caller, user *inproc.Client, f
 	}
 	r.problem = cmp.Or(r.flush(ctx), r.problem)
 	s.options.logAction(c, "messages routed anew", "vhost", user.Host().Name(), "from", from, "messages", r.routed)
-	if out.Messages = r.routed; r.problem != nil {
-		out.Problem = r.problem.Error()
-	}
-	return out, nil
+	return movedUntil(r.routed, r.problem), nil
 }
 
 // A rerouting is the state of one call of reroute.
@@ -112,7 +109,8 @@ func (r *rerouting) add(ctx context.Context, d *inproc.Delivery) error {
 		r.batch.IgnoreDelays()
 		r.batch.SpareHeads()
 	}
-	queues, err := r.batch.Add(&inproc.Outgoing{Message: m, Attributes: r.formats.Attributes(&m)})
+	keys := mapping.TakeKeys(&m)
+	queues, err := r.batch.Add(&inproc.Outgoing{Message: m, ExtraKeys: keys, Attributes: r.formats.Attributes(&m)})
 	switch {
 	case err != nil:
 		r.stay(err)

@@ -33,6 +33,12 @@ const (
 	FlagSparesHead = flagScheduled
 	FlagKept       = flagCloses
 
+	// These are only in deliveries to transient queues, which keep such messages as pending dead letters. FlagDue marks a message that was
+	// confirmed before, and is set aside if the queue is full. FlagFailed marks a message on which the queue's binding has failed.
+	FlagDue    = flagExpiry
+	FlagFailed = flagKey
+	AsideFlags = FlagDue | FlagFailed
+
 	flagKey       = 0x10 // the item has a key, which follows
 	flagCloses    = uint8(queue.Closes)
 	flagScheduled = uint8(queue.Scheduled)

@@ -57,7 +57,7 @@ func (a *deadAction) Fail(s *Shard, err error) {
 // Sent handles the outcome of an attempt: it settles the dead letters that are done with and keeps the others as pending.
 func (q DeadLetters) Sent(batch []deadletter.Letter) {
 	q.later(func(_ *Queue, now int64) { q.finish(now, batch) })
-	if q.shard != nil && q.Ended() {
+	if q.shard != nil { // the queue may be about to end
 		q.shard.Later(func(s *Shard, _ int64) { s.lastLetters.release(s, q.Queue, batch) })
 	}
 }
@@ -154,30 +154,42 @@ func (q DeadLetters) probe() {
 }
 
 // release ends the attempts for some pending dead letters, and returns how many it has released. A durable queue moves them to its
-// sub-queue. A transient queue has none: it discards them, or makes them ready again.
-func (q DeadLetters) release(discard bool) int {
+// sub-queue. A transient queue has none: it discards them, or makes those ready again for which it has room. It fails if it has room for none.
+func (q DeadLetters) release(discard bool) (n int, err error) {
 	pending := q.log.Dead.Pending()
 	if pending == nil {
-		return 0
+		return 0, nil
 	}
 	before := pending.Ready()
 	if q.shard != nil {
 		q.burySomePending()
-		return before - pending.Ready()
+		return before - pending.Ready(), nil
 	}
 	q.log.Dead.TakeReceipts()
-	now := q.host.store.Now()
-	for _, it := range pending.TakeNext(0, before) {
-		if discard {
-			q.CountUnlogged(fate.Purged, 1)
-			continue
-		}
+	items := pending.TakeNext(0, before)
+	if discard {
+		q.CountUnlogged(fate.Purged, len(items))
+		return len(items), nil
+	}
+	var stay []queue.Item
+	for _, it := range items {
 		m := *it.Message
 		m.Expiry = 0 // or it would die again at once
-		LockedQueue{q.Queue}.Enqueue(now, &m, it.QoS)
-		q.CountUnlogged(fate.PassedOn, 1)
+		if q.limits().fullFor(&m, record.FlagSparesHead) {
+			stay = append(stay, it)
+			continue
+		}
+		LockedQueue{q.Queue}.Enqueue(q.host.store.Now(), &m, it.QoS)
+		n++
 	}
-	return before
+	for _, it := range stay {
+		pending.Restore(it)
+	}
+	q.CountUnlogged(fate.PassedOn, n)
+	if n == 0 && len(stay) > 0 {
+		return 0, q.Items().Options().ErrSpares(q.name)
+	}
+	return n, nil
 }
 
 func (q DeadLetters) sendPending(n int) {

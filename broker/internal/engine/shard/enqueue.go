@@ -22,6 +22,7 @@ type Enqueue struct {
 	Message *message.Message
 	Queue   *Queue         // nil: the message is delayed or only recorded for deduplication, or a forwarded item's queue is gone
 	QoS     uint8          // with the flags of a delivery, see record.NewItem
+	sheds   bool           // see state.ProposedItem.Overflows
 	Share   uint32         // with Dedup: the shared subscription by which it comes, see record.DedupShare; zero for none
 	Dedup   *dedup.Message // nil: the message needs no deduplication
 	Token   uint64
@@ -183,7 +184,7 @@ var ErrMemberLeft = errcode.Errorf(errcode.Unavailable, "the member of a shared 
 func beginEnqueue(items []state.ProposedItem, now int64, e *Enqueue) []state.ProposedItem {
 	items = append(items, state.ProposedItem{})
 	p := &items[len(items)-1]
-	p.Queue, p.Token = &e.Queue.log, e.Token // field by field: a literal would be built on the stack and copied
+	p.Queue, p.Token, p.Overflows = &e.Queue.log, e.Token, e.sheds // field by field: a literal would be built on the stack and copied
 	q, it := e.Queue, &p.Item
 	q.initItem(it, now, e.Message, e.QoS)
 	q.log.LastID = q.nextID()

@@ -42,10 +42,10 @@ func (q limits) fullFor(m *message.Message, delivery uint8) bool {
 	return q.full(m) || delivery&record.FlagSparesHead != 0 && q.wouldDrop(m)
 }
 
-// wouldDrop reports whether the queue would drop its head for a message.
+// wouldDrop reports whether the queue would drop its head for a message, or the last value that has the message's key.
 func (q limits) wouldDrop(m *message.Message) bool {
 	size := int64(m.Size() - int(m.HeadSize()))
-	return q.Items().WouldDrop(int(q.inFlight)+1, q.flightSize+size) && !q.Items().LastValues.Replaces(q.valueKey(m))
+	return q.Items().WouldDrop(int(q.inFlight)+1, q.flightSize+size) || q.Items().LastValues.Replaces(q.valueKey(m))
 }
 
 func (q limits) refuses(m *message.Message) bool {
@@ -63,18 +63,12 @@ func (q limits) valueKey(m *message.Message) (key uint64) {
 // refuse counts a message that the queue has no room for, dead-letters it if the queue is configured so, and returns
 // the error for its publisher.
 func (q limits) refuse(m *message.Message, delivery uint8) error {
-	const confirmed = false
-	q.noteRefusal(m, delivery, confirmed)
-	return queue.ErrNoRoom(q.name, q.sealed)
-}
-
-// noteRefusal is refuse without the error. A confirmed message has no publisher that could repeat it.
-func (q limits) noteRefusal(m *message.Message, delivery uint8, confirmed bool) {
 	q.host.store.Stats().Refused.Add(1)
 	if q.deadLettersRefused() && delivery&record.FlagKept == 0 {
 		dead := queue.Dead{Item: record.NewItem(m.Clone(), delivery), Reason: queue.MaxLen}
-		q.exchange().Publish([]deadletter.Letter{{Dead: dead, IsConfirmed: confirmed}})
+		q.exchange().Publish([]deadletter.Letter{{Dead: dead}})
 	}
+	return queue.ErrNoRoom(q.name, q.sealed)
 }
 
 // deadLettersRefused reports whether the messages that the queue refuses go to its dead-letter exchange.

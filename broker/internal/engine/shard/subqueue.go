@@ -2,6 +2,7 @@ package shard
 
 import (
 	"cmp"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
@@ -115,6 +116,27 @@ func (q DeadLetters) buryUntaken(dead []queue.Dead) (others []queue.Dead) {
 	}
 	q.shard.OnLazyCommit(&burialAction{q.Queue, len(buried)})
 	return others
+}
+
+// keep makes a message that cannot enter a transient queue its pending dead letter, unless the queue's user wants no such letters.
+func (q DeadLetters) keep(m *message.Message, delivery uint8, why queue.DeathReason) {
+	it := record.NewItem(m, delivery)
+	q.Items().Bypass(&it)
+	if q.work != nil && q.work.AtMostOnce && !q.exchangeTakes(why) {
+		q.CountUnlogged(why.Fate(), 1)
+		return
+	}
+	q.log.Dead.Restore(it, why)
+	if !q.exchangeTakes(why) {
+		q.noteSetAside(why, 1)
+	}
+	q.try(true)
+}
+
+// fillMemory reports whether the pending dead letters of a transient queue leave no room for a message.
+func (q DeadLetters) fillMemory(m *message.Message) bool {
+	n, bytes := q.log.Dead.Waiting()
+	return n > 0 && bytes+int64(n*message.Overhead+m.Size()) > deadletter.MaxPendingBytes
 }
 
 // noteSetAside counts messages that are set aside, and logs a warning now and then.

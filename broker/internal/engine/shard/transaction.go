@@ -203,27 +203,25 @@ func (o *PartOp) Admit(s *Shard) error {
 	return nil
 }
 
-// admitMove sets aside or leaves out the messages that full queues refuse.
+// admitMove finds a place in the log for the messages that full queues refuse: the sub-queue, or the queue itself if they become its dead
+// letters. While members of the cluster know no deliveries to sub-queues, the queue takes them beyond its limit.
 func (o *PartOp) admitMove(s *Shard) error {
 	for _, it := range o.Part.Items {
 		if it.Queue.sealed { // the move is tried again when the outcome is known
 			return errcode.Errorf(errcode.Unavailable, "queue '%s' is being deleted", it.Queue.name)
 		}
 	}
-	admitted := o.Part.Items[:0]
-	for _, it := range o.Part.Items {
-		if q := it.Queue; accepts(it) && q.limits().full(it.Message) {
-			const confirmed = true
-			q.limits().noteRefusal(it.Message, it.QoS, confirmed)
-			if q.limits().deadLettersRefused() || !s.countsFates() {
-				continue
+	for i := range o.Part.Items {
+		it := &o.Part.Items[i]
+		if q := it.Queue; accepts(*it) && q.limits().full(it.Message) {
+			s.store.Stats().Refused.Add(1)
+			it.sheds = q.limits().deadLettersRefused()
+			if !it.sheds && s.countsFates() {
+				it.Queue, it.QoS = q.subQueueNow(), record.Burial(it.QoS, queue.MaxLen)
 			}
-			it.Queue, it.QoS = q.subQueueNow(), record.Burial(it.QoS, queue.MaxLen)
 		}
 		it.addInFlight()
-		admitted = append(admitted, it)
 	}
-	o.Part.Items = admitted
 	for _, it := range o.Part.Items {
 		it.removeInFlight()
 	}

@@ -28,14 +28,32 @@ func (q *Queue) Probe() {
 	}
 }
 
-// Full reports whether the queue has no room for a message.
+// Full reports whether the queue has no room for a message that SetAside has not taken.
 func (l LockedQueue) Full(m *message.Message, delivery uint8) bool {
-	return l.queue.limits().fullFor(m, delivery)
+	return delivery&record.FlagFailed != 0 || l.queue.limits().fullFor(m, delivery)
 }
 
 // Refuse handles a message for which the queue is Full, and returns the error for its publisher.
 func (l LockedQueue) Refuse(m *message.Message, delivery uint8) error {
 	return l.queue.limits().refuse(m, delivery)
+}
+
+// SetAside keeps a message with record.AsideFlags as a pending dead letter, and reports whether it has. It does not if the queue has room for
+// a due message, or if the publisher of a failed message can be refused and too many are pending.
+func (l LockedQueue) SetAside(m *message.Message, delivery uint8) bool {
+	q, why := l.queue, queue.FilterFailed
+	if delivery&record.FlagFailed == 0 {
+		if !q.limits().full(m) {
+			return false
+		}
+		why = queue.MaxLen
+		q.host.store.Stats().Refused.Add(1)
+	}
+	if delivery&record.FlagDue == 0 && q.DeadLetters().fillMemory(m) {
+		return false
+	}
+	q.DeadLetters().keep(m, delivery, why)
+	return true
 }
 
 // WouldKeep reports whether the next message, which is shared or not, must stay valid after Unlock.
@@ -66,21 +84,26 @@ func (l LockedQueue) Unlock() {
 }
 
 // A Reservation is room in transient queues. Commit or Release ends it.
-type Reservation []state.ProposedItem
+type Reservation struct {
+	items  []state.ProposedItem
+	failed []Enqueue // with record.FlagFailed
+}
 
 // Reserve takes room in transient queues for the messages that a transaction publishes to them. It fails if one is
 // full, or with ErrMemberLeft; no room is taken then. Other queues that are gone take nothing.
 func Reserve(items []Enqueue) (r Reservation, err error) {
 	for _, it := range items {
-		gone := true
+		gone, failed := true, it.QoS&record.FlagFailed != 0
 		it.Queue.do(func(q *Queue, now int64) {
 			switch gone = !accepts(it); {
 			case gone:
-			case q.limits().full(it.Message):
+			case failed && !q.DeadLetters().fillMemory(it.Message):
+				r.failed = append(r.failed, it)
+			case failed, q.limits().full(it.Message):
 				err = ErrTransactionFull(q, q.sealed)
 			default:
-				r = beginEnqueue(r, now, &it)
-				r[len(r)-1].Item.ID = 0 // it gets its place behind messages published meanwhile
+				r.items = beginEnqueue(r.items, now, &it)
+				r.items[len(r.items)-1].Item.ID = 0 // it gets its place behind messages published meanwhile
 			}
 		})
 		if gone && needsMember(it) {
@@ -88,7 +111,7 @@ func Reserve(items []Enqueue) (r Reservation, err error) {
 		}
 		if err != nil {
 			r.Release()
-			return nil, err
+			return Reservation{}, err
 		}
 	}
 	return r, nil
@@ -96,18 +119,23 @@ func Reserve(items []Enqueue) (r Reservation, err error) {
 
 // Release gives the room back.
 func (r Reservation) Release() {
-	for i := range r {
-		QueueOf(r[i].Queue).do(func(q *Queue, _ int64) { q.log.Owner.EndEnqueue(&r[i].Item) })
+	for i := range r.items {
+		p := &r.items[i]
+		QueueOf(p.Queue).do(func(q *Queue, _ int64) { q.log.Owner.EndEnqueue(&p.Item) })
 	}
 }
 
 // Commit puts the messages into their queues.
 func (r Reservation) Commit() {
-	for i := range r {
-		QueueOf(r[i].Queue).do(func(q *Queue, now int64) {
-			q.log.Owner.EndEnqueue(&r[i].Item)
-			q.Items().Enqueue(now, &r[i].Item)
+	for i := range r.items {
+		p := &r.items[i]
+		QueueOf(p.Queue).do(func(q *Queue, now int64) {
+			q.log.Owner.EndEnqueue(&p.Item)
+			q.Items().Enqueue(now, &p.Item)
 		})
+	}
+	for _, it := range r.failed {
+		it.Queue.do(func(q *Queue, _ int64) { q.DeadLetters().keep(it.Message, it.QoS, queue.FilterFailed) })
 	}
 }
 

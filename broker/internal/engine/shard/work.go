@@ -182,9 +182,9 @@ func (q *Queue) answerWork(now int64, c *shardrpc.Call, r *shardrpc.WorkResult) 
 	case shardrpc.CountAll:
 		r.Tally = q.tally()
 	case shardrpc.ReleasePending:
-		r.Removed = q.DeadLetters().release(c.On)
+		r.Removed, err = q.DeadLetters().release(c.On)
 		r.Tally = q.tally()
-		return true, nil
+		return err == nil, err
 	default:
 		return op == shardrpc.SetGroupState, q.groups().answer(now, op, w, r)
 	}

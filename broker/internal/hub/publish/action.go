@@ -7,7 +7,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -15,7 +14,7 @@ import (
 
 // Each matching binding with an action gives its destination a changed copy. A copy for an exchange is routed from there, by its
 // changed properties. All copies are made before the first one enters the batch, so a message that exceeds a bound has no effect.
-// If a filter or an action fails, the unchanged message is set aside at the durable queues behind its binding.
+// If a filter or an action fails, the unchanged message is set aside at the queues behind its binding.
 
 // Bounds on the copies of one message.
 const (
@@ -77,7 +76,7 @@ func (c *copier) setAside(from *changedCopy, by router.Copy[*client.Queue], path
 		if c.failed[m.Target] || slices.ContainsFunc(c.route.to, has) {
 			continue
 		}
-		if d, ok := c.publisher.asideFor(m.Target, queue.FilterFailed); ok {
+		if d, ok := c.publisher.failedFor(m.Target); ok {
 			made.to, c.failed[m.Target] = append(made.to, d), true
 		}
 	}

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"errors"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"math"
 	"reflect"
 	"strconv"
@@ -139,7 +140,7 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
 		}
 	}
 	p := h.NewPublisher(Options{Access: internal, Encoding: encoding, Sequences: true})
-	p.byClient, p.undelayed = true, true
+	p.byClient, p.undelayed, p.flags = true, true, record.FlagDue
 	var unrouted []*shard.DueMessage
 	for i := range run {
 		if from != nil {
@@ -174,7 +175,7 @@ func (p *Publisher) keepUnrouted(unrouted []*shard.DueMessage) error {
 	q, err := h.DeclareQueue(object.UnroutedQueue)
 	if to, ok := p.asideFor(q, queue.Unroutable); ok {
 		for _, d := range unrouted {
-			p.add(p.batch.Add(d.Message), &to, 0)
+			p.add(p.batch.Add(h.WithKeys(d.Message, d.ExtraKeys)), &to, 0)
 		}
 		return nil
 	}

@@ -25,12 +25,13 @@ type Host struct {
 	State      *client.Host
 	Router     *router.Table[*client.Queue]
 	Authority  *auth.Authority
-	DeadLetter func(*message.Message, Death) Dead         // see hub.Options
-	Attributes func(*message.Message) router.Attributes   // see hub.Options
-	ReadFields func(*message.Message, *rule.Fields)       // see hub.Formats
-	Change     func(*message.Message, []rule.Change) bool // see hub.Formats
-	Dialect    func() dialect.Dialect                     // returns nil for none; it may be nil itself
-	Payload    func(*message.Message) []byte              // see hub.Formats
+	DeadLetter func(*message.Message, Death) Dead                // see hub.Options
+	Attributes func(*message.Message) router.Attributes          // see hub.Options
+	ReadFields func(*message.Message, *rule.Fields)              // see hub.Formats
+	Change     func(*message.Message, []rule.Change) bool        // see hub.Formats
+	Dialect    func() dialect.Dialect                            // returns nil for none; it may be nil itself
+	Payload    func(*message.Message) []byte                     // see hub.Formats
+	WithKeys   func(*message.Message, []string) *message.Message // see hub.Formats
 	Traces     *trace.Set
 	Closing    <-chan struct{} // closed when the hub begins to stop, before the node does
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
@@ -42,9 +43,6 @@ type Host struct {
 	DeclareQueue func(name string) (*client.Queue, error)
 	// Heeds reports whether a queue has the argument object.Scheduling or object.DuplicateWindow.
 	Heeds func(q *client.Queue, argument string) bool
-
-	// Seals counts the deletions that have found the virtual host empty, and have no outcome yet. Publishers are refused meanwhile.
-	Seals atomic.Int32
 
 	keepsDots atomic.Bool
 

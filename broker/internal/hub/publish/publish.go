@@ -14,7 +14,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/session"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
@@ -48,7 +47,7 @@ type Publisher struct {
 	byClient    bool                          // no-local compares the client id of the message
 	undelayed   bool                          // see IgnoreDelays
 	unstamped   bool                          // see KeepSenders
-	flags       uint8                         // of deliveries; see takesFlags
+	flags       uint8                         // of deliveries; see flagsFor
 	ownShare    bool                          // messages go only to the destinations of this node; see Host.serves
 	copies      *batch.Copies                 // nil unless changed copies are being added
 	observed    map[*Route]struct{}           // see Observe
@@ -185,6 +184,10 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	}
 	if m.Retain && !p.batch.IsRepeated() { // [MQTT-3.3.1-12]
 		p.batch.Stage(i, token) // before the bindings are read: a new subscriber gets the message in either way
+		if err := p.host.State.CheckSeals(); err != nil && p.access != internal {
+			p.batch.RemoveLast()
+			return 0, p.refused(r, err)
+		}
 	}
 	if r.perMessage || m.Retain && r.version.router != p.host.Router.Generation() {
 		if i, routed, err = p.routeMessage(r, i, a, asks, token); err != nil {
@@ -270,8 +273,8 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 		return 0
 	}
 	qos := min(published.QoS, d.options.QoS) | d.burial // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
-	if p.flags != 0 && p.takesFlags(d) {
-		qos |= p.flags
+	if p.flags != 0 {
+		qos |= p.flagsFor(d.Queue)
 	}
 	if p.copies != nil {
 		p.copies.Enqueue(i, d.Target, share, qos, token)
@@ -281,12 +284,20 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 	return 1
 }
 
-// takesFlags reports whether the deliveries to a destination can have the publisher's flags.
-func (p *Publisher) takesFlags(d *destination) bool {
-	return !d.Queue.IsSubQueue() && !d.Queue.IsSession() && d.Queue.Ephemeral() == nil && p.host.State.Store().FeatureLevel() >= feature.Fates
+// flagsFor returns the publisher's flags that the deliveries to a queue can have.
+func (p *Publisher) flagsFor(q *client.Queue) uint8 {
+	switch {
+	case q.IsSubQueue(), q.IsSession(), p.host.State.Store().FeatureLevel() < feature.Fates:
+		return 0
+	case q.Durable():
+		return p.flags &^ record.FlagDue
+	case q.Ephemeral() != nil:
+		return p.flags & record.FlagDue
+	}
+	return p.flags
 }
 
-// SpareHeads has full queues refuse the following messages, and neither drop their oldest ones nor make dead letters.
+// SpareHeads has queues refuse the following messages instead of dropping their oldest ones, replacing last values or making dead letters.
 func (p *Publisher) SpareHeads() { p.flags |= record.FlagSparesHead | record.FlagKept }
 
 // KeepRefused has full queues make no dead letters of the following messages, since the publisher sends them again.
@@ -354,10 +365,10 @@ func (p *Publisher) CheckRetained(r *Route, m *message.Message) error {
 
 // admit returns why a client may not begin a batch.
 func (p *Publisher) admit() error {
-	if err := p.batch.Admit(); err != nil || p.host.Seals.Load() == 0 {
+	if err := p.batch.Admit(); err != nil {
 		return err
 	}
-	return errcode.Wrapf(errcode.Unavailable, queue.ErrSealed, "vhost '%s' is being deleted", p.host.Name())
+	return p.host.State.CheckSeals()
 }
 
 // Retain makes messages of the batch the retained ones of their topics, before Submit. It fails if the log refused

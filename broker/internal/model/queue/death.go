@@ -77,3 +77,23 @@ func (d *Deaths) Finish(n int) (pump bool) {
 	}
 	return pump
 }
+
+// Shed has a ready item die for lack of room. Its queue was full, but no publisher could be refused.
+func (q *Queue) Shed(id uint64) {
+	if q.OnHold {
+		return
+	}
+	for i := range q.levels {
+		q.levels[i].removeRange(id, id, func(it *Item) {
+			q.left(it)
+			q.die(*it, MaxLen)
+		})
+	}
+}
+
+// Bypass numbers and counts a transient item that the owner keeps outside the queue.
+func (q *Queue) Bypass(it *Item) {
+	q.arrive(it)
+	q.held -= it.held()
+	q.Totals.Settled++
+}

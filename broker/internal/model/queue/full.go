@@ -14,6 +14,14 @@ func ErrNoRoom(name string, sealed bool) error {
 	return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is full", name)}
 }
 
+// ErrSpares returns the error of a queue that refuses a moved or returned message, for which it would have to drop another.
+func (o *Options) ErrSpares(name string) error {
+	if o.LastValue {
+		return FullError{errcode.Errorf(errcode.Unavailable, "queue '%s' is full, or a message would replace one of its last values: consume them first", name)}
+	}
+	return ErrNoRoom(name, false)
+}
+
 // ErrSealed is the cause of the refusals by a queue that is being deleted.
 var ErrSealed = errors.New("the queue is being deleted")
 

@@ -76,6 +76,13 @@ func (s *Store) Admit(topic string, version uint64, stays bool, limit int) Admis
 	return Written
 }
 
+// HasStaged reports whether messages are on their way to the log.
+func (s *Store) HasStaged() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.versions) > 0
+}
+
 func number(b bool) int {
 	if b {
 		return 1

@@ -176,24 +176,26 @@ func (c *Consumer) Settle(o queue.Outcome, ranges ...Range) {
 	if c.queue.Durable() {
 		ranges = slices.Clone(ranges)
 	}
-	c.link().Change(queue.Settle{Outcome: c.known(o), Ranges: ranges})
+	if o, ok := c.known(o); ok {
+		c.link().Change(queue.Settle{Outcome: o, Ranges: ranges})
+	}
 }
 
 // SettleAnnotated is Settle for one range, with annotations for the next consumer of the messages: see
 // queue.Delivery. It keeps the slice, which must not change; see shard.Options.Annotate.
 func (c *Consumer) SettleAnnotated(o queue.Outcome, r Range, annotations []byte) {
-	c.link().Change(queue.SettleAnnotated{Outcome: c.known(o), Range: r, Annotations: annotations})
+	if o, ok := c.known(o); ok {
+		c.link().Change(queue.SettleAnnotated{Outcome: o, Range: r, Annotations: annotations})
+	}
 }
 
-// known returns an outcome that every member of the cluster knows, and that deletes no more than the given one.
-func (c *Consumer) known(o queue.Outcome) queue.Outcome {
-	switch {
-	case o < queue.SetAside || c.queue.Unwrap().Host().Store().FeatureLevel() >= feature.Fates:
-		return o
-	case o.Accepts():
-		return queue.Accept
+// known returns the form of an outcome that every member of the cluster knows. Without one the deliveries stay unsettled, since a released
+// delivery would come again at once.
+func (c *Consumer) known(o queue.Outcome) (_ queue.Outcome, ok bool) {
+	if o < queue.SetAside || c.queue.Unwrap().Host().Store().FeatureLevel() >= feature.Fates {
+		return o, true
 	}
-	return queue.Release
+	return queue.Accept, o.Accepts()
 }
 
 // Stop ends new deliveries (basic.cancel); the consumer keeps its unsettled deliveries until they are settled or

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"sync/atomic"
 )
 
 // A Host is the hub's handle of a virtual host in the shards.
@@ -16,6 +17,9 @@ type Host struct {
 	store   *Store
 	hooks   Hooks
 	opening syncs.KeyLocks // by MQTT client id, and by the claims of producers
+
+	// Seals counts the deletions that have found the virtual host empty, and have no outcome yet. Publishers are refused meanwhile.
+	Seals atomic.Int32
 
 	sessions  SessionObserver
 	producers ProducerObserver
@@ -139,5 +143,18 @@ func (h *Host) AdmitDelayed(n int64) error {
 		h.CountDelayed(-n)
 		return errcode.Errorf(errcode.TooMany, "vhost '%s' has %d delayed messages, as many as limits.delayedMessages allows", h.Name(), limit)
 	}
+	if err := h.CheckSeals(); err != nil {
+		h.CountDelayed(-n)
+		return err
+	}
 	return nil
+}
+
+// CheckSeals returns an error while the virtual host has Seals. A deletion adds its seal before it counts messages, and a publisher has its
+// message counted before it calls this, so at least one of them sees the other.
+func (h *Host) CheckSeals() error {
+	if h.Seals.Load() == 0 {
+		return nil
+	}
+	return errcode.Wrapf(errcode.Unavailable, queue.ErrSealed, "vhost '%s' is being deleted", h.Name())
 }

@@ -29,8 +29,6 @@ import (
 // Letter is a dead letter on its way to the exchange.
 type Letter struct {
 	queue.Dead
-	// IsConfirmed marks a letter without an ID whose publisher has had a confirmation: a due message that a full queue has refused.
-	IsConfirmed bool
 	// IsSetAside means that the attempt has published the letter to a sub-queue.
 	IsSetAside bool
 
@@ -70,6 +68,9 @@ const (
 	MaxBatch = 256
 	MaxProbe = 32
 )
+
+// MaxPendingBytes is about how much memory the transient pending dead letters of a queue take.
+const MaxPendingBytes = 1 << 20
 
 // RetryInterval is the time between two attempts while no pending dead letter can be delivered.
 const RetryInterval = 2 * time.Second

@@ -55,7 +55,7 @@ func (n *Node) NewTicket() Ticket { return Ticket(n.tickets.Add(1)) }
 // A Destination is an object that a message goes to.
 type Destination struct {
 	ID  uint64
-	QoS uint8
+	QoS uint8 // with record.AsideFlags
 }
 
 // A Refusal is a message of a parcel that a queue has not taken.
@@ -326,7 +326,9 @@ func (r *parcelReader) readParcel(in *codec.Reader) (reply []byte) {
 func (r *parcelReader) readDestinations(in *codec.Reader) {
 	r.to = r.to[:0]
 	for range in.Count(2) {
-		r.to = append(r.to, Destination{ID: in.Uvarint(), QoS: uint8(in.AtMost(2))})
+		d := Destination{ID: in.Uvarint(), QoS: in.Byte()}
+		in.Require(d.QoS&^record.AsideFlags <= 2)
+		r.to = append(r.to, d)
 	}
 	r.inbox.Route(r.to)
 }

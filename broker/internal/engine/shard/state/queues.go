@@ -104,6 +104,9 @@ type ProposedItem struct {
 	Queue *Queue
 	Token uint64 // by which its publisher knows it
 	Item  queue.Item
+	// Overflows marks a transaction's item that becomes a dead letter at the commit. Only its proposer knows that, so the queue keeps it
+	// after a crash.
+	Overflows bool
 }
 
 // Enqueue applies the records of items that this process has proposed.

@@ -177,6 +177,9 @@ func (ts *Transactions) commit(now int64, p *Part) {
 	for i := range p.Enqueues {
 		if e := &p.Enqueues[i]; p.Proposed {
 			r.Queues.putProposed(now, e.Queue, &e.Item)
+			if e.Overflows && !e.Queue.Closed {
+				e.Queue.Items.Shed(e.Item.ID)
+			}
 		} else {
 			r.Queues.putReplayed(now, e.Queue, e.Item)
 		}

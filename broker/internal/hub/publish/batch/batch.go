@@ -369,6 +369,9 @@ func (b *Batch) enqueueTransient(now int64, to *client.Queue, items []entry) (la
 		if it.dedup.isIn(to) {
 			continue
 		}
+		if it.qos&record.AsideFlags != 0 && q.SetAside(b.clone(it.message), it.delivery()) {
+			continue
+		}
 		if q.Full(m, it.qos) {
 			b.Refuse(it.token, to, q.Refuse(b.clone(it.message), it.delivery()))
 			b.withdrawOffer(it.dedup, to)

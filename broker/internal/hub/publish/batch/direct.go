@@ -44,22 +44,27 @@ type heldDirect struct {
 	entries  []entry // with indexes into messages
 }
 
-// holdDirect takes the entries that bypass their queues, for commitDirect. Their messages keep their order.
+// holdDirect takes the entries of QoS 0 for sessions, which bypass their queues, for commitDirect. Their messages keep their order.
 func (b *Batch) holdDirect() {
 	h := &b.held.direct
 	first := len(h.messages)
 	h.messages = append(h.messages, make([]*message.Message, len(b.messages))...)
 	for _, l := range b.local {
-		if !l.bypass() {
+		if !l.queue.IsSession() {
 			continue
 		}
+		queued := l.items[:0]
 		for _, it := range l.items {
+			if it.qos > 0 {
+				queued = append(queued, it)
+				continue
+			}
 			for m, end := it.messages(); m < end; m++ {
 				h.messages[first+int(m)] = b.clone(m)
 				h.entries = append(h.entries, entry{message: int32(first) + m, queue: l.queue, share: it.share})
 			}
 		}
-		l.items = l.items[:0]
+		l.items = queued
 	}
 }
 

@@ -49,7 +49,7 @@ func (b *Batch) ForgetMoved() (forget func()) {
 	}
 }
 
-// dropsRefused is the argument of moveEphemeral by which a full queue does without a message.
+// dropsRefused is the argument of moveEphemeral by which a full queue that cannot set a message aside does without it.
 const dropsRefused = true
 
 // errMoveRefused is the error of a move that needs a queue which is full.

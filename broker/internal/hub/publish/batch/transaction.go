@@ -31,9 +31,7 @@ type heldMessages struct {
 func (b *Batch) Hold() error {
 	b.begin()
 	h, before, memory := &b.held, b.held.delays, b.heldCost()
-	if b.host.Store().Carrier() != nil {
-		b.holdDirect()
-	}
+	b.holdDirect()
 	h.local = append(h.local, b.takeLocal()...)
 	for _, home := range b.homes {
 		h.remote = append(h.remote, b.keep(home.items)...)
