@@ -38,7 +38,7 @@ func (c *clientEMQX) send(m message) error {
 	if err != nil {
 		return err
 	}
-	defer response.Body.Close() //nolint:errcheck // it has been read
+	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
 		return fmt.Errorf("got %s: %s", response.Status, text)

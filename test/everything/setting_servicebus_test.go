@@ -17,7 +17,7 @@ const busTopic = "bus"
 // serviceBus adds publishers that speak the dialect of Azure Service Bus. Its consumers would keep their locks beyond a crash.
 func serviceBus(s *setup) {
 	s.key = applicationKey
-	s.configure("auth.encryptionKeyFile", s.file("encryption.key", base64.StdEncoding.EncodeToString([]byte("a secret that has all of 32 bytes")[:32])))
+	s.configure("auth.encryptionKeyFile", s.file("encryption.key", base64.StdEncoding.EncodeToString([]byte("a secret of exactly 32 bytes ..."))))
 	s.add(object.KindExchange, "/", busTopic, object.ExchangeSpec{Type: "topic", Durable: true})
 	onward := object.BindingSpec{Source: busTopic, DestinationType: "exchange", Destination: "amq.topic", RoutingKey: "#"}
 	s.add(object.KindBinding, "/", onward.Name(), onward)

@@ -22,7 +22,7 @@ func webLogin(s *setup) {
 		default:
 			answer = "deny"
 		}
-		fmt.Fprint(w, answer) //nolint:errcheck // the node may have been killed
+		fmt.Fprint(w, answer)
 	}))
 	s.t.Cleanup(service.Close)
 	s.sources = append(s.sources, map[string]any{
