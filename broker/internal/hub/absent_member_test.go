@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -152,6 +153,17 @@ func TestUnacknowledgedLoanStaysOnDisk(t *testing.T) {
 			careless, _ := b.session("careless", true, newSink())
 			b.subscribes(careless, "$share/g/t", 0)
 			check(b.T, leave(borrower))
+		},
+		"the last member ends": func(b *bench, borrower *hub.Session) {
+			returned, _ := b.session("lender", false, newSink())
+			_, err := returned.Unsubscribe(b.Context(), []string{"$share/g/t"})
+			check(b.T, errors.Join(err, leave(returned)))
+			time.Sleep(time.Minute)
+			check(b.T, leave(borrower))
+		},
+		"later messages are acknowledged": func(b *bench, borrower *hub.Session) {
+			b.tellAll(1, want)
+			borrower.Settle(queue.Accept, hub.Range{From: 51, To: 100})
 		},
 		"the lender returns": func(b *bench, _ *hub.Session) {
 			returned, _ := b.session("lender", false, newSink())

@@ -138,7 +138,7 @@ func TestStrandedMessageStaysIfItsNewMemberLeaves(t *testing.T) {
 		b.permit("ann", "#")
 		got := newSink()
 		b.connects("ann", "absent", got)
-		got.expect(t, "stranded")
+		got.expect(t, "forwarded", "stranded") // the other member has not acknowledged its copy
 	})
 }
 

@@ -2,12 +2,12 @@ package shard
 
 import (
 	"cmp"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
@@ -133,10 +133,10 @@ func (q DeadLetters) keep(m *message.Message, delivery uint8, why queue.DeathRea
 	q.try(true)
 }
 
-// fillMemory reports whether the pending dead letters of a transient queue leave no room for a message.
-func (q DeadLetters) fillMemory(m *message.Message) bool {
+// haveRoom reports whether a transient queue can take a message as another pending dead letter.
+func (q DeadLetters) haveRoom(m *message.Message) bool {
 	n, bytes := q.log.Dead.Waiting()
-	return n > 0 && bytes+int64(n*message.Overhead+m.Size()) > deadletter.MaxPendingBytes
+	return !q.sealed && (n == 0 || bytes+int64(n*message.Overhead+m.Size()) <= deadletter.MaxPendingBytes)
 }
 
 // noteSetAside counts messages that are set aside, and logs a warning now and then.

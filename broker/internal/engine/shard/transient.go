@@ -49,7 +49,7 @@ func (l LockedQueue) SetAside(m *message.Message, delivery uint8) bool {
 		why = queue.MaxLen
 		q.host.store.Stats().Refused.Add(1)
 	}
-	if delivery&record.FlagDue == 0 && q.DeadLetters().fillMemory(m) {
+	if delivery&record.FlagDue == 0 && !q.DeadLetters().haveRoom(m) {
 		return false
 	}
 	q.DeadLetters().keep(m, delivery, why)
@@ -97,7 +97,8 @@ func Reserve(items []Enqueue) (r Reservation, err error) {
 		it.Queue.do(func(q *Queue, now int64) {
 			switch gone = !accepts(it); {
 			case gone:
-			case failed && !q.DeadLetters().fillMemory(it.Message):
+			case failed && q.DeadLetters().haveRoom(it.Message):
+				q.limits().addInFlight(0, 0)
 				r.failed = append(r.failed, it)
 			case failed, q.limits().full(it.Message):
 				err = ErrTransactionFull(q, q.sealed)
@@ -123,6 +124,9 @@ func (r Reservation) Release() {
 		p := &r.items[i]
 		QueueOf(p.Queue).do(func(q *Queue, _ int64) { q.log.Owner.EndEnqueue(&p.Item) })
 	}
+	for _, it := range r.failed {
+		it.Queue.do(func(q *Queue, _ int64) { q.limits().removeInFlight(0, 0) })
+	}
 }
 
 // Commit puts the messages into their queues.
@@ -135,8 +139,17 @@ func (r Reservation) Commit() {
 		})
 	}
 	for _, it := range r.failed {
-		it.Queue.do(func(q *Queue, _ int64) { q.DeadLetters().keep(it.Message, it.QoS, queue.FilterFailed) })
+		it.Queue.do(func(q *Queue, _ int64) {
+			q.limits().removeInFlight(0, 0)
+			q.DeadLetters().keep(it.Message, it.QoS, queue.FilterFailed)
+		})
 	}
+}
+
+// Span is queue.Queue.Span; false if the queue is gone.
+func (q *Queue) Span() (oldest, next uint64, exists bool) {
+	exists = q.do(func(q *Queue, _ int64) { oldest, next = q.Items().Span() })
+	return oldest, next, exists
 }
 
 // Put sends a request that adds messages to a transient queue, whatever its limits. Each has the QoS and the flags that delivery returns.

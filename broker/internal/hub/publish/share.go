@@ -14,17 +14,18 @@ import (
 )
 
 // Forward publishes messages to members of shared subscriptions, each to a member of the group that group returns,
-// and returns those that a member has refused. See session.Options.Forward for preferred.
-func (h *Host) Forward(left []queue.Delivery, preferred session.Eligible, group func(*message.Message) *client.Queue) (refused []queue.Delivery) {
+// and returns those that a member has refused. See session.Options.Forward for only.
+func (h *Host) Forward(left []queue.Delivery, only session.Eligible, group func(*message.Message) *client.Queue) (refused []queue.Delivery) {
 	for _, e := range message.Encodings {
 		p, done := h.newForwarder(e)
-		p.picker.Prefers = preferred
+		p.picker.Only = only
 		for i, d := range left {
 			if d.Message == nil || d.Message.Encoding != e {
 				continue
 			}
-			if g := group(d.Message); g != nil {
-				p.forward(d.Message, g, uint64(i+1))
+			g := group(d.Message)
+			if placed := g != nil && p.forward(d.Message, g, uint64(i+1)); !placed && only != nil {
+				refused = append(refused, d)
 			}
 		}
 		if p.batch.HasToken() {

@@ -128,7 +128,7 @@ func (c *Client) forwardStranded() error {
 // continueHandOver examines the session's messages page by page, up to their end, to the next loan, or to maxPages.
 func (c *Client) continueHandOver(p *progress) error {
 	if p.loan != nil {
-		if settled, err := c.settleLoan(p.loan); !settled {
+		if settled, err := c.settleLoan(p); !settled {
 			return err
 		}
 	} else if !p.more {
@@ -163,9 +163,9 @@ func (c *Client) continueHandOver(p *progress) error {
 		if len(moved) == len(page) || c.Replicated() {
 			continue
 		}
-		l := &loan{first: first}
+		l := &loan{first: first, borrowers: make(map[*Client]uint64)}
 		page = slices.DeleteFunc(page, func(d queue.Delivery) bool { return slices.Contains(moved, d.ID) })
-		if l.ids, err = hand(page, l.admit(c), copies); len(l.ids) > 0 {
+		if l.ids, err = hand(page, l.admit, copies); len(l.ids) > 0 {
 			p.loan = l
 			c.beginLoan(l)
 		} else if err != nil {

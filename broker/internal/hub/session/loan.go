@@ -4,6 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -18,67 +21,71 @@ const minLoanInterval = 10 * time.Millisecond
 type loan struct {
 	first     uint64 // where the page begins
 	ids       []uint64
-	published map[*Client]uint64 // how many messages each admitted member has had before the loan
-	borrowers map[*Client]uint64 // with the count of settled messages at which each has settled its copies
+	borrowers map[*Client]uint64 // with the next ID of each one's queue: before the copies are made, and then after that
 	interval  time.Duration
 	timer     *time.Timer // of the next examination
 }
 
-// admit returns the members that can borrow from a session, and notes them.
-func (l *loan) admit(lender *Client) Eligible {
-	l.published = make(map[*Client]uint64)
-	return func(member *Client, qos uint8) bool {
-		if member == lender || qos == 0 || !member.IsConnected() {
-			return false
-		}
-		if _, noted := l.published[member]; !noted {
-			l.published[member] = member.Queue().Metrics().Published
-			member.borrows.Store(true)
-		}
-		return true
+// A loanState tells the lender what to do with the originals.
+type loanState uint8
+
+const (
+	loanOpen   loanState = iota // it waits
+	loanRepaid                  // it removes them: the copies are acknowledged, or on disk
+	loanVoid                    // it lends them again: a borrower has ended, and its copies may be only in memory or nowhere
+)
+
+// admit is Eligible for the members that can borrow, and notes them.
+func (l *loan) admit(member *Client, qos uint8) bool {
+	if qos == 0 || member.IsPersistent() || !member.IsConnected() {
+		return false
 	}
+	if _, noted := l.borrowers[member]; !noted {
+		member.borrows.Store(true)
+		_, l.borrowers[member], _ = member.Span()
+	}
+	return true
 }
 
-// beginLoan follows the making of the copies. The borrowers are the members that have got messages meanwhile.
+// beginLoan follows the making of the copies. Members that have got no message meanwhile are no borrowers.
 func (c *Client) beginLoan(l *loan) {
-	l.borrowers = make(map[*Client]uint64)
-	for member, before := range l.published {
-		if m := member.Queue().Metrics(); m.Published != before {
-			l.borrowers[member] = m.Settled + uint64(m.Ready+m.Unacked)
+	for member, before := range l.borrowers {
+		_, next, exists := member.Span()
+		l.borrowers[member] = next
+		if exists && next == before {
+			delete(l.borrowers, member)
 		}
 	}
 	l.interval = minLoanInterval
 	l.timer = crash.AfterFunc(l.interval, c.sweepStranded)
 }
 
-// isRepaid reports whether every borrower has acknowledged its copies, or has ended and passed them on; see heirs.
-func (l *loan) isRepaid() bool {
-	for member, due := range l.borrowers {
-		m := member.Queue().Metrics()
-		if member.host.session(member.ClientID()) == member && m.Settled < due && m.Ready+m.Unacked > 0 {
-			return false
+func (l *loan) state() loanState {
+	state := loanRepaid
+	for member, next := range l.borrowers {
+		oldest, _, exists := member.Span()
+		if exists && oldest < next {
+			return loanOpen
+		}
+		if !exists && !member.repaid.Load() {
+			state = loanVoid
 		}
 	}
-	return true
+	return state
 }
 
-// heirs returns the members that get the messages of an ending session in preference to others; nil for no preference. The copies of a borrower
-// must return to the disk, since its lender removes the originals.
-func (c *Client) heirs() Eligible {
-	if c.borrows.Load() {
-		return c.inherits
-	}
-	return nil
-}
-
-// settleLoan removes the lent messages if the loan is repaid.
-func (c *Client) settleLoan(l *loan) (settled bool, err error) {
-	if !l.isRepaid() {
+// settleLoan ends a loan unless it is open, and reports whether it has.
+func (c *Client) settleLoan(p *progress) (settled bool, err error) {
+	switch l := p.loan; l.state() {
+	case loanOpen:
 		l.interval = min(2*l.interval, absenceGrace)
 		l.timer.Reset(l.interval)
 		return false, nil
+	case loanRepaid:
+		err = c.removeLent(l)
+	case loanVoid:
+		p.next = l.first
 	}
-	err = c.removeLent(l)
 	return err == nil, err
 }
 
@@ -89,9 +96,14 @@ func (c *Client) endLoan() {
 	if !ok {
 		return
 	}
-	if l := known.(*progress).loan; l != nil && l.isRepaid() {
+	if l := known.(*progress).loan; l != nil && l.state() == loanRepaid {
 		c.removeLent(l) //nolint:errcheck // the messages are then delivered twice
 	}
+}
+
+// repay gives the shared messages of an ending borrower to members that have them on disk, and returns the other messages.
+func (c *Client) repay(shares []string, left []queue.Delivery) []queue.Delivery {
+	return c.host.o.Forward(left, c.inherits, func(m *message.Message) *client.Queue { return c.host.groupFor(shares, m) })
 }
 
 func (c *Client) removeLent(l *loan) error {

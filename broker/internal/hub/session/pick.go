@@ -19,8 +19,6 @@ type Eligible func(member *Client, qos uint8) bool
 type Picker struct {
 	// Only restricts the members, unless it is nil.
 	Only Eligible
-	// Prefers does the same as long as it leaves a member.
-	Prefers Eligible
 
 	group    *Group // of the last message; nil after Done
 	members  []member
@@ -35,7 +33,7 @@ func (p *Picker) Done() {
 	if p.taken > 1 {
 		p.group.turn.Add(p.taken - 1)
 	}
-	*p = Picker{Only: p.Only, Prefers: p.Prefers}
+	*p = Picker{Only: p.Only}
 }
 
 // read begins a run of messages for a group, unless the last message went to it.
@@ -46,19 +44,9 @@ func (p *Picker) read(g *Group) {
 	p.Done()
 	p.group, p.members, p.strategy = g, g.members.list(), g.host.o.Config().MQTT.SharedSubscriptions
 	if p.Only != nil {
-		p.members = p.Only.among(p.members)
-	}
-	if p.Prefers != nil {
-		if preferred := p.Prefers.among(p.members); len(preferred) > 0 {
-			p.members = preferred
-		}
+		p.members = slices.DeleteFunc(slices.Clone(p.members), func(m member) bool { return !p.Only(m.session, m.options.QoS) })
 	}
 	p.filtered = slices.ContainsFunc(p.members, func(m member) bool { return m.session.Filtered() })
-}
-
-// among returns the eligible members.
-func (eligible Eligible) among(members []member) []member {
-	return slices.DeleteFunc(slices.Clone(members), func(m member) bool { return !eligible(m.session, m.options.QoS) })
 }
 
 func (p *Picker) nextTurn() uint32 {

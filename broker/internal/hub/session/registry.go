@@ -74,8 +74,8 @@ type Options struct {
 	OnLost      func(clientID, user string)
 	ReportsLost func() bool
 	// Forward publishes deliveries to members of the shared subscriptions that group returns, nil for none, and
-	// returns those that a member has refused. Other members get a message only if no preferred member can; preferred may be nil.
-	Forward func(left []queue.Delivery, preferred Eligible, group func(*message.Message) *client.Queue) (refused []queue.Delivery)
+	// returns those that a member has refused. Unless only is nil, it restricts the members, and the result also has those without a member.
+	Forward func(left []queue.Delivery, only Eligible, group func(*message.Message) *client.Queue) (refused []queue.Delivery)
 	// HandOver returns the IDs of the messages that have found a member. SettleHandedOver removes messages of which it has made copies.
 	HandOver         func(HandOver) ([]uint64, error)
 	SettleHandedOver func(from *client.Queue, ids []uint64) error

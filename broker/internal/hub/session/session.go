@@ -35,6 +35,7 @@ type Client struct {
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
 	strands  atomic.Bool // other members may have to take its messages; see absent.go
 	borrows  atomic.Bool // it may have copies of an absent member's messages; see loan.go
+	repaid   atomic.Bool // it has ended, and left no such copy outside the disk
 
 	exchangeSteps atomic.Int32                // see memory.go
 	absent        atomic.Pointer[absentOwner] // see ownerAccess
@@ -405,9 +406,14 @@ func (c *Client) handOver() error {
 			return errcode.ErrClosed
 		}
 	}
+	repaid := true
 	for from, more := uint64(0), true; more; {
 		var left []queue.Delivery
 		left, from, more = c.ListShared(from)
+		if c.borrows.Load() {
+			left = c.repay(shares, left)
+			repaid = repaid && len(left) == 0
+		}
 		if err := c.forward(shares, left); err != nil {
 			return err
 		}
@@ -417,6 +423,7 @@ func (c *Client) handOver() error {
 			}
 		}
 	}
+	c.repaid.Store(repaid)
 	return nil
 }
 

@@ -132,7 +132,7 @@ func (r *Registry) shareNames() []string {
 func (c *Client) forward(shares []string, left []queue.Delivery) error {
 	r := c.host
 	for {
-		left = r.o.Forward(left, c.heirs(), func(m *message.Message) *client.Queue { return r.groupFor(shares, m) })
+		left = r.o.Forward(left, nil, func(m *message.Message) *client.Queue { return r.groupFor(shares, m) })
 		if len(left) == 0 || r.o.Host.Deleted() {
 			return nil
 		}

@@ -55,3 +55,15 @@ func (q *Queue) TakeTransient() (all []Transient) {
 	slices.SortFunc(all, func(a, b Transient) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }
+
+// Span returns the lowest ID of the ready and delivered items, and the ID of the next item. They are equal if there are no such items.
+func (q *Queue) Span() (oldest, next uint64) {
+	oldest = q.next
+	for i := range q.levels {
+		if q.levels[i].len() > 0 {
+			oldest = min(oldest, q.levels[i].front().ID)
+		}
+	}
+	q.eachDelivered(func(it *Item) { oldest = min(oldest, it.ID) })
+	return oldest, q.next
+}

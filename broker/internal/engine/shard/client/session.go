@@ -277,5 +277,8 @@ func (s Session) ListShared(from uint64) (left []queue.Delivery, next uint64, mo
 	return s.Queue().Unwrap().SessionQueue().ListShared(from)
 }
 
+// Span is queue.Queue.Span on a standalone node; false if the session has ended.
+func (s Session) Span() (oldest, next uint64, exists bool) { return s.Queue().Unwrap().Span() }
+
 // Seal is shard.SessionQueue.Seal.
 func (s Session) Seal() (arriving bool) { return s.Queue().Unwrap().SessionQueue().Seal() }
