@@ -193,6 +193,17 @@ func TestReturnOfAnUnroutedMessageUsesAllItsKeys(t *testing.T) {
 	equal(t, "BCC of the copy", must(b.root.Get(ctx, client.GetRequest{Queue: "copy"}))[0].Properties.Headers["BCC"], nil)
 }
 
+func TestMoveReplacesNoLastValue(t *testing.T) {
+	b, ctx := startManaged(t), t.Context()
+	b.put(object.KindQueue, "/", "from", durable)
+	b.put(object.KindQueue, "/", "prices", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-last-value-key": "$routing-key"}})
+	b.fill("from", 2)
+	if moved := must(b.root.Move(ctx, client.MoveRequest{From: "from", To: "prices"})); moved.Messages != 1 || moved.Problem == "" {
+		t.Errorf("move of two values with one key: %+v", moved)
+	}
+	equal(t, "source", b.payloads("from", 9, ""), "1")
+}
+
 func TestReturnSparesANewerLastValue(t *testing.T) {
 	for _, isDurable := range []bool{true, false} {
 		b, ctx := startManaged(t), t.Context()

@@ -71,8 +71,11 @@ func (s *Service) Peek(c *Caller, r client.PeekRequest) (out client.QueuedMessag
 		view.States |= queue.StatesOf(state)
 	}
 	view.States = cmp.Or(view.States, queue.EveryState)
-	if s.hub.Node().AwaitsLevel(feature.Fates) && view.States == queue.EveryState { // an older member does not know all of them
-		view.States = 0
+	if s.hub.Node().AwaitsLevel(feature.Fates) && view.States&queue.StatesOf(queue.StatePending) != 0 {
+		if view.States != queue.EveryState {
+			return out, errcode.Errorf(errcode.Unavailable, "some members of the cluster have an older version: upgrade them to list pending dead letters")
+		}
+		view.States = 0 // an older member does not know all of them
 	}
 	if r.Group != nil && !hasExclusiveGroups(q) {
 		return out, errcode.Errorf(errcode.Invalid, "queue '%s' has no exclusive groups to select from", q.Name())

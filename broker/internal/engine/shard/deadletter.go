@@ -165,9 +165,9 @@ func (q DeadLetters) release(discard bool) (n int, err error) {
 		q.burySomePending()
 		return before - pending.Ready(), nil
 	}
-	q.log.Dead.TakeReceipts()
 	items := pending.TakeNext(0, before)
 	if discard {
+		q.log.Dead.TakeReceipts()
 		q.CountUnlogged(fate.Purged, len(items))
 		return len(items), nil
 	}
@@ -179,6 +179,7 @@ func (q DeadLetters) release(discard bool) (n int, err error) {
 			stay = append(stay, it)
 			continue
 		}
+		q.log.Dead.Forget(it.ID)
 		LockedQueue{q.Queue}.Enqueue(q.host.store.Now(), &m, it.QoS)
 		n++
 	}

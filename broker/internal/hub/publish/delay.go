@@ -2,12 +2,12 @@ package publish
 
 import (
 	"errors"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"math"
 	"reflect"
 	"strconv"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
@@ -76,14 +76,18 @@ func milliseconds(v any) int64 {
 }
 
 // publishDelayed publishes a delayed message.
-func (p *Publisher) publishDelayed(r *Route, m *message.Message, token uint64) (routed int, err error) {
+func (p *Publisher) publishDelayed(r *Route, m *message.Message, asks demands, token uint64) (routed int, err error) {
 	due := p.delayUntil
 	p.delayUntil = 0
 	if p.dropsSequencing(m) {
 		m = new(*m)
 		m.Sequencing = message.Unsequenced
 	}
-	if err = p.access.MayDelay(r.Key); err == nil {
+	err = p.access.MayDelay(r.Key)
+	if err == nil && !r.perMessage {
+		err = p.checkDemands(r, demands{deduplication: asks.deduplication})
+	}
+	if err == nil {
 		err = p.limit(r, m)
 	}
 	if err == nil {

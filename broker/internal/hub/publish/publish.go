@@ -166,7 +166,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 		p.delayAsHeaders(r, m, a)
 	}
 	if p.delayUntil != 0 {
-		return p.publishDelayed(r, m, token)
+		return p.publishDelayed(r, m, asks, token)
 	}
 	if asks != (demands{}) && !r.perMessage {
 		if err := p.checkDemands(r, asks); err != nil {

@@ -107,7 +107,7 @@ func (lv *LastValues) Replaces(key uint64) bool {
 	return key != 0 && (lv.newest[key].id != 0 || lv.coming[key].n > 0)
 }
 
-// A last-value queue that refuses messages when it is full counts those on their way. Of those with one key only the
+// A last-value queue counts the messages on their way, in case it must refuse one. Of those with one key only the
 // newest will wait, in the place of the one that waits already: the others need no room.
 
 // coming counts the messages with one key that are on their way to the queue.
@@ -131,7 +131,7 @@ func (lv *LastValues) spareOf(key uint64, c coming) (places int, bytes int64) {
 
 // AddPending records that a message with a key is on its way.
 func (q *Queue) AddPending(key uint64, size uint32) {
-	if key == 0 || !q.options.LastValue || q.options.Overflow == DropHead {
+	if key == 0 || !q.options.LastValue {
 		return
 	}
 	q.LastValues.recount(key, func() {
@@ -146,7 +146,7 @@ func (q *Queue) AddPending(key uint64, size uint32) {
 // RemovePending is the reverse of AddPending.
 func (lv *LastValues) RemovePending(key uint64, size uint32) {
 	if lv.coming[key].n == 0 {
-		return // the queue did not refuse messages, or had no last values, when the message was on its way
+		return // the queue had no last values when the message was on its way
 	}
 	lv.recount(key, func() {
 		c := lv.coming[key]

@@ -229,8 +229,8 @@ func (q *queueConsumer) Deliver(from *hub.Consumer, ds []queue.Delivery) bool {
 	return !c.Out.Full()
 }
 
-// append writes a PUBLISH; outgoing is locked. One that is larger than the client takes counts as delivered, as MQTT
-// requires, and one whose key is no topic name has the name of the queue.
+// append writes a PUBLISH; outgoing is locked. A message that is larger than the client takes is set aside, unless
+// it needs no acknowledgement. A message whose key is no topic name has the name of the queue.
 func (q *queueConsumer) append(dst []byte, d *queue.Delivery) []byte {
 	c, o := q.connection, &q.connection.outgoing
 	if d.Message == nil {

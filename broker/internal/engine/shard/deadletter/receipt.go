@@ -45,3 +45,6 @@ func (b *Backlog) TakeReceipts() (all []Receipt) {
 	b.partly = nil
 	return all
 }
+
+// Forget removes the receipts of a transient dead letter that is no longer pending.
+func (b *Backlog) Forget(id uint64) { delete(b.partly, id) }
