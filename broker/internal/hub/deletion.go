@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -22,6 +23,7 @@ type deletionLocks struct {
 	refused  map[object.Key]object.Result // changes whose condition does not hold
 	losses   map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
 	locked   []*Queue
+	backlogs []object.Key   // the queues that metadata.Request.IfEmpty has named
 	sealed   []*VirtualHost // that refuse this node's publishers
 	premises []premise      // of the kept changes
 	dryRun   bool           // check conditions, but lock nothing
@@ -29,20 +31,53 @@ type deletionLocks struct {
 	failure  error          // silence, if a condition depends on the answer
 }
 
-// lockForDeletion checks the conditions of an application's deletions.
-func (h editor) lockForDeletion(changes []object.Change, dryRun bool) *deletionLocks {
-	if !slices.ContainsFunc(changes, func(c object.Change) bool { return c.Delete != "" }) {
-		return &deletionLocks{hub: h.Hub, kept: changes}
+// lockForDeletion checks the conditions of a request's changes.
+func (h editor) lockForDeletion(r metadata.Request) *deletionLocks {
+	if r.IfEmpty == nil && !slices.ContainsFunc(r.Changes, func(c object.Change) bool { return c.Delete != "" }) {
+		return &deletionLocks{hub: h.Hub, kept: r.Changes}
 	}
-	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: dryRun, hub: h.Hub}
-	for _, c := range changes {
-		if earlier := f.premises; c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(c) {
+	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: r.DryRun, hub: h.Hub}
+	for _, c := range r.Changes {
+		earlier := f.premises
+		switch {
+		case (r.IfEmpty == nil || f.hasNoBacklog(c, r.IfEmpty(c))) && (c.Delete == "" || c.Delete.Check(c.Kind) != nil || f.mayDelete(c)):
 			f.kept = append(f.kept, c)
-		} else {
+		case catalog.IsAtomic(r.Changes):
+			f.refuseAll(r.Changes, f.refused[c.Key])
+			return f
+		default:
 			f.premises = earlier
 		}
 	}
 	return f
+}
+
+// hasNoBacklog locks the queues that must be empty for a change; otherwise it refuses the change.
+func (l *deletionLocks) hasNoBacklog(c object.Change, queues []object.Key) bool {
+	empty := shard.Condition{Without: shard.AllMessages}
+	for _, k := range queues {
+		_, q := l.hub.editor().queueOf(k)
+		if q == nil {
+			continue
+		}
+		var messages int
+		asked, err := l.ask(q, empty, !l.dryRun, &messages)
+		if err != nil {
+			return l.refuse(c, object.ReasonNotEmpty, object.Toll{Messages: messages}, "%d messages wait in queue %q", messages, k.Name)
+		}
+		l.add(q, empty, asked)
+		l.backlogs = append(l.backlogs, k)
+	}
+	return true
+}
+
+// refuseAll gives all changes of a request one refusal.
+func (l *deletionLocks) refuseAll(changes []object.Change, cause object.Result) {
+	l.kept, l.premises = nil, nil
+	for _, c := range changes {
+		cause.Key = c.Key
+		l.refused[c.Key] = cause
+	}
 }
 
 // mayDelete reports whether the condition of a deletion holds; otherwise it refuses the change.
@@ -259,7 +294,7 @@ func (l *deletionLocks) Answer(changes []object.Change, planned []object.Result)
 		out = make([]object.Result, 0, len(changes))
 	}
 	for _, c := range changes {
-		if r, ok := l.refused[c.Key]; ok && c.Delete != "" {
+		if r, ok := l.refused[c.Key]; ok && (c.Delete != "" || len(planned) == 0 || planned[0].Key != c.Key) {
 			out = append(out, r)
 			continue
 		}

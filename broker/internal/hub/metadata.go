@@ -15,6 +15,9 @@ type ApplyOptions struct {
 	DryRun bool // plan, and change nothing
 	// KeepGuest keeps guest if the changes create the first users, and no administrator.
 	KeepGuest bool
+	// IfEmpty, unless it is nil, returns the queues that must be empty for a change, or else it is refused with object.ReasonNotEmpty.
+	// They refuse messages until the change is made, as for object.DeleteIfEmpty. It must not wait.
+	IfEmpty func(object.Change) []object.Key
 }
 
 // ErrCompacted is returned for a revision whose following changes are no longer kept.
@@ -29,7 +32,7 @@ func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, 
 			return nil, err
 		}
 	}
-	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun}
+	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun, IfEmpty: o.IfEmpty}
 	var results []object.Result
 	var err error
 	if !o.DryRun && (slices.ContainsFunc(changes, isUser) || changesOnlyGuest(changes)) {
@@ -78,9 +81,9 @@ type runtime struct{ *Hub }
 
 var _ metadata.Runtime = runtime{}
 
-// Lock checks the conditions of the deletions among changes, unless the caller's node has done that.
-func (r runtime) Lock(changes []object.Change, dryRun bool) metadata.Locks {
-	return r.transport.Lock(changes, dryRun)
+// Lock checks the conditions of a request's changes, unless the caller's node has done that.
+func (r runtime) Lock(request metadata.Request) metadata.Locks {
+	return r.transport.Lock(request)
 }
 
 // Install applies changes of the catalogue to the running broker.

@@ -16,7 +16,7 @@ type transport interface {
 	// apply makes one change of the catalogue for an administrator, with the conditions of its deletions.
 	apply(ctx context.Context, r metadata.Request) ([]object.Result, error)
 	// Lock is metadata.Runtime.Lock, which the leader of the metadata calls.
-	Lock(changes []object.Change, dryRun bool) metadata.Locks
+	Lock(r metadata.Request) metadata.Locks
 	// expire is Queues.Expire.
 	expire(ctx context.Context, qs *Queues, access *auth.Access, name string, origin uint64) error
 }
@@ -28,8 +28,8 @@ func (h local) apply(ctx context.Context, r metadata.Request) ([]object.Result, 
 	return h.metadata.Apply(ctx, r)
 }
 
-func (h local) Lock(changes []object.Change, dryRun bool) metadata.Locks {
-	return h.lockForDeletion(changes, dryRun)
+func (h local) Lock(r metadata.Request) metadata.Locks {
+	return h.lockForDeletion(r)
 }
 
 func (local) expire(ctx context.Context, qs *Queues, access *auth.Access, name string, origin uint64) error {
@@ -47,7 +47,8 @@ func (h forwarded) apply(ctx context.Context, r metadata.Request) ([]object.Resu
 		return nil, err
 	}
 	changes := h.pinned(r.Changes)
-	locks := h.lockForDeletion(changes, r.DryRun)
+	r.Changes = changes
+	locks := h.lockForDeletion(r)
 	var results []object.Result
 	err := locks.failure
 	if r.Changes = locks.Kept(); err == nil {
@@ -59,6 +60,10 @@ func (h forwarded) apply(ctx context.Context, r metadata.Request) ([]object.Resu
 	gone := make(map[object.Key]bool)
 	for i := range results {
 		gone[results[i].Key] = results[i].Outcome == object.Deleted
+	}
+	for _, k := range locks.backlogs {
+		_, exists := h.metadata.Get(k)
+		gone[k] = !exists
 	}
 	if locks.unlockExcept(gone); err != nil {
 		return nil, err
@@ -86,8 +91,8 @@ func (h forwarded) pinned(changes []object.Change) []object.Change {
 const noObject = math.MaxUint64
 
 // Lock checks nothing: apply has done that.
-func (h forwarded) Lock(changes []object.Change, _ bool) metadata.Locks {
-	return &deletionLocks{hub: h.Hub, kept: changes}
+func (h forwarded) Lock(r metadata.Request) metadata.Locks {
+	return &deletionLocks{hub: h.Hub, kept: r.Changes}
 }
 
 // expire allows for a client that has returned to another node: a queue with consumers stays, and a queue with x-expires is left to its

@@ -1,6 +1,7 @@
 package link_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -22,7 +25,7 @@ func TestLinksKeepMessages(t *testing.T) {
 	for name, test := range map[string]func(here, there *broker){
 		"unroutable": unroutableMessagesStay, "locks": waitingCostsNoDeliveries, "own source": linksDoNotFeedThemselves, "discard": backlogsNeedAWord,
 		"shovel": shovelsPublishAsClients, "retries": retriesAreNoLoop, "remote loop": remoteLoopsAreSetAside, "standby": standbysRepeatNothing,
-		"failed": failedMessagesStay, "user": usersOfRulesAreNamed,
+		"failed": failedMessagesStay, "user": usersOfRulesAreNamed, "deletion": deletionsLoseNothing,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -145,6 +148,80 @@ func backlogsNeedAWord(here, there *broker) {
 		here.discard(c.key.Kind, c.key.Name)
 	}
 	here.awaitQueue("link:b-link", -1)
+	there.await(func() error {
+		if left := process.Must(there.admin.ListQueues(there.Context(), client.Query{Name: ":b-remote"})).Items; len(left) > 0 {
+			return fmt.Errorf("the discarded queue %q is still there", left[0].Name)
+		}
+		return nil
+	})
+}
+
+// deletionsLoseNothing deletes links and rules while messages arrive. A link of the same name gets what the peer has kept.
+func deletionsLoseNothing(here, there *broker) {
+	const exchange, topics, target = `"exchange": "amq.topic", "routingKey": %[1]q`, `"topics": [{"filter": %[1]q}]`, `, "target": {"queue": %[1]q}`
+	for _, c := range []struct {
+		key    object.Key
+		peer   *broker
+		spec   string
+		rounds int
+	}{
+		{keyOf(object.KindRule, "d-rule"), here, `"sql": "SELECT * FROM '%[1]s'", "actions": [{"queue": {"name": %[1]q}}]`, 10},
+		{keyOf(object.KindLink, "d-local"), here, topics + target, 3},
+		{keyOf(object.KindLink, "d-amqp"), there, `"source": ` + there.end("amqp", exchange) + target, 3},
+		{keyOf(object.KindLink, "d-mqtt"), there, topics + `, "source": ` + there.end("mqtt", "") + target, 2},
+	} {
+		name, routed := c.key.Name, 0
+		start := func() {
+			here.try(c.key, fmt.Sprintf(c.spec, name))
+			if c.key.Kind == object.KindLink {
+				here.awaitLink(name, "runs", func(l client.Link) bool { return l.State == client.LinkRunning })
+			}
+		}
+		here.put(object.KindQueue, name, durable)
+		for range c.rounds {
+			start()
+			published := c.peer.publishWhileRouted(name)
+			here.await(func() error {
+				if r := here.try(c.key, ""); r.Outcome != object.Deleted {
+					return errors.New(r.Message)
+				}
+				return nil
+			})
+			routed += process.Receive(here, "the end of the route", published)
+		}
+		start()
+		here.await(func() error {
+			if q := process.Must(here.admin.Queue(here.Context(), "/", name)).Queue; q.Ready < routed {
+				return fmt.Errorf("%s has moved %d of %d confirmed messages", c.key, q.Ready, routed)
+			}
+			return nil
+		})
+	}
+}
+
+// publishWhileRouted publishes to amq.topic until a message is returned, and then sends the number of those that were confirmed before.
+func (b *broker) publishWhileRouted(key string) <-chan int {
+	ch, result := b.channel(), make(chan int, 1)
+	returns := ch.NotifyReturn(make(chan amqp.Return, 1))
+	go func() { // ends with the route, or with the connection
+		tick := time.NewTicker(4 * time.Millisecond)
+		defer tick.Stop()
+		for confirmed := 0; ; <-tick.C {
+			c, err := ch.PublishWithDeferredConfirm("amq.topic", key, true, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte("{}")})
+			if err != nil {
+				return
+			}
+			isConfirmed := c.Wait()
+			if len(returns) > 0 {
+				result <- confirmed
+				return
+			}
+			if isConfirmed {
+				confirmed++
+			}
+		}
+	}()
+	return result
 }
 
 func shovelsPublishAsClients(here, _ *broker) {

@@ -26,13 +26,14 @@ const (
 const CreatedNote = "created"
 
 // A guard refuses the changes of one request that would lose the messages of links and rules without the caller's word. A message that
-// arrives after its check counts as published after the change.
+// arrives after its check is not lost either: a queue of this broker must be empty when the catalogue makes the change, and a link
+// deletes its queue or session at a peer only if that is empty.
 type guard struct {
 	hub      *hub.Hub
 	owner    string
 	changes  []object.Change
 	options  hub.ApplyOptions
-	running  func() map[object.Key]client.Link // nil for a caller that cannot ask the nodes
+	cluster  *Cluster // nil for a caller that cannot ask the nodes
 	deadline time.Time
 }
 
@@ -50,7 +51,6 @@ func (g *guard) apply(ctx context.Context) ([]object.Result, error) {
 			return nil, err
 		}
 		if results[i].Reason == "" {
-			c.Discard = false // the catalogue does not know it
 			allowed = append(allowed, g.storable(c, &results[i]))
 		} else if catalog.IsAtomic(g.changes) {
 			return refuseAll(g.changes, results[i]), nil
@@ -59,7 +59,7 @@ func (g *guard) apply(ctx context.Context) ([]object.Result, error) {
 	if len(allowed) == 0 {
 		return results, nil
 	}
-	applied, err := g.hub.Apply(ctx, g.owner, allowed, g.options)
+	applied, err := g.commit(ctx, allowed)
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +73,98 @@ func (g *guard) apply(ctx context.Context) ([]object.Result, error) {
 		}
 	}
 	return results, nil
+}
+
+// commit makes the changes that have passed their checks. It repeats those for which a message has arrived since, until the deadline.
+func (g *guard) commit(ctx context.Context, changes []object.Change) (results []object.Result, err error) {
+	discards := make(map[object.Key]bool)
+	for i := range changes {
+		discards[changes[i].Key] = changes[i].Discard
+		changes[i].Discard = false // the catalogue does not know it
+	}
+	if g.options.DryRun {
+		return g.hub.Apply(ctx, g.owner, changes, g.options)
+	}
+	g.allowDiscard(ctx, discards, true)
+	defer g.allowDiscard(ctx, discards, false)
+	options := g.options
+	options.IfEmpty = func(c object.Change) []object.Key {
+		before, exists := g.hub.Catalog().Get(c.Key)
+		if !exists || !catalog.HasBuffers(c.Kind) || discards[c.Key] || c.Delete == "" && !hasReadableSpec(c.Object) {
+			return nil
+		}
+		return link.BuffersAtRisk(g.hub, &before, nextOf(c))
+	}
+	results, err = g.applyUntilDeadline(ctx, changes, options)
+	for _, r := range results {
+		if r.Outcome == object.Updated || r.Outcome == object.Deleted {
+			delete(discards, r.Key) // its link may not have stopped yet
+		}
+	}
+	return results, err
+}
+
+func (g *guard) applyUntilDeadline(ctx context.Context, changes []object.Change, o hub.ApplyOptions) ([]object.Result, error) {
+	results, err := g.hub.Apply(ctx, g.owner, changes, o)
+	var late []int
+	var again []object.Change
+	for i, r := range results {
+		if r.Reason == object.ReasonNotEmpty && (catalog.HasBuffers(r.Kind) || catalog.IsAtomic(changes)) {
+			late, again = append(late, i), append(again, changes[i])
+			results[i].Message = refusalOf(changes[i], r.Message)
+		}
+	}
+	if len(late) == 0 || !g.pause(ctx) {
+		return results, err
+	}
+	repeated, _ := g.applyUntilDeadline(ctx, again, o) // after an error the refusals stand, and the other changes are made
+	for n, r := range repeated {
+		results[late[n]] = r
+	}
+	return results, nil
+}
+
+// pause waits before a further attempt, and reports whether there is time for one.
+func (g *guard) pause(ctx context.Context) bool {
+	return !g.options.DryRun && time.Now().Before(g.deadline) && syncs.Sleep(backlogInterval, ctx.Done())
+}
+
+// allowDiscard tells the nodes whether the links that a request discards may delete messages at their peers. A node that does not hear
+// of it leaves those messages there.
+func (g *guard) allowDiscard(ctx context.Context, discards map[object.Key]bool, isAllowed bool) {
+	r := discardRequest{IsAllowed: isAllowed}
+	for k, isDiscarded := range discards {
+		if isDiscarded && k.Kind == object.KindLink {
+			r.Links = append(r.Links, k)
+		}
+	}
+	if g.cluster != nil && len(r.Links) > 0 {
+		g.cluster.options.AllowDiscard(r.Links, isAllowed)
+		g.cluster.askPeers(ctx, peerRequest{Discard: &r})
+	}
+}
+
+// A discardRequest has the arguments of Options.AllowDiscard.
+type discardRequest struct {
+	Links     []object.Key `json:"links"`
+	IsAllowed bool         `json:"allowed"`
+}
+
+// nextOf returns the object that a change wants; nil for a deletion.
+func nextOf(c object.Change) *object.Object {
+	if c.Delete != "" {
+		return nil
+	}
+	return &c.Object
+}
+
+// refusalOf returns the text for a change that would lose a backlog.
+func refusalOf(c object.Change, backlog string) string {
+	verb := "change"
+	if c.Delete != "" {
+		verb = "delete"
+	}
+	return fmt.Sprintf("cannot %s %s: %s; let it finish them, stop it and then return, move or purge them, or %[1]s it with discard", verb, c.Key, backlog)
 }
 
 // storable returns a change without AsClient while a member does not know that field, so that shovels can be made during an upgrade.
@@ -131,27 +223,23 @@ func (g *guard) check(ctx context.Context, c object.Change) (r object.Result, er
 }
 
 func (g *guard) checkBacklog(ctx context.Context, before *object.Object, c object.Change) (object.Result, error) {
-	next, verb := &c.Object, "change"
-	if c.Delete != "" {
-		next, verb = nil, "delete"
-	} else if !hasReadableSpec(c.Object) {
+	if c.Delete == "" && !hasReadableSpec(c.Object) {
 		return object.Result{}, nil // the catalogue refuses it
 	}
 	status := func() client.Link {
-		if g.running == nil {
+		if g.cluster == nil {
 			return client.Link{}
 		}
-		return g.running()[c.Key]
+		return g.cluster.runningLinks()[c.Key]
 	}
 	for {
-		b, err := link.BacklogOf(ctx, g.hub, before, next, status)
+		b, err := link.BacklogOf(ctx, g.hub, before, nextOf(c), status)
 		r := object.Result{Key: c.Key, Toll: object.Toll{Messages: b.Messages}}
 		if err != nil || b.Text == "" || c.Discard {
 			return r, err
 		}
-		if g.options.DryRun || time.Now().After(g.deadline) || !syncs.Sleep(backlogInterval, ctx.Done()) {
-			r.Outcome, r.Reason = object.Refused, object.ReasonNotEmpty
-			r.Message = fmt.Sprintf("cannot %s %s: %s; let it finish them, stop it and then return, move or purge them, or %[1]s it with discard", verb, c.Key, b.Text)
+		if !g.pause(ctx) {
+			r.Outcome, r.Reason, r.Message = object.Refused, object.ReasonNotEmpty, refusalOf(c, b.Text)
 			return r, nil
 		}
 	}

@@ -140,7 +140,7 @@ func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []
 		return nil, err
 	}
 	o.KeepGuest = true
-	return applyGuarded(ctx, c.actor, &guard{hub: s.hub, owner: owner, changes: changes, options: o, running: s.Cluster.runningLinks})
+	return applyGuarded(ctx, c.actor, &guard{hub: s.hub, owner: owner, changes: changes, options: o, cluster: s.Cluster})
 }
 
 // ApplyAs is hub.Hub.Apply with records in the audit log, and with a guard for the messages of links and rules. It checks no caller.

@@ -164,6 +164,8 @@ type peerRequest struct {
 	Rules  bool `json:"rules,omitempty"`
 	// Consumed asks whether a queue has consumers that want messages from its upstreams.
 	Consumed object.Key `json:"consumed,omitzero"`
+	// Discard tells of a request that discards the messages of links.
+	Discard *discardRequest `json:"discard,omitempty"`
 	// Trace asks for the records of a trace.
 	Trace *traceRequest `json:"trace,omitempty"`
 	// Presence asks for the connections of some devices.
@@ -186,6 +188,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 			response, _ = json.Marshal(s.Cluster.describeHere(r.Describe))
 		case r.Links:
 			response, _ = json.Marshal(s.options.Links())
+		case r.Discard != nil:
+			s.options.AllowDiscard(r.Discard.Links, r.Discard.IsAllowed)
 		case r.Trace != nil:
 			response, _ = json.Marshal(s.Cluster.traceHere(r.Trace))
 		case r.Rules:

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // Options configure New. Hub and Logger are needed.
@@ -28,6 +29,8 @@ type Options struct {
 	// Links returns the status of the links that this node runs, without their specs. Rules does so for rules.
 	Links func() []client.Link
 	Rules func() []client.Rule
+	// AllowDiscard is link.Service.AllowDiscard.
+	AllowDiscard func(links []object.Key, isAllowed bool)
 	// Fleets has the devices of all virtual hosts; nil is none.
 	Fleets *fleet.Service
 	// Node returns the resources that the hub does not know: listeners, files, disk, and the limit of the process's memory.
@@ -65,6 +68,9 @@ func New(o Options) *Service {
 	}
 	if o.Links == nil {
 		o.Links = func() []client.Link { return nil }
+	}
+	if o.AllowDiscard == nil {
+		o.AllowDiscard = func([]object.Key, bool) {}
 	}
 	if o.Rules == nil {
 		o.Rules = func() []client.Rule { return nil }

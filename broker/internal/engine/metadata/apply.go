@@ -23,6 +23,8 @@ type Request struct {
 	Client bool `json:"client,omitempty"`
 	// Lease, unless it is zero, is the only lease of the caller's node under which the request may be made.
 	Lease uint64 `json:"-"`
+	// IfEmpty, unless it is nil, returns the queues that must be empty for a change. Only the caller's node has it.
+	IfEmpty func(object.Change) []object.Key `json:"-"`
 }
 
 // Apply brings objects to their wanted state as one change of the metadata, and returns the result of each, in the
@@ -78,15 +80,17 @@ const (
 	// late requests delete exchanges, queues and bindings without a condition. They follow the early ones, which would otherwise
 	// plan with an auto-delete exchange that they have removed.
 	late
-	// alone are dry runs and the other deletions: what they check must be installed, and they may create objects as well.
+	// alone are dry runs, the other deletions, and changes of links and rules, which can delete queues: what they check must be
+	// installed, and they may create objects as well.
 	alone
 )
 
 func turnOf(r Request) turn {
 	deletes := slices.ContainsFunc(r.Changes, func(c object.Change) bool { return c.Delete != "" })
 	other := func(c object.Change) bool { return c.Delete != object.DeleteAlways || !catalog.IsTopology(c.Kind) }
+	hasBuffers := func(c object.Change) bool { return catalog.HasBuffers(c.Kind) }
 	switch {
-	case r.DryRun || deletes && slices.ContainsFunc(r.Changes, other):
+	case r.DryRun || slices.ContainsFunc(r.Changes, hasBuffers) || deletes && slices.ContainsFunc(r.Changes, other):
 		return alone
 	case deletes:
 		return late
@@ -158,7 +162,7 @@ func (s writer) applyTogether(all []*applyRequest) {
 	}
 	locks, kept := make([]Locks, len(all)), make([][]object.Change, len(all))
 	for i, a := range all {
-		locks[i] = s.runtime.Lock(a.Changes, a.DryRun)
+		locks[i] = s.runtime.Lock(a.Request)
 		kept[i] = locks[i].Kept()
 	}
 	p, err := s.planTogether(all, kept)

@@ -88,7 +88,7 @@ type Options struct {
 // while the store makes a change, and must not make another one.
 type Runtime interface {
 	// Lock checks the conditions of the deletions among changes, and locks the queues that they delete.
-	Lock(changes []object.Change, dryRun bool) Locks
+	Lock(r Request) Locks
 	// Reserve reserves the name of an object that a plan creates until EndReservations; it returns false if a client
 	// has a transient object of that name. Declared means that such an object exists, which the plan deletes.
 	Reserve(k object.Key, declared bool) bool

@@ -17,9 +17,9 @@ func (d *Draft) remove(c object.Change) object.Result {
 		d.pauseLinks(c.Name)
 		d.disableRules(c.Name)
 	}
-	if d.cascade(c.Key); c.Kind == object.KindRule {
-		d.removeQueueOf(c.Key)
-	}
+	before := d.get(c.Key)
+	d.cascade(c.Key)
+	d.removeBuffers(before)
 	return object.Result{Key: c.Key, Outcome: object.Deleted, Revision: d.revision, Toll: object.Toll{Bindings: bindings}}
 }
 
@@ -89,8 +89,8 @@ func (d *Draft) bindings(of object.Key) (n int) {
 	return n
 }
 
-// cascade deletes an object after all that refer to it.
-func (d *Draft) cascade(k object.Key) {
+// removeChildren deletes all objects that refer to one.
+func (d *Draft) removeChildren(k object.Key) {
 	children := d.childrenOf(k)
 	slices.SortFunc(children, func(a, b object.Key) int { return b.Compare(a) })
 	for _, child := range children {
@@ -98,6 +98,11 @@ func (d *Draft) cascade(k object.Key) {
 			d.cascade(child)
 		}
 	}
+}
+
+// cascade deletes an object after all that refer to it.
+func (d *Draft) cascade(k object.Key) {
+	d.removeChildren(k)
 	o, life := d.get(k), d.lifetime(k)
 	d.changed[k] = nil
 	d.steps = append(d.steps, step{Delete: &k})
@@ -111,6 +116,7 @@ func (d *Draft) cascade(k object.Key) {
 	if o.Kind == object.KindUser {
 		delete(d.admins, o.Name)
 	}
+	d.unbindBuffers(o)
 }
 
 // Dependents returns how many objects are deleted with one.

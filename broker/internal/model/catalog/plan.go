@@ -321,7 +321,9 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 		return refused(wanted.Key, object.ReasonUnavailable, "%v", err), nil
 	}
 	d.put(wanted, d.lifetime(wanted.Key))
-	return object.Result{Key: wanted.Key, Outcome: object.Updated, Revision: d.revision, Adopted: adopted, Differences: d.explained(before, wanted)}, nil
+	revision := d.revision
+	d.removeBuffers(before)
+	return object.Result{Key: wanted.Key, Outcome: object.Updated, Revision: revision, Adopted: adopted, Differences: d.explained(before, wanted)}, nil
 }
 
 func withTypeIsDefault(queue object.Object, is bool) object.Object {

@@ -45,14 +45,6 @@ func (d *Draft) admitRule(o *object.Object) error {
 	return s.Check() // a new certificate may not fit the stored key
 }
 
-// removeQueueOf deletes the own queue of a deleted rule. A later deletion could hit the queue of the next rule with that name.
-func (d *Draft) removeQueueOf(rule object.Key) {
-	queue := object.Key{Kind: object.KindQueue, VirtualHost: rule.VirtualHost, Name: object.RuleQueuePrefix + rule.Name}
-	if o := d.get(queue); o != nil && o.Owner == object.LinkOwner {
-		d.cascade(queue)
-	}
-}
-
 // isQueueOfRule reports whether a key names an existing rule's own queue.
 func (d *Draft) isQueueOfRule(k object.Key) bool {
 	name, ok := strings.CutPrefix(k.Name, object.RuleQueuePrefix)

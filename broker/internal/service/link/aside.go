@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
@@ -118,10 +119,10 @@ func AsideOf(h *hub.Hub, o *object.Object) (sum client.Aside) {
 	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
 		from, _ := endsOf(&spec, d)
 		v, err := h.VirtualHost(cmp.Or(from.VirtualHost, o.VirtualHost))
-		if err != nil || !reads(&spec, d) || from.Speaks() != object.LinkLocal {
+		if err != nil || !catalog.Reads(&spec, d) || from.Speaks() != object.LinkLocal {
 			continue
 		}
-		q := v.Queues.Lookup(cmp.Or(from.Queue, bufferOf(o.Key, &spec, d).Name))
+		q := v.Queues.Lookup(cmp.Or(from.Queue, catalog.BufferOf(o.Key, &spec, d).Name))
 		if q == nil {
 			continue
 		}

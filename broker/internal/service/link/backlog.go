@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
@@ -29,16 +30,9 @@ type Backlog struct {
 // BacklogOf returns what is lost if a link or a rule is replaced by next, or deleted if that is nil. Status returns the state of a link.
 // Messages in a queue that is not the link's own are never lost.
 func BacklogOf(ctx context.Context, h *hub.Hub, o, next *object.Object, status func() client.Link) (Backlog, error) {
-	r := newRun(Options{Hub: h, Logger: slog.New(slog.DiscardHandler)}, o)
-	var after *run
-	if next != nil {
-		after = newRun(r.Options, next)
-	}
+	r, ended := endedBy(h, o, next)
 	var sum Backlog
-	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
-		if !reads(&r.spec, d) || after != nil && r.isContinuedBy(after, d) {
-			continue
-		}
+	for _, d := range ended {
 		b, err := r.backlog(ctx, d, status)
 		if err != nil {
 			return b, err
@@ -51,12 +45,34 @@ func BacklogOf(ctx context.Context, h *hub.Hub, o, next *object.Object, status f
 	return sum, nil
 }
 
+// BuffersAtRisk returns the queues of this broker whose messages count in BacklogOf. It does not wait.
+func BuffersAtRisk(h *hub.Hub, o, next *object.Object) (buffers []object.Key) {
+	r, ended := endedBy(h, o, next)
+	for _, d := range ended {
+		if k := catalog.BufferOf(o.Key, &r.spec, d); h.OwnerOf(k) == object.LinkOwner {
+			buffers = append(buffers, k)
+		}
+	}
+	return buffers
+}
+
+// endedBy returns a run of an object that is not started, and its directions that the next revision does not continue.
+func endedBy(h *hub.Hub, o, next *object.Object) (r *run, ended []object.LinkDirection) {
+	r = newRun(Options{Hub: h, Logger: slog.New(slog.DiscardHandler)}, o)
+	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
+		if catalog.Reads(&r.spec, d) && (next == nil || !r.isContinuedBy(newRun(r.Options, next), d)) {
+			ended = append(ended, d)
+		}
+	}
+	return r, ended
+}
+
 // isContinuedBy reports whether the next revision takes all messages that have gathered for a direction.
 func (r *run) isContinuedBy(next *run, d object.LinkDirection) bool {
 	from, _ := endsOf(&r.spec, d)
 	then, _ := endsOf(&next.spec, d)
 	switch {
-	case !reads(&next.spec, d) || bufferOf(r.object.Key, &r.spec, d) != bufferOf(r.object.Key, &next.spec, d):
+	case !catalog.Reads(&next.spec, d) || catalog.BufferOf(r.object.Key, &r.spec, d) != catalog.BufferOf(r.object.Key, &next.spec, d):
 		return false
 	case next.spec.Selector != "" && next.spec.Selector != r.spec.Selector:
 		return false
@@ -91,7 +107,7 @@ func (r *run) filters(d object.LinkDirection) (filters []string) {
 
 // backlog returns the messages that have gathered for a direction.
 func (r *run) backlog(ctx context.Context, d object.LinkDirection, status func() client.Link) (Backlog, error) {
-	if buffer := bufferOf(r.object.Key, &r.spec, d); r.Hub.OwnerOf(buffer) == object.LinkOwner {
+	if buffer := catalog.BufferOf(r.object.Key, &r.spec, d); r.Hub.OwnerOf(buffer) == object.LinkOwner {
 		deletion := object.Change{Object: object.Object{Key: buffer}, Delete: object.DeleteIfEmpty}
 		results, err := r.Hub.Apply(ctx, object.LinkOwner, []object.Change{deletion}, hub.ApplyOptions{DryRun: true})
 		if err != nil || results[0].Reason != object.ReasonNotEmpty {

@@ -40,7 +40,7 @@ func (p *federation) follow(ctx context.Context) error {
 	}
 	wanted := p.selected()
 	p.seen, p.notTill, p.err = now, time.Now().Add(10*time.Since(began)), nil
-	p.tidy(p.stopFlows(func(key flowKey) bool { return !wanted[key] }), nil)
+	p.stopUnwanted(wanted)
 	flows := p.currentFlows()
 	for _, f := range flows {
 		delete(wanted, f.key)
@@ -58,6 +58,17 @@ func (p *federation) follow(ctx context.Context) error {
 		p.startFlow(ctx, f)
 	}
 	return p.err
+}
+
+// stopUnwanted stops the flows that no policy selects. Messages that wait upstream are discarded only if their exchange was deleted.
+func (p *federation) stopUnwanted(wanted map[flowKey]bool) {
+	for _, isDeleted := range []bool{true, false} {
+		ends := p.stopFlows(func(key flowKey) bool {
+			_, exists := p.host.Router().Exchange(key.exchange)
+			return !wanted[key] && (!isDeleted || !exists)
+		})
+		p.tidy(ends, nil, isDeleted)
+	}
 }
 
 // selected returns the exchanges and queues whose policies name the link. It leaves out those that links and connections keep for themselves.

@@ -63,13 +63,13 @@ type Service struct {
 	// These belong to the goroutine of Run.
 	wanted   map[object.Key]*object.Object
 	waiting  map[object.Key]time.Time // since when a link has had no holder
-	retired  map[object.Key]retired
-	online   []string  // the members, when they were last looked at
-	spreadAt time.Time // when links return to their preferred nodes; zero if they have
+	online   []string                 // the members, when they were last looked at
+	spreadAt time.Time                // when links return to their preferred nodes; zero if they have
 	running  crash.Group
 
-	mu   sync.Mutex // guards runs
-	runs map[object.Key]*run
+	mu      sync.Mutex // guards the rest
+	runs    map[object.Key]*run
+	retired map[object.Key]retired
 }
 
 // New returns a service, which runs nothing until Run.
@@ -146,7 +146,8 @@ func (s *Service) load() {
 	clear(s.waiting)
 }
 
-// sweep deletes the buffers that no link needs, whenever a signal is raised and from time to time, until ctx ends.
+// sweep deletes the empty buffers that no link needs, whenever a signal is raised and from time to time, until ctx ends. The catalogue
+// deletes most buffers with their links; see catalog.BuffersOf.
 func (s *Service) sweep(ctx context.Context, now end.Signal) {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
@@ -172,22 +173,39 @@ func (s *Service) deleteUnusedBuffers(ctx context.Context) error {
 	links := s.list() // afterwards, so it has the link of each buffer
 	used := make(map[object.Key]bool)
 	for i := range links {
-		spec, _ := specOf(&links[i])
-		for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
-			used[bufferOf(links[i].Key, &spec, d)] = true
+		for _, k := range catalog.BuffersOf(&links[i]) {
+			used[k] = true
 		}
 	}
 	var changes []object.Change
 	for _, o := range buffers {
 		if !used[o.Key] {
-			changes = append(changes, object.Change{Object: o, Delete: object.DeleteAlways})
+			changes = append(changes, object.Change{Object: o, Delete: object.DeleteIfEmpty})
 		}
 	}
 	if len(changes) == 0 {
 		return nil
 	}
-	_, err := h.Apply(ctx, object.LinkOwner, changes, hub.ApplyOptions{})
+	results, err := h.Apply(ctx, object.LinkOwner, changes, hub.ApplyOptions{})
+	for _, r := range results {
+		if r.Reason == object.ReasonNotEmpty {
+			s.options.Logger.Warn("the queue of a former link has messages, and stays: move or purge them", "vhost", r.VirtualHost, "queue", r.Name, "messages", r.Messages)
+		}
+	}
 	return err
+}
+
+// AllowDiscard sets whether the next change or deletion of some links may delete the messages that wait for them at their peers.
+func (s *Service) AllowDiscard(links []object.Key, isAllowed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, key := range links {
+		for _, r := range []*run{s.runs[key], s.retired[key].run} {
+			if r != nil {
+				r.discards.Store(isAllowed)
+			}
+		}
+	}
 }
 
 // Status returns the links that this node runs, without their specs.

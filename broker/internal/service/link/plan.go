@@ -7,6 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
@@ -59,7 +60,7 @@ func (p *directions) follow(ctx context.Context) error {
 	}
 	var flows []*flow
 	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
-		if reads(&p.spec, d) {
+		if catalog.Reads(&p.spec, d) {
 			f := p.newFlow(flowKey{direction: d}, source, target)
 			f.shelf = p.newShelf(d)
 			if f.prepare, err = p.newPreparer(d); err != nil {
@@ -80,14 +81,6 @@ func (p *directions) follow(ctx context.Context) error {
 	}
 	p.started = true
 	return nil
-}
-
-// reads reports whether a link has a flow in a direction.
-func reads(s *object.LinkSpec, d object.LinkDirection) bool {
-	if len(s.Topics) > 0 {
-		return s.Goes(d)
-	}
-	return d == object.LinkForward || s.Mode == object.LinkFollowConsumers
 }
 
 // endsOf returns the end at which the messages of a direction begin, and the other end.
@@ -113,26 +106,6 @@ func prefixesOf(t object.LinkTopic, d object.LinkDirection) (from, to string) {
 	return t.SourcePrefix, t.TargetPrefix
 }
 
-// bufferOf returns the queue of this broker in which the messages of a direction gather; the zero key if it has none.
-func bufferOf(link object.Key, s *object.LinkSpec, d object.LinkDirection) object.Key {
-	from, _ := endsOf(s, d)
-	if !reads(s, d) || from.Speaks() != object.LinkLocal || from.Queue != "" {
-		return object.Key{}
-	}
-	if link.Kind == object.KindRule {
-		return object.Key{Kind: object.KindQueue, VirtualHost: link.VirtualHost, Name: object.RuleQueuePrefix + link.Name}
-	}
-	const maxPlainName = 200
-	vhost, name := cmp.Or(from.VirtualHost, link.VirtualHost), link.Name
-	if vhost != link.VirtualHost || len(name) > maxPlainName {
-		name = link.Sum().String()
-	}
-	if d == object.LinkReverse {
-		return object.Key{Kind: object.KindQueue, VirtualHost: vhost, Name: "link-reverse:" + name}
-	}
-	return object.Key{Kind: object.KindQueue, VirtualHost: vhost, Name: "link:" + name}
-}
-
 // identity returns the end.Options.Identity of the end at which a direction begins.
 func (r *run) identity(d object.LinkDirection) string {
 	return "ts" + object.SumOf(fmt.Append(nil, r.Hub.Incarnation(), r.object.Key, d)).String()[:18]
@@ -141,7 +114,7 @@ func (r *run) identity(d object.LinkDirection) string {
 // endOptions returns the options of an end at which a direction begins.
 func (r *run) endOptions(e *object.LinkEnd, d object.LinkDirection) (o end.Options, err error) {
 	o = end.Options{
-		Link: r.object.Key, Spec: &r.spec, End: e, Identity: r.identity(d), Writes: reads(&r.spec, opposite(d)),
+		Link: r.object.Key, Spec: &r.spec, End: e, Identity: r.identity(d), Writes: catalog.Reads(&r.spec, opposite(d)),
 		MaxMessageBytes: r.maxBytes, Logger: r.Logger,
 	}
 	for _, t := range r.spec.Topics {
@@ -177,10 +150,10 @@ func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 			return nil, err
 		}
 		retains := other.Speaks().IsMQTT() && !other.MQTT.NoRetain || other.Speaks() == object.LinkLocal && other.Queue+other.Exchange+other.RoutingKey == ""
-		settings := local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: bufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}
+		settings := local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: catalog.BufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}
 		settings.IsCurrent = r.isCurrent
 		if other.Speaks() == object.LinkLocal && cmp.Or(other.VirtualHost, r.object.VirtualHost) == access.VirtualHost() && len(r.spec.Topics) == 0 {
-			settings.SourceQueue = cmp.Or(other.Queue, bufferOf(o.Link, &r.spec, opposite(d)).Name)
+			settings.SourceQueue = cmp.Or(other.Queue, catalog.BufferOf(o.Link, &r.spec, opposite(d)).Name)
 		}
 		return local.New(settings), nil
 	case object.LinkAMQP091:
@@ -207,7 +180,7 @@ func PrepareLink(ctx context.Context, h *hub.Hub, key object.Key) error {
 	}
 	spec, _ := specOf(&o)
 	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
-		if spec.Mode == object.LinkFederate || bufferOf(key, &spec, d).Name == "" {
+		if spec.Mode == object.LinkFederate || catalog.BufferOf(key, &spec, d).Name == "" {
 			continue
 		}
 		r, err := runToPrepare(h, key)

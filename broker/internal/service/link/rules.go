@@ -84,7 +84,7 @@ func (r *run) ruleSource() (*ruleplan.Plan, *local.End, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	o := local.Options{Hub: r.Hub, Access: r.access, IsCurrent: r.isCurrent, StartsSlowly: true, Buffer: bufferOf(r.object.Key, &r.spec, object.LinkForward).Name}
+	o := local.Options{Hub: r.Hub, Access: r.access, IsCurrent: r.isCurrent, StartsSlowly: true, Buffer: catalog.BufferOf(r.object.Key, &r.spec, object.LinkForward).Name}
 	if o.Options, err = r.endOptions(&r.spec.Source, object.LinkForward); o.Buffer != "" && !r.rule.Disabled {
 		o.Dropped = &r.counts.Dropped
 		for _, filter := range plan.Filters() {

@@ -47,6 +47,7 @@ type run struct {
 	ended     chan struct{}
 	federated *atomic.Int64 // the flows of federation on this node
 	own       progress      // of what precedes the flows
+	discards  atomic.Bool   // see Service.AllowDiscard
 
 	// These are nil for a link, apart from the turns.
 	rule   *object.RuleSpec
@@ -124,7 +125,7 @@ func (r *run) hold(ctx context.Context) {
 		if c.next == nil && r.access == nil && len(r.spec.Source.URLs)+len(r.spec.Target.URLs) > 0 {
 			r.Logger.Warn("link is deleted without a connection to its peer: delete its queue or session there, if it has one")
 		}
-		r.tidy(r.ends, c.next)
+		r.tidy(r.ends, c.next, r.discards.Swap(false))
 		r.removed = c.next == nil && r.ends != nil
 	}
 }
@@ -239,18 +240,22 @@ func (r *run) stopFlows(which func(flowKey) bool) (ends []end.End) {
 }
 
 // tidy removes what ends have kept at their peers, as far as the link's next revision does not want it. Next is nil if there is none.
-func (r *run) tidy(ends []end.End, next *object.Object) {
+// Without discard, a queue or a session that has messages stays.
+func (r *run) tidy(ends []end.End, next *object.Object, discard bool) {
 	defer crash.Contain(r)
 	for _, e := range ends {
 		var err error
 		ctx, cancel := context.WithTimeout(context.Background(), removeTimeout)
 		if remover, ok := e.(end.Remover); ok && next == nil {
-			err = remover.Remove(ctx)
+			err = remover.Remove(ctx, discard)
 		} else if reviser, ok := e.(end.Reviser); ok && next != nil {
-			err = reviser.Revise(ctx, new(catalog.Stored[object.LinkSpec](next)))
+			err = reviser.Revise(ctx, new(catalog.Stored[object.LinkSpec](next)), discard)
 		}
 		cancel()
-		if e.Close(); err != nil {
+		e.Close()
+		if errors.Is(err, end.ErrNotEmpty) {
+			r.Logger.Warn("the link's former queue or session stays at its peer: make the link again to move its messages, or delete it there", "error", err)
+		} else if err != nil {
 			r.Logger.Warn("cannot remove the link's former queue, binding or session at its peer: delete it there", "error", err)
 			return
 		}
@@ -263,6 +268,7 @@ func (r *run) isFinished() bool {
 
 // deleteLink deletes a link that has done its work, and waits for the end of the run. It must not move messages a second time.
 func (r *run) deleteLink(ctx context.Context) error {
+	r.discards.Store(true) // its mode asks for no further messages
 	gone := object.Change{Object: object.Object{Key: r.object.Key, ID: r.object.ID}, Delete: object.DeleteAlways}
 	for pause := (end.Backoff{Longest: r.spec.Retry()}); ; {
 		results, err := r.Hub.Apply(ctx, catalog.Anyone, []object.Change{gone}, hub.ApplyOptions{})

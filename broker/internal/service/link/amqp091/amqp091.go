@@ -10,6 +10,7 @@ package amqp091
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -116,29 +117,62 @@ func (e *End) Count(ctx context.Context) (counts end.Counts, err error) {
 }
 
 // Remove implements end.Remover: it deletes the queue that gathers an exchange's messages.
-func (e *End) Remove(ctx context.Context) error {
+func (e *End) Remove(ctx context.Context, discard bool) error {
 	if !e.gathers {
 		return nil
 	}
-	return e.controlled(ctx, func(c *conn) error {
-		_, err := call[*frame.QueueDeleteOk](ctx, c, &frame.QueueDelete{Queue: e.queue})
+	if err := e.unbind(ctx); err != nil && !discard && !hasCode(err, frame.NotFound) {
 		return err
-	})
+	}
+	return e.deleteQueue(ctx, discard)
 }
 
-// Revise implements end.Reviser. It unbinds the queue that gathers an exchange's messages if the link then wants others, and deletes
-// it if the link then reads no exchange.
-func (e *End) Revise(ctx context.Context, next *object.LinkSpec) error {
-	switch from := &next.Source; {
-	case !e.gathers:
-		return nil
-	case from.Speaks() != object.LinkAMQP091 || from.Exchange == "" || next.Mode == object.LinkFederate:
-		return e.Remove(ctx)
-	case from.Exchange == e.End.Exchange && from.RoutingKey == e.End.RoutingKey:
-		return nil
-	}
+func (e *End) unbind(ctx context.Context) error {
 	return e.controlled(ctx, func(c *conn) error {
 		_, err := call[*frame.QueueUnbindOk](ctx, c, &frame.QueueUnbind{Queue: e.queue, Exchange: e.End.Exchange, RoutingKey: e.End.RoutingKey})
 		return err
 	})
+}
+
+// deleteQueue deletes the end's queue, which has no bindings. Without discard it spares one that has messages.
+func (e *End) deleteQueue(ctx context.Context, discard bool) error {
+	remove := func(ifEmpty bool) error {
+		return e.controlled(ctx, func(c *conn) error {
+			_, err := call[*frame.QueueDeleteOk](ctx, c, &frame.QueueDelete{Queue: e.queue, IfEmpty: ifEmpty})
+			return err
+		})
+	}
+	if discard {
+		return remove(false)
+	}
+	counts, err := e.Count(ctx)
+	switch {
+	case hasCode(err, frame.NotFound):
+		return nil
+	case err != nil:
+		return err
+	case counts == end.Counts{}: // a consumer may hold messages
+		err = remove(true)
+		if errors.Is(err, errNotImplemented) { // RabbitMQ's quorum queues have no conditions
+			return remove(false)
+		}
+		if !hasCode(err, frame.PreconditionFailed) {
+			return err
+		}
+	}
+	return fmt.Errorf("queue %q: %w", e.queue, end.ErrNotEmpty)
+}
+
+// Revise implements end.Reviser. It unbinds the queue that gathers an exchange's messages if the link then wants others, and deletes
+// it if the link then reads no exchange.
+func (e *End) Revise(ctx context.Context, next *object.LinkSpec, discard bool) error {
+	switch from := &next.Source; {
+	case !e.gathers:
+		return nil
+	case from.Speaks() != object.LinkAMQP091 || from.Exchange == "" || next.Mode == object.LinkFederate:
+		return e.Remove(ctx, discard)
+	case from.Exchange == e.End.Exchange && from.RoutingKey == e.End.RoutingKey:
+		return nil
+	}
+	return e.unbind(ctx)
 }

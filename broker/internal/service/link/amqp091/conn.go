@@ -66,6 +66,8 @@ func (e *channelError) Error() string {
 	return fmt.Sprintf("the broker answers %d: %s", e.code, e.text)
 }
 
+var errNotImplemented = fmt.Errorf("the broker has closed the connection with %d", frame.NotImplemented)
+
 func hasCode(err error, code frame.ReplyCode) bool {
 	closed, ok := errors.AsType[*channelError](err)
 	return ok && closed.code == code
@@ -124,6 +126,9 @@ func readMethod(id frame.ID, f frame.Frame) (frame.Method, error) {
 		return nil, err
 	}
 	if closed, ok := m.(*frame.ConnectionClose); ok {
+		if frame.ReplyCode(closed.ReplyCode) == frame.NotImplemented {
+			return nil, fmt.Errorf("%w: %s", errNotImplemented, closed.ReplyText)
+		}
 		return nil, fmt.Errorf("the broker has closed the connection with %d: %s", closed.ReplyCode, closed.ReplyText)
 	}
 	return m, nil

@@ -260,18 +260,27 @@ func (u *Upstream) Forward(m *message.Message, redelivered bool) (goes bool) {
 	return goes
 }
 
-// Remove implements end.Remover. The internal exchange goes with the queue, its last binding.
-func (u *Upstream) Remove(ctx context.Context) error {
+// Remove implements end.Remover. The queue's bindings go with the internal exchanges.
+func (u *Upstream) Remove(ctx context.Context, discard bool) error {
 	if u.Spec.Federation.KeepUpstream {
 		return nil
 	}
-	return u.End.Remove(ctx)
+	for _, internal := range []string{u.queue + " A", u.queue + " B"} {
+		err := u.controlled(ctx, func(c *conn) error {
+			_, err := call[*frame.ExchangeDeleteOk](ctx, c, &frame.ExchangeDelete{Exchange: internal})
+			return err
+		})
+		if err != nil && !hasCode(err, frame.NotFound) {
+			return err
+		}
+	}
+	return u.deleteQueue(ctx, discard)
 }
 
 // Revise implements end.Reviser.
-func (u *Upstream) Revise(ctx context.Context, next *object.LinkSpec) error {
+func (u *Upstream) Revise(ctx context.Context, next *object.LinkSpec, discard bool) error {
 	if next.Mode == object.LinkFederate && next.Source.Exchange == u.Spec.Source.Exchange {
 		return nil
 	}
-	return u.Remove(ctx)
+	return u.Remove(ctx, discard)
 }

@@ -7,6 +7,7 @@ package end
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -94,14 +95,18 @@ type Counts struct{ Ready, Consumers int }
 
 // A Remover is an End that keeps something at its peer for the link, such as a queue or a session.
 type Remover interface {
-	// Remove deletes that. It is called when the link is deleted, after the End is closed, and Close follows once more.
-	Remove(context.Context) error
+	// Remove deletes that. It is called when the link is deleted, after the End is closed, and Close follows once more. Without
+	// discard, a queue or a session that has messages stays and gets no further ones, and the error is ErrNotEmpty.
+	Remove(ctx context.Context, discard bool) error
 }
+
+// ErrNotEmpty is the error of a Remover that has spared messages.
+var ErrNotEmpty = errors.New("messages have arrived that the link has not moved")
 
 // A Reviser is an End that keeps something at its peer which a change of the link can make wrong, such as a binding.
 type Reviser interface {
 	// Revise removes what the link's next spec does not want. It is called like Remove.
-	Revise(ctx context.Context, next *object.LinkSpec) error
+	Revise(ctx context.Context, next *object.LinkSpec, discard bool) error
 }
 
 // Options are what every end is made of.

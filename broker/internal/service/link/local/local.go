@@ -64,6 +64,9 @@ func (e *End) Declare(ctx context.Context) error {
 	v := client.Host()
 	d := hub.QueueDeclaration{Name: e.queue(), Passive: true}
 	q, err := v.Queues.Declare(ctx, e.Access, d)
+	if e.Buffer != "" && e.IsCurrent != nil && !e.IsCurrent() { // the change may have deleted the buffer
+		return nil
+	}
 	if errcode.CodeOf(err) == errcode.NotFound && (!e.End.Predeclared || e.Buffer != "") {
 		d.Passive, d.Spec = false, object.QueueSpec{Durable: true, Arguments: e.End.QueueArguments}
 		q, err = v.Queues.Declare(ctx, e.Access, d)

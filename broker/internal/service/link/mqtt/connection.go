@@ -123,6 +123,8 @@ func (c *connection) handle(frame []byte) (err error) {
 		err = c.handleSuback(frame)
 	case packet.TypePuback, packet.TypePubrec, packet.TypePubcomp:
 		err = c.handleAck(t, frame)
+	case packet.TypeUnsuback:
+		c.in.unsubscribed.Raise()
 	case packet.TypePingresp:
 	case packet.TypeDisconnect:
 		c.enqueue(c.reading.batch)

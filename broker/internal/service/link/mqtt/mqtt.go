@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/url"
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
@@ -91,7 +92,7 @@ func (c *client) connection(ctx context.Context, attach func(*connection) bool) 
 func (c *client) Close() {}
 
 // Revise ends the session at the peer, if the link's next spec has no use for it.
-func (c *client) Revise(ctx context.Context, next *object.LinkSpec) error {
+func (c *client) Revise(ctx context.Context, next *object.LinkSpec, discard bool) error {
 	same := &next.Target
 	if c.End == &c.Spec.Source {
 		same = &next.Source
@@ -99,13 +100,18 @@ func (c *client) Revise(ctx context.Context, next *object.LinkSpec) error {
 	if same.Speaks().IsMQTT() && same.MQTT.ClientID == c.End.MQTT.ClientID {
 		return nil
 	}
-	return c.Remove(ctx)
+	return c.Remove(ctx, discard)
 }
 
 // Remove ends the session at the peer.
-func (c *client) Remove(ctx context.Context) error {
+func (c *client) Remove(ctx context.Context, discard bool) error {
 	if c.End.MQTT.CleanSession {
 		return nil
+	}
+	if !discard && len(c.Filters) > 0 {
+		if err := c.unsubscribe(ctx); err != nil {
+			return err
+		}
 	}
 	p := c.connectPacket()
 	p.CleanStart, p.Bridge, p.Will, p.Properties = true, false, nil, nil
@@ -116,6 +122,39 @@ func (c *client) Remove(ctx context.Context) error {
 	conn.start()
 	conn.close()
 	return nil
+}
+
+// emptyTimeout is how long a session without subscriptions must deliver nothing to count as empty. MQTT has no count of its messages.
+const emptyTimeout = 500 * time.Millisecond
+
+// unsubscribe ends the subscriptions of the session, and fails with end.ErrNotEmpty if it still has messages. It acknowledges none.
+func (c *client) unsubscribe(ctx context.Context) error {
+	p := c.connectPacket()
+	p.Bridge, p.Will = false, nil
+	conn, err := c.connect(ctx, p)
+	if err != nil {
+		return err
+	}
+	conn.in.stop()
+	conn.start()
+	defer conn.close()
+	if !conn.resumed {
+		return nil
+	}
+	request := packet.Unsubscribe{PacketID: subscribeID}
+	for _, f := range c.Filters {
+		request.Filters = append(request.Filters, f.Filter)
+	}
+	conn.stream.Append(func(dst []byte) []byte { return request.Append(dst, c.version) })
+	if err := conn.stream.Await(ctx, conn.in.unsubscribed); err != nil {
+		return err
+	}
+	select {
+	case <-conn.in.declined:
+		return fmt.Errorf("session %q: %w", p.ClientID, end.ErrNotEmpty)
+	case <-time.After(emptyTimeout):
+		return conn.stream.Err()
+	}
 }
 
 // neverExpires is the session expiry of a session that stays until it is removed. [MQTT 5 §3.1.2.11.2]

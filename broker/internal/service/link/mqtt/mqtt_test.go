@@ -318,6 +318,6 @@ func TestBridgeFlagIsLeftOutOnlyForOneDirection(t *testing.T) {
 		p.End.(*client).Writes = true
 		_, err := p.OpenSource(p.Context(), p.inbox)
 		p.requireError(err, "both directions")
-		p.require(p.End.(end.Remover).Remove(p.Context()) == nil && received[*packet.Connect](p)[0].CleanStart)
+		p.require(p.End.(end.Remover).Remove(p.Context(), true) == nil && received[*packet.Connect](p)[0].CleanStart)
 	})
 }

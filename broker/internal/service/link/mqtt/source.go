@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -26,7 +27,7 @@ const (
 	stallTimeout    = 2 * time.Second
 )
 
-// subscribeID is the packet identifier of the only SUBSCRIBE.
+// subscribeID is the packet identifier of the only SUBSCRIBE or UNSUBSCRIBE of a connection.
 const subscribeID = firstID1 - 1
 
 var errGap = errors.New("messages were left with the peer while the link had no room for them: connecting again to get them")
@@ -54,10 +55,13 @@ type incoming struct {
 	waiting end.Signal // the backlog may have deliveries for the inbox
 	moved   end.Signal // the backlog is empty
 	opened  end.Signal // OpenSource may return
+
+	unsubscribed end.Signal // an UNSUBACK has come
+	declined     end.Signal // a message that the peer keeps has come after the stop
 }
 
 func newIncoming() incoming {
-	return incoming{waiting: end.NewSignal(), moved: end.NewSignal(), opened: end.NewSignal()}
+	return incoming{waiting: end.NewSignal(), moved: end.NewSignal(), opened: end.NewSignal(), unsubscribed: end.NewSignal(), declined: end.NewSignal()}
 }
 
 // stop hands the backlog over, and drops all further messages. The peer keeps those with QoS 1 and 2.
@@ -200,6 +204,9 @@ func (c *connection) enqueue(batch []end.Delivery) (full bool) {
 	in := &c.in
 	switch {
 	case in.stopped || in.gap:
+		if slices.ContainsFunc(batch, func(d end.Delivery) bool { return qosOf(d.Tag) > 0 }) {
+			in.declined.Raise()
+		}
 		return false
 	case in.shedding:
 		for _, d := range batch {
