@@ -150,6 +150,9 @@ func (f *flow) observe(ctx context.Context) {
 		if !counts || waiting+before.InFlight == 0 && before.State == client.LinkRunning && f.spec.Mode != object.LinkOnce {
 			continue
 		}
+		if own, ok := queue.(*local.End); ok && (own.Buffer != "" || !f.spec.Paused) {
+			own.Renew()
+		}
 		now, err := queue.Count(ctx)
 		if buffer, ok := queue.(*local.End); ok && buffer.Buffer != "" && errcode.CodeOf(err) == errcode.NotFound && buffer.IsCurrent() {
 			buffer.Declare(ctx) //nolint:errcheck // a pump that waits for its target does not notice the deletion; the next count tries again

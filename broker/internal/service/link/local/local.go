@@ -162,6 +162,17 @@ func (e *End) Check() error {
 	return e.Access.Read(auth.OnQueue, e.queue())
 }
 
+// Renew keeps a queue with x-expires while the link waits without a consumer, as the count of another broker's queue does.
+func (e *End) Renew() {
+	v, err := e.Hub.VirtualHost(e.Access.VirtualHost())
+	if err != nil {
+		return
+	}
+	if q, err := v.Queues.Find(e.Access, e.queue(), 0); err == nil {
+		q.Redeclare() //nolint:errcheck // the next call tries again
+	}
+}
+
 // Count implements end.Queue.
 func (e *End) Count(context.Context) (end.Counts, error) {
 	v, err := e.Hub.VirtualHost(e.Access.VirtualHost())
