@@ -297,13 +297,13 @@ func (ch *channel) end(last frame.Method) {
 		unacked = queue.Release
 	}
 	for _, s := range ch.consumers {
-		s.hub.CloseWith(unacked)
+		s.closeWith(unacked)
 	}
 	for _, s := range ch.getters {
-		s.hub.CloseWith(unacked)
+		s.closeWith(unacked)
 	}
 	for s := range ch.leaving {
-		s.hub.CloseWith(unacked)
+		s.closeWith(unacked)
 	}
 	if last != nil {
 		for _, s := range ch.consumers {

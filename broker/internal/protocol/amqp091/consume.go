@@ -19,11 +19,12 @@ import (
 
 // consumer takes messages of one queue for one channel; it is the hub's Sink. Those of basic.get have no tag.
 type consumer struct {
-	channel *channel
-	tag     string
-	noAck   bool
-	hub     *hub.Consumer // set before its first delivery, immutable
-	buried  bool          // likewise; its queue is a sub-queue
+	channel  *channel
+	tag      string
+	noAck    bool
+	releases bool          // see mapping.ReleaseOnClose
+	hub      *hub.Consumer // set before its first delivery, immutable
+	buried   bool          // likewise; its queue is a sub-queue
 
 	// Owned by the reader.
 	settled  [outcomes][]hub.Range // since the last flush
@@ -69,6 +70,10 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	if err != nil {
 		return errorf(frame.PreconditionFailed, "invalid arg 'x-priority': %v", err)
 	}
+	releases, _, err := arguments.Bool(mapping.ReleaseOnClose)
+	if err != nil {
+		return errorf(frame.PreconditionFailed, "invalid arg '%s': %v", mapping.ReleaseOnClose, err)
+	}
 	if err := known.CheckConsumerArguments(arguments); err != nil {
 		return errorf(frame.PreconditionFailed, "cannot consume from queue '%s': %v", name, err)
 	}
@@ -78,7 +83,7 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	if err := ch.takeMemory(consumerBytes, "a consumer"); err != nil {
 		return err
 	}
-	s := &consumer{channel: ch, tag: m.ConsumerTag, noAck: m.NoAck}
+	s := &consumer{channel: ch, tag: m.ConsumerTag, noAck: m.NoAck, releases: releases}
 	maximum := ch.conn.Config.Limits.UnackedPerChannel
 	limit := min(cmp.Or(int(ch.view.prefetch.Load()), maximum), maximum)
 	o := hub.ConsumerOptions{Tag: s.tag, Sink: s, NoAck: m.NoAck, Exclusive: m.Exclusive, Limit: limit, Priority: int(min(priority, queue.SolePriority-1)), Flow: ch.shared, Origin: ch.conn.Origin}
@@ -98,6 +103,14 @@ func (ch *channel) consume(m *frame.BasicConsume) error {
 	ch.view.consumers.Add(1)
 	s.hub.Resume()
 	return nil
+}
+
+// closeWith ends the consumer with its channel, whose outcome for unsettled deliveries it may soften.
+func (s *consumer) closeWith(o queue.Outcome) {
+	if s.releases {
+		o = queue.Release
+	}
+	s.hub.CloseWith(o)
 }
 
 // admitConsumer gives a consumer a tag if it has none, and returns an error if the channel has no room for it.

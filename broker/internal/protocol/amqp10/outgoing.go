@@ -28,6 +28,7 @@ type outgoing struct {
 	settled        bool          // deliveries are settled as they are sent
 	answering      bool          // it sends the answers of the management node
 	defaultOutcome queue.Outcome // of deliveries that are settled without a state
+	releases       bool          // see mapping.ReleaseOnClose
 	maxMessageSize uint64        // bytes of a message that the peer takes; zero is any
 	shared         string        // the queue of a durable subscription that links share, which ends when the last one of them is closed; empty for none
 	durable        string        // the queue of a durable subscription, which ends with the link's being closed; empty for none

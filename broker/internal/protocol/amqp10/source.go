@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/terminus"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -173,6 +174,11 @@ func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err er
 			return fault.Link(frame.InvalidField, "link property rabbitmq:priority must be an int")
 		}
 		o.Priority = int(n)
+	}
+	if v, ok := a.Properties.Lookup(mapping.ReleaseOnClose); ok {
+		if l.releases, ok = v.Bool(); !ok {
+			return fault.Link(frame.InvalidField, "link property %s must be a boolean", mapping.ReleaseOnClose)
+		}
 	}
 	if took, err := l.reuseConsumer(name, o); took || err != nil {
 		return err

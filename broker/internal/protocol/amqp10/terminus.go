@@ -81,7 +81,7 @@ func (l *outgoing) holding(how terminus.Cause) terminus.Holding {
 		o = queue.Release
 	}
 	cause := l.session.conn.End.Cause()
-	failed := how.Fails() && !errors.Is(cause, endpoint.ErrShutdown) && !errors.Is(cause, hub.ErrClaimLost)
+	failed := how.Fails() && !l.releases && !errors.Is(cause, endpoint.ErrShutdown) && !errors.Is(cause, hub.ErrClaimLost)
 	if o == queue.Release && failed {
 		o = queue.Requeue
 	}

@@ -10,8 +10,15 @@ import (
 // The headers by which consumers of AMQP 0-9-1 learn of a delivery's lock.
 const (
 	headerLockToken   = "x-lock-token"
-	headerLockedUntil = "x-locked-until" // milliseconds since 1970
+	HeaderLockedUntil = "x-locked-until" // milliseconds since 1970
 )
+
+// ReleaseOnClose is the argument of a consumer of AMQP 0-9-1, or the property of a link of AMQP 1.0, whose unsettled deliveries do not count
+// against a delivery limit when it ends.
+const ReleaseOnClose = "x-release-on-close"
+
+// DeliveryHeaders are the headers that can differ between two deliveries of one message.
+var DeliveryHeaders = []string{headerLockToken, HeaderLockedUntil, AnnotationLockToken, AnnotationLockedUntil, "x-delivery-count", "x-acquired-count"}
 
 // MaxDeliveryHeaders bounds the bytes that WithDeliveryHeaders adds.
 const MaxDeliveryHeaders = 128
@@ -20,7 +27,7 @@ const MaxDeliveryHeaders = 128
 func WithDeliveryHeaders(t basic.Table, d *queue.Delivery, buried bool) basic.Table {
 	if d.Lock != nil {
 		t = t.Without(headerLockToken).With(headerLockToken, TokenText(queue.Token{ID: d.ID, Secret: d.Lock.Secret}))
-		t = t.Without(headerLockedUntil).With(headerLockedUntil, d.Lock.Until)
+		t = t.Without(HeaderLockedUntil).With(HeaderLockedUntil, d.Lock.Until)
 	}
 	if buried {
 		t = t.Without(DeathReason).With(DeathReason, queue.DeathReason(d.Priority).String())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -22,7 +21,8 @@ import (
 //   - Deliveries are settled in their order. Messages are sent in that order, also when they are sent again.
 //   - The source is opened only while the target is open. When the target fails, the source stays open, and its messages wait in the
 //     window. Giving them back would count against the source queue's delivery limit with each attempt, and end in their loss.
-//   - When the source ends that wait, as after its consumer timeout, it stays closed until the target has taken a copy of the first message.
+//   - When the source ends that wait, as after its consumer timeout, it stays closed until the target has taken a copy of the first
+//     message; see probe.go.
 //   - When a volatile source fails, its messages are still sent. It opens again after the last of them.
 //   - After a refusal nothing is sent until all answers are in, and a pause has passed. Then the refused message goes alone.
 //   - When the target ends twice without a confirmation, the messages in flight go one at a time: it may end for their number.
@@ -41,13 +41,14 @@ type pump struct {
 	target   end.Target
 	outcomes *end.Outcomes
 	letters  *deadLetters
+	copies   copies
 
 	pause   end.Backoff
 	retryAt time.Time // nothing is opened or sent before
 	failing bool      // the last attempt has failed
 	blocked bool      // the window has an unreadable message
 	diverts bool      // the window may have diverted messages
-	probing bool      // the window has only a copy of a message that is back at its source
+	probing bool      // the window has only copies of messages that are back at their source
 	refused bool      // nothing is sent until all answers are in
 	stalled bool      // the target has ended with messages in flight, and has confirmed none since
 
@@ -309,11 +310,13 @@ func (p *pump) admit() {
 			p.refuseUnreadable(e, d.Unreadable)
 			continue
 		}
-		switch p.prepare(&e.message, d.Redelivered) {
-		case skip:
+		switch v := p.prepare(&e.message, d.Redelivered); {
+		case p.copies.take(d.Message):
+			e.state = accepted
+		case v == skip:
 			e.state = skipped
 			continue
-		case looped:
+		case v == looped:
 			p.putAside(e, errLooped)
 			loops++
 		}
@@ -425,6 +428,9 @@ func (p *pump) giveUp(ctx context.Context, e *entry, err error) error {
 }
 
 func (p *pump) settle(ctx context.Context) {
+	if len(p.settled()) > 0 && p.source != (gone{}) && errors.Is(p.inbox.Err(), end.ErrLockEnded) { // a settlement would have no effect
+		p.failSource(ctx, end.ErrLockEnded)
+	}
 	for done := p.settled(); len(done) > 0; done = p.settled() {
 		how, bytes := end.Accept, int64(0)
 		if done[0].state == rejected {
@@ -436,6 +442,8 @@ func (p *pump) settle(ctx context.Context) {
 			e := &done[i]
 			bytes += e.size
 			switch {
+			case e.state == accepted && p.probing:
+				p.copies.add(e.original, p.spec.InFlight())
 			case e.state == setAside:
 				keeper.SetAside(e.tag, shorten(e.reason))
 			case e.state == skipped && isKeeper:
@@ -480,28 +488,13 @@ func (p *pump) failSource(ctx context.Context, err error) {
 		p.admit()
 		p.source, p.stopped = gone{}, true
 		source.Close()
+	} else if p.failing || p.blocked || errors.Is(err, end.ErrLockEnded) {
+		p.probe()
 	} else {
-		p.closeKeepingProbe()
+		p.closeSource()
 	}
 	p.declared = false
 	p.fail("source", err)
-}
-
-// closeKeepingProbe closes the source. If a message holds up the others, it keeps a copy, with which it learns when they can move again.
-func (p *pump) closeKeepingProbe() {
-	first := slices.IndexFunc(p.entries, func(e entry) bool { return e.state == unsent || e.state == unreadable })
-	if first < 0 || !p.failing && !p.blocked {
-		p.closeSource()
-		return
-	}
-	stuck := p.entries[first]
-	p.closeSource()
-	p.account = p.budget.Open(budget.Connections, p.spec.User)
-	p.source, p.inbox, p.stopped = gone{}, end.NewInbox(1, p.account, p.wake), true
-	probe := end.Delivery{Message: stuck.original}
-	p.inbox.Put(probe)
-	*p.add(probe) = stuck
-	p.probing, p.blocked = true, stuck.state == unreadable
 }
 
 // gone stands in for a source that has failed, while its messages are sent.
@@ -521,7 +514,7 @@ func (p *pump) closeSource() {
 	if p.source == nil {
 		return
 	}
-	if p.remaining >= 0 {
+	if p.remaining >= 0 && !p.probing {
 		p.remaining += int64(len(p.entries))
 	}
 	source := p.source

@@ -88,8 +88,13 @@ func (c *conn) start(h handler, heartbeat time.Duration) {
 
 // close sends connection.close after the pending frames, and returns when the goroutines have ended.
 func (c *conn) close() {
-	c.Finish(frame.AppendMethod(nil, 0, &frame.ConnectionClose{ReplyCode: uint16(frame.ReplySuccess), ReplyText: "link stops"}))
+	c.finish()
 	c.Close()
+}
+
+// finish is close without the wait. It is idempotent.
+func (c *conn) finish() {
+	c.Finish(frame.AppendMethod(nil, 0, &frame.ConnectionClose{ReplyCode: uint16(frame.ReplySuccess), ReplyText: "link stops"}))
 }
 
 // send sends a method on the channel, and does not wait.

@@ -6,11 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -26,15 +28,16 @@ type source struct {
 	stop     context.CancelFunc
 
 	// These belong to the goroutine that reads.
-	awaited    frame.Type // of the next frame of a message; zero between messages
-	deliver    frame.BasicDeliver
-	encoded    []byte // the arguments of deliver
-	message    message.Message
-	missing    uint64 // bytes of its body
-	unreadable error
-	discards   bool // the peer gets the further messages back at Close
-	keeper     message.Keeper
-	delivered  []end.Delivery
+	awaited     frame.Type // of the next frame of a message; zero between messages
+	deliver     frame.BasicDeliver
+	encoded     []byte // the arguments of deliver
+	message     message.Message
+	missing     uint64 // bytes of its body
+	unreadable  error
+	lockedUntil int64
+	discards    bool // the peer gets the further messages back at Close
+	keeper      message.Keeper
+	delivered   []end.Delivery
 }
 
 // OpenSource implements end.End.
@@ -45,14 +48,23 @@ func (e *End) OpenSource(ctx context.Context, inbox *end.Inbox) (_ end.Source, e
 		s.stop()
 		return nil, err
 	}
+	inbox.OnLocksEnding(s.giveBack)
+	arguments := object.Arguments{mapping.ReleaseOnClose: true} // other brokers ignore it
+	maps.Copy(arguments, e.End.ConsumerArguments)
 	if _, err = call[*frame.BasicQosOk](ctx, s.conn, &frame.BasicQos{PrefetchCount: uint16(inbox.Limit())}); err == nil {
-		_, err = call[*frame.BasicConsumeOk](ctx, s.conn, &frame.BasicConsume{Queue: e.queue, ConsumerTag: s.tag, Arguments: frame.NewTable(e.End.ConsumerArguments)})
+		_, err = call[*frame.BasicConsumeOk](ctx, s.conn, &frame.BasicConsume{Queue: e.queue, ConsumerTag: s.tag, Arguments: frame.NewTable(arguments)})
 	}
 	if err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// giveBack closes the connection without waiting, which is the protocol's only way to return messages that need not count as failed.
+func (s *source) giveBack() {
+	s.stop()
+	s.conn.finish()
 }
 
 func (s *source) fail(err error) { s.inbox.Fail(err) }
@@ -101,6 +113,12 @@ func (s *source) readHeader(payload []byte) error {
 	if h.BodySize > uint64(s.maxBytes) {
 		s.unreadable = end.TooLarge(s.maxBytes)
 	}
+	s.lockedUntil = 0
+	if len(s.delivered) == 0 && s.unreadable == nil { // the inbox needs only the first lock of a read
+		if v, ok := summary.Headers.Lookup(mapping.HeaderLockedUntil); ok {
+			s.lockedUntil, _ = v.Any().(int64)
+		}
+	}
 	m := &s.message
 	*m = message.Message{
 		Exchange: s.deliver.Exchange, Key: s.deliver.RoutingKey, Encoding: message.AMQP091, Priority: summary.Priority,
@@ -139,7 +157,9 @@ func (s *source) readBody(part []byte) error {
 		s.delivered = append(s.delivered, end.Unreadable(s.deliver.DeliveryTag, s.unreadable))
 	} else {
 		more := 1 + len(s.delivered) // a read with many messages probably has more
-		s.delivered = append(s.delivered, end.Delivery{Message: s.keeper.Clone(m, more), Tag: s.deliver.DeliveryTag, Redelivered: s.deliver.Redelivered})
+		s.delivered = append(s.delivered, end.Delivery{
+			Message: s.keeper.Clone(m, more), Tag: s.deliver.DeliveryTag, Redelivered: s.deliver.Redelivered, LockedUntil: s.lockedUntil,
+		})
 	}
 	m.Payload, s.awaited = nil, 0
 	return nil
@@ -157,8 +177,9 @@ func (s *source) put() (hasRoom bool) {
 // endRead waits while the inbox is full. After Stop it discards the further messages instead, because the peer's answer is behind them.
 func (s *source) endRead(c *stream.Conn) {
 	hasRoom := s.put()
-	if err := s.inbox.Err(); errors.Is(err, end.ErrLockEnded) {
-		c.Stop(err)
+	if errors.Is(s.inbox.Err(), end.ErrLockEnded) {
+		s.discards = true
+		s.giveBack()
 	} else if !hasRoom {
 		c.Pause(func() { s.discards = !s.inbox.AwaitRoom(s.wanted.Done()) })
 	}

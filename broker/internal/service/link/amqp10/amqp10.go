@@ -41,6 +41,7 @@ func (c *client) OpenSource(ctx context.Context, inbox *end.Inbox) (end.Source, 
 	if err != nil {
 		return nil, err
 	}
+	inbox.OnLocksEnding(s.giveBack)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.grantLocked()

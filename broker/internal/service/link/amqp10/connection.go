@@ -165,6 +165,12 @@ func (c *connection) onEnd(cause error) {
 // Close detaches the link, and closes the connection. The peer's detach shows that it has handled all earlier frames, which RabbitMQ
 // does not promise for a close alone.
 func (c *connection) Close() {
+	c.detach()
+	c.stream.Close()
+}
+
+// detach is Close without the wait. It is idempotent.
+func (c *connection) detach() {
 	c.mu.Lock()
 	if !c.closed {
 		c.stream.Append(func(dst []byte) []byte {
@@ -175,7 +181,6 @@ func (c *connection) Close() {
 	c.closed = true
 	c.mu.Unlock()
 	c.stream.Flush()
-	c.stream.Close()
 }
 
 // finish follows the peer's detach. If that answers the detach of Close, it sends the close and returns true.

@@ -39,13 +39,15 @@ type source struct {
 	batch         []end.Delivery // of the current read
 
 	// Guarded by mu.
-	unsettled int
-	stopped   bool
+	unsettled      int
+	oldest, newest uint32 // the ids of the unsettled deliveries
+	stopped        bool
 }
 
 func (s *source) attach() frame.Attach {
 	return frame.Attach{
 		Role: frame.Receiver, SenderSettleMode: frame.SenderUnsettled, Target: &frame.Target{ExpiryPolicy: frame.ExpireSessionEnd},
+		Properties: frame.AppendBool(frame.AppendSymbol(nil, mapping.ReleaseOnClose), true), // other brokers ignore it
 		Source: &frame.Source{
 			Address: s.client.End.Address, ExpiryPolicy: frame.ExpireSessionEnd, DefaultOutcome: frame.Released,
 			Outcomes: []string{"amqp:accepted:list", "amqp:rejected:list", "amqp:released:list"},
@@ -125,7 +127,10 @@ func (s *source) count(t *frame.Transfer) (wanted bool, err error) {
 	case s.credit == 0:
 		return false, errors.New("the peer has sent a message without credit")
 	default:
-		s.tag = uint64(t.DeliveryID.Value)
+		s.tag, s.newest = uint64(t.DeliveryID.Value), t.DeliveryID.Value
+		if s.unsettled == 0 {
+			s.oldest = s.newest
+		}
 		s.credit, s.deliveryCount, s.unsettled = s.credit-1, s.deliveryCount+1, s.unsettled+1
 	}
 	if s.partial = t.More && !t.Aborted; t.Aborted {
@@ -157,8 +162,10 @@ func (s *source) receive(whole []byte) error {
 		key = scanned.Properties.Subject
 	}
 	m.Exchange, m.Key = intern(&s.exchange, exchange, math.MaxUint8), intern(&s.key, key, math.MaxUint16)
+	lock, _ := annotations.Lookup(mapping.AnnotationLockedUntil)
+	lockedUntil, _ := lock.Int()
 	// The chunks of a read double in size, so that a lone message holds no spare memory.
-	s.batch = append(s.batch, end.Delivery{Message: s.keeper.Clone(&m, len(s.batch)+1), Tag: s.tag, Redelivered: h.DeliveryCount > 0})
+	s.batch = append(s.batch, end.Delivery{Message: s.keeper.Clone(&m, len(s.batch)+1), Tag: s.tag, Redelivered: h.DeliveryCount > 0, LockedUntil: lockedUntil})
 	return nil
 }
 
@@ -189,13 +196,29 @@ func (s *source) onDrained() error {
 	clear(s.batch)
 	s.batch, s.scanned = s.batch[:0], frame.Message{}
 	s.keeper.Done()
-	if err := s.inbox.Err(); err != nil {
-		return err
+	if errors.Is(s.inbox.Err(), end.ErrLockEnded) {
+		s.giveBack()
+		return nil
 	}
 	if !hasRoom {
 		s.stream.Pause(func() { s.inbox.AwaitRoom(s.wanted.Done()) })
 	}
 	return nil
+}
+
+// giveBack takes the credit back, releases the unsettled deliveries and detaches, without waiting. A release is no failed delivery, and
+// some brokers keep the locks of a receiver that only detaches. 3 §3.4.4
+func (s *source) giveBack() {
+	defer s.detach()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopped, s.credit = true, 0
+	s.stop()
+	if s.sendFlowLocked(false) == nil && !s.closed && s.unsettled > 0 {
+		s.stream.Append(func(dst []byte) []byte {
+			return s.appendDisposition(dst, frame.Receiver, s.oldest, s.newest, frame.Released)
+		})
+	}
 }
 
 func (s *source) onFailure(cause error) { s.inbox.Fail(cause) }
@@ -207,6 +230,9 @@ func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) er
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.closed {
+		return end.ErrLockEnded // only giveBack detaches before Close
+	}
 	s.stream.Append(func(dst []byte) []byte { // the flows in between bound it: they count as replies
 		for first, last := 0, 0; first < len(tags); first = last + 1 {
 			for last = first; last+1 < len(tags) && tags[last+1] == tags[last]+1 && uint32(tags[last+1]) != 0; {
@@ -218,7 +244,7 @@ func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) er
 		}
 		return dst
 	})
-	s.unsettled -= len(tags)
+	s.unsettled, s.oldest = s.unsettled-len(tags), uint32(tags[len(tags)-1])+1
 	s.grantLocked()
 	s.stream.Flush()
 	return s.stream.Err()

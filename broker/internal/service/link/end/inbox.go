@@ -21,6 +21,8 @@ type Delivery struct {
 	Tag     uint64 // the source's own name for it
 	// Redelivered means that the source has delivered the message before.
 	Redelivered bool
+	// LockedUntil is when the peer takes the message back, in milliseconds since 1970; zero if it does not say.
+	LockedUntil int64
 	// Unreadable is why the source could not take the message, whose content is then missing; nil for all others.
 	Unreadable error
 }
@@ -55,6 +57,7 @@ type Inbox struct {
 	err       error
 	oldest    *message.Message // see Watch
 	watched   time.Time
+	locks     locks
 }
 
 // NewInbox returns an inbox for a number of unsettled deliveries, whose memory counts in an account. It raises a signal when Take has news.
@@ -82,6 +85,7 @@ func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
 	if in.err == nil && slices.ContainsFunc(deliveries, in.repeatsOldestLocked) {
 		in.err = ErrLockEnded
 	}
+	in.watchLocksLocked(deliveries)
 	in.waiting = append(in.waiting, deliveries...)
 	in.unsettled, in.bytes = in.unsettled+len(deliveries), in.bytes+bytes
 	in.full = in.full || !fits && in.unsettled > 0 || in.overLimitLocked()
@@ -89,8 +93,9 @@ func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
 	return !in.full
 }
 
-// ErrLockEnded ends a source that delivers a message again while the link still has it. Each such round would count as a failed delivery.
-var ErrLockEnded = errors.New("the locks of messages have ended while they waited for the target")
+// ErrLockEnded ends a source whose locks are about to end, or that delivers a message again while the link still has it. Each such round
+// would count as a failed delivery.
+var ErrLockEnded = errors.New("messages have gone back to the source, because their locks end while they wait for the target")
 
 // repeatTimeout is how long the oldest delivery must have waited before an equal message counts as its repetition.
 const repeatTimeout = 500 * time.Millisecond
@@ -164,6 +169,7 @@ func (in *Inbox) Release(deliveries int, bytes int64) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.unsettled, in.bytes, in.oldest = in.unsettled-deliveries, in.bytes-bytes, nil
+	in.locks.release(deliveries)
 	if in.full && !in.overLimitLocked() && (in.unsettled == 0 || in.account.Fits(in.bytes)) {
 		in.full = false
 		in.room.Raise()
