@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -59,7 +60,7 @@ func (s *Service) Return(ctx context.Context, c *Caller, r client.ReturnRequest)
 // maxUnroutable is how many messages without a route a reroute passes. It holds them until its end.
 const maxUnroutable = 10_000
 
-// reroute publishes the messages of a queue to their exchanges. Those that still go to no queue stay.
+// reroute publishes the messages of a queue to their exchanges, or to the targets of their links. Those that still go to no queue stay.
 func (s *Service) reroute(ctx context.Context, c *Caller, user *inproc.Client, from string) (out client.Moved, err error) {
 	source, err := user.Consume(from)
 	if err != nil {
@@ -67,6 +68,8 @@ func (s *Service) reroute(ctx context.Context, c *Caller, user *inproc.Client, f
 	}
 	defer source.Close()
 	r := rerouting{user: user, source: source, formats: mapping.Formats{Logger: s.options.Logger}}
+	r.links = link.Returner{Hub: s.hub, VirtualHost: user.Host().Name(), MayUse: func(k object.Key) error { return s.MayApply(c, k) }}
+	defer r.links.Close()
 	for d, err := range source.Get(ctx) {
 		if err = cmp.Or(err, c.Check()); err == nil {
 			err = r.add(ctx, &d)
@@ -86,6 +89,7 @@ type rerouting struct {
 	user    *inproc.Client
 	source  *inproc.Consumer
 	formats mapping.Formats
+	links   link.Returner
 
 	batch    *inproc.Batch // nil while it has no messages
 	encoding message.Encoding
@@ -99,6 +103,16 @@ type rerouting struct {
 func (r *rerouting) add(ctx context.Context, d *inproc.Delivery) error {
 	m := *d.Message
 	m.Retain, m.Expiry = false, 0
+	if queue.DeathReason(d.Priority) == queue.Looped {
+		switch isOfLink, err := r.links.Return(ctx, m); {
+		case err != nil:
+			r.stay(err)
+			return nil
+		case isOfLink:
+			r.routed++
+			return r.source.Settle(context.WithoutCancel(ctx), queue.AcceptPassedOn, d.Tag)
+		}
+	}
 	if len(r.tags) == maxMoveBatch || r.bytes >= maxMoveBytes || m.Encoding != r.encoding {
 		if err := r.flush(ctx); err != nil {
 			return err

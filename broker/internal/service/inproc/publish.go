@@ -31,10 +31,10 @@ func (c *Client) Publish(ctx context.Context, o *Outgoing) (queues int, err erro
 }
 
 // SetAside is Publish for a message that waits in the sub-queue of object.UnroutedQueue until it is returned. The user must be allowed to
-// publish it.
-func (c *Client) SetAside(ctx context.Context, m *message.Message, why queue.DeathReason) error {
+// publish to an exchange with a key.
+func (c *Client) SetAside(ctx context.Context, m *message.Message, exchange, key string, why queue.DeathReason) error {
 	b := c.NewBatch(ctx, m.Encoding)
-	_, err := b.route(m.Exchange, m.Key, nil)
+	_, err := b.route(exchange, key, nil)
 	if err == nil {
 		err = b.publisher.SetAside(m, why, 1)
 	}

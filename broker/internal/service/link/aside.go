@@ -69,19 +69,23 @@ func (p *pump) place(ctx context.Context, e *entry) (entryState, error) {
 	return setAside, nil
 }
 
-// A shelf sets aside the messages of another broker. If the link's target is this broker, they are addressed to it.
+// A shelf sets aside the messages of another broker. If the link's target is this broker, they are addressed to it. Otherwise they name
+// the link; see Returner.
 type shelf struct {
 	hub     *hub.Hub
 	access  *auth.Access
 	vhost   string
 	to      object.LinkEnd
 	userIDs userIDs
+	way     way // zero for a target in this broker
 }
 
 func (r *run) newShelf(d object.LinkDirection) *shelf {
 	s := &shelf{hub: r.Hub, access: r.access, vhost: r.object.VirtualHost, userIDs: r.userIDs()}
 	if _, to := endsOf(&r.spec, d); to.Speaks() == object.LinkLocal {
 		s.to, s.vhost = *to, cmp.Or(to.VirtualHost, s.vhost)
+	} else {
+		s.way = way{r.object.Name, d}
 	}
 	return s
 }
@@ -107,7 +111,12 @@ func (s *shelf) put(ctx context.Context, m message.Message, reason error) error 
 	default:
 		m.Exchange, m.Key = exchange, cmp.Or(s.to.RoutingKey, m.Key)
 	}
-	if err := user.SetAside(ctx, &m, queue.Looped); err != nil {
+	exchange, key := m.Exchange, m.Key
+	if s.way != (way{}) {
+		s.way.mark(&m)
+		exchange, key = "", object.UnroutedQueue // this broker need not have the message's exchange
+	}
+	if err := user.SetAside(ctx, &m, exchange, key, queue.Looped); err != nil {
 		return fmt.Errorf("%w; the messages behind it wait, unless the link has a deadLetterQueue or dropRefused", err)
 	}
 	return nil

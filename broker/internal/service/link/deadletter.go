@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 )
 
-// deadLetters puts messages into a link's dead-letter queue, one at a time.
+// deadLetters puts messages into a link's dead-letter queue, or returns them to its target, one at a time.
 type deadLetters struct {
 	queue    end.End
 	userIDs  userIDs
@@ -19,7 +19,13 @@ type deadLetters struct {
 }
 
 // put returns when the queue has confirmed a message. The message is durable there, and does not expire.
-func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) (err error) {
+func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) error {
+	makeDeadLetter(&m, reason, d.userIDs)
+	return d.send(ctx, &m)
+}
+
+// send returns when the end has confirmed a message.
+func (d *deadLetters) send(ctx context.Context, m *message.Message) (err error) {
 	if d.target == nil {
 		d.wake = end.NewSignal()
 		d.outcomes = end.NewOutcomes(d.wake)
@@ -29,9 +35,8 @@ func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) 
 		}
 		d.target = target
 	}
-	makeDeadLetter(&m, reason, d.userIDs)
 	d.outcomes.Expect(1)
-	for err = d.target.Send(ctx, []*message.Message{&m}); err == nil; {
+	for err = d.target.Send(ctx, []*message.Message{m}); err == nil; {
 		var answers []error
 		if answers, err = d.outcomes.Take(nil); len(answers) > 0 {
 			return answers[0]
@@ -50,7 +55,7 @@ func (d *deadLetters) put(ctx context.Context, m message.Message, reason error) 
 func makeDeadLetter(m *message.Message, reason error, allowed userIDs) {
 	mapping.Edit(m, func(b *frame.Basic) {
 		b.DeliveryMode, b.Expiration = frame.Persistent, nil
-		b.Headers = b.Headers.Without(mapping.HeaderHops).Without(mapping.HeaderError).With(mapping.HeaderError, shorten(reason))
+		b.Headers = b.Headers.Without(mapping.HeaderHops).Without(headerReturn).Without(mapping.HeaderError).With(mapping.HeaderError, shorten(reason))
 	})
 	m.Expiry = 0 // also one that no property shows
 	allowed.restrict(m)
