@@ -55,7 +55,7 @@ func definitionsCommand(stdout io.Writer) *cobra.Command {
 
 func importDefinitions(stdout io.Writer) *cobra.Command {
 	var r running
-	var dryRun bool
+	var dryRun, discard bool
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Import definitions into a running broker; - is standard input", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,7 +64,7 @@ func importDefinitions(stdout io.Writer) *cobra.Command {
 				return manage.Usage(err)
 			}
 			return r.call(func(ctx context.Context, c *client.Client) error {
-				report, err := c.Import(ctx, file, r.vhost, dryRun)
+				report, err := c.ImportWith(ctx, file, client.ImportOptions{VirtualHost: r.vhost, DryRun: dryRun, Discard: discard})
 				if err != nil {
 					return err
 				}
@@ -74,8 +74,11 @@ func importDefinitions(stdout io.Writer) *cobra.Command {
 	}
 	r.flags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print the changes without applying them")
+	cmd.Flags().BoolVar(&discard, "discard", false, discardUsage)
 	return cmd
 }
+
+const discardUsage = "also change links and rules if that loses messages that wait for them"
 
 func readFile(name string, stdin io.Reader) ([]byte, error) {
 	if name == "-" {

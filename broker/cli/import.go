@@ -39,6 +39,7 @@ type conversion struct {
 	broker        running
 	folder        string
 	apply, dryRun bool
+	discard       bool
 	objects       string // what the definitions have, for the summary
 	version       string // of this program, for the definitions
 	stdout        io.Writer
@@ -55,6 +56,7 @@ func importMosquitto(b Build, stdout io.Writer) *cobra.Command {
 		RunE:    func(_ *cobra.Command, args []string) error { return m.mosquitto(args[0]) },
 	}
 	m.flags(cmd, "users")
+	cmd.Flags().BoolVar(&m.discard, "discard", false, "with --apply, "+discardUsage)
 	return cmd
 }
 
@@ -111,7 +113,7 @@ func (m *conversion) deliver(conf config.Config, objects []object.Object, report
 	}
 	if m.apply {
 		err := m.broker.call(func(ctx context.Context, c *client.Client) error {
-			applied, err := c.Import(ctx, file, "", m.dryRun)
+			applied, err := c.ImportWith(ctx, file, client.ImportOptions{DryRun: m.dryRun, Discard: m.discard})
 			report.Created, report.Updated, report.Unchanged = applied.Created, applied.Updated, applied.Unchanged
 			report.Skipped = append(report.Skipped, applied.Skipped...)
 			return err

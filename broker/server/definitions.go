@@ -11,7 +11,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -104,7 +103,7 @@ func (p *provisioner) importWithQuorum(ctx context.Context, load func() error) {
 }
 
 func (p *provisioner) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) error {
-	report, err := management.Import(ctx, p.server.hub, p.server.actor(viaConfiguration), imported, hub.ApplyOptions{})
+	report, err := management.ImportAtStart(ctx, p.server.hub, p.server.actor(viaConfiguration), imported)
 	if err != nil {
 		return fmt.Errorf("definitions: %s: %w", name, err)
 	}
@@ -170,7 +169,7 @@ func (p *provisioner) applyDeclared(ctx context.Context) error {
 	for _, o := range slices.DeleteFunc(present, func(o object.Object) bool { return wanted[o.Key] }) {
 		changes = append(changes, object.Change{Object: object.Object{Key: o.Key}, Delete: object.DeleteAlways})
 	}
-	results, err := management.ApplyAs(ctx, p.server.hub, p.server.actor(viaConfiguration), d.Owner, changes, hub.ApplyOptions{})
+	results, err := management.ApplyAtStart(ctx, p.server.hub, p.server.actor(viaConfiguration), d.Owner, changes)
 	if err != nil {
 		return fmt.Errorf("%s: %w", d.Owner, err)
 	}

@@ -280,9 +280,25 @@ func (c *Client) Objects(ctx context.Context, owner string, kind object.Kind) (O
 
 // Import brings RabbitMQ's definitions into force, in one virtual host if it is named. With dryRun nothing is changed.
 func (c *Client) Import(ctx context.Context, file []byte, vhost string, dryRun bool) (ImportReport, error) {
-	q := Query{VirtualHost: vhost}.Values()
-	if dryRun {
+	return c.ImportWith(ctx, file, ImportOptions{VirtualHost: vhost, DryRun: dryRun})
+}
+
+// ImportOptions are the options of ImportWith.
+type ImportOptions struct {
+	VirtualHost string
+	DryRun      bool
+	// Discard allows changes of links and rules that lose their waiting messages.
+	Discard bool
+}
+
+// ImportWith is Import with further options.
+func (c *Client) ImportWith(ctx context.Context, file []byte, o ImportOptions) (ImportReport, error) {
+	q := Query{VirtualHost: o.VirtualHost}.Values()
+	if o.DryRun {
 		q.Set("dryRun", "true")
+	}
+	if o.Discard {
+		q.Set("discard", "true")
 	}
 	return ask[ImportReport](ctx, c, http.MethodPost, "/v1/definitions", q, json.RawMessage(file))
 }

@@ -26,6 +26,7 @@ func TestLinksKeepMessages(t *testing.T) {
 		"unroutable": unroutableMessagesStay, "locks": waitingCostsNoDeliveries, "own source": linksDoNotFeedThemselves, "discard": backlogsNeedAWord,
 		"shovel": shovelsPublishAsClients, "retries": retriesAreNoLoop, "remote loop": remoteLoopsAreSetAside, "standby": standbysRepeatNothing,
 		"failed": failedMessagesStay, "user": usersOfRulesAreNamed, "deletion": deletionsLoseNothing,
+		"consumer timeout": timeoutsCostNoDeliveries, "third broker": loopsReturnToRemoteTargets, "import": importsNeedAWord,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -70,29 +71,40 @@ func unroutableMessagesStay(here, there *broker) {
 }
 
 func waitingCostsNoDeliveries(here, there *broker) {
-	const arguments = `{"durable": true, "arguments": {"x-queue-type": "quorum", "x-lock-duration": 1000, "x-delivery-limit": %d}}`
+	waitsWithoutCost(here, there, "w", `"x-lock-duration": 1000`, func(l client.Link) bool { return l.Errors >= 9 })
+}
+
+func timeoutsCostNoDeliveries(here, there *broker) {
+	waitsWithoutCost(here, there, "t", `"x-consumer-timeout": 1000`, func(l client.Link) bool { return l.InFlight == 1 || l.Spec.Source.URLs == nil })
+}
+
+// waitsWithoutCost has links wait for their target, with messages that their source deletes after one failed delivery.
+func waitsWithoutCost(here, there *broker, prefix, argument string, hasWaited func(client.Link) bool) {
 	sources := map[string]string{
-		"w-local": `{"queue": "w-local"}`, "w-amqp091": there.end("amqp", `"queue": "w-amqp091"`),
-		"w-amqp10": there.end("amqp", `"protocol": "amqp10", "address": "/queues/w-amqp10"`),
+		prefix + "-local": `{"queue": %q}`, prefix + "-amqp091": there.end("amqp", `"queue": %q`),
+		prefix + "-amqp10": there.end("amqp", `"protocol": "amqp10", "address": "/queues/%s"`),
+	}
+	peerOf := func(name string) *broker {
+		if name == prefix+"-local" {
+			return here
+		}
+		return there
 	}
 	for name, source := range sources {
-		peer, limit := there, 2
-		if name == "w-local" {
-			peer, limit = here, 0
-		}
-		peer.put(object.KindQueue, name, fmt.Sprintf(arguments, limit))
-		peer.publish("", name, 0, 5)
-		here.link(name, client.LinkRetrying, `"source": %s, "target": {"exchange": "amq.direct", "routingKey": %q}, "retrySeconds": 1`, source, name)
+		peerOf(name).put(object.KindQueue, name, `{"durable": true, "arguments": {"x-queue-type": "quorum", "x-delivery-limit": 0, `+argument+`}}`)
+		peerOf(name).publish("", name, 0, 5)
+		here.link(name, client.LinkRetrying, `"source": %s, "target": {"exchange": "amq.direct", "routingKey": %q}, "retrySeconds": 1`, fmt.Sprintf(source, name), name)
 	}
-	here.awaitLink("w-local", "has waited for four locks", func(l client.Link) bool { return l.Errors >= 11 })
+	for name := range sources {
+		here.awaitLink(name, "has waited", hasWaited)
+	}
 	for name := range sources {
 		here.bind("amq.direct", name+"-out", name)
 	}
 	for name := range sources {
 		messages, _ := here.consume(name + "-out")
-		for seen := map[string]bool{}; len(seen) < 5; {
-			seen[string(process.Receive(here, "a message of "+name, messages).Body)] = true
-		}
+		expect(here.T, messages, 0, 5)
+		peerOf(name).awaitQueue(name, 0)
 	}
 }
 
@@ -256,6 +268,53 @@ func remoteLoopsAreSetAside(here, there *broker) {
 	if m := expect(here.T, messages, 0, 5); !strings.Contains(fmt.Sprint(m.Headers["x-link-error"]), "loop") {
 		here.Errorf("a looped message has the headers %v", m.Headers)
 	}
+}
+
+func loopsReturnToRemoteTargets(here, there *broker) {
+	const vhost = "relay" // with its own object.UnroutedQueue
+	here.apply(object.Change{Object: object.Object{Key: object.Key{Kind: object.KindVirtualHost, Name: vhost}}})
+	here.apply(object.Change{Object: object.Object{
+		Key: object.Key{Kind: object.KindPermission, VirtualHost: vhost, Name: user}, Spec: []byte(`{"configure": ".*", "write": ".*", "read": ".*"}`),
+	}})
+	there.put(object.KindExchange, "only-there", `{"type": "direct", "durable": true}`)
+	targets := map[string]string{"x-amqp": there.end("amqp", `"queue": "x-amqp-out"`), "x-mqtt": there.end("mqtt", `"topic": "x-mqtt"`)}
+	for name, target := range targets {
+		there.bind("only-there", name, name)
+		there.bind("amq.topic", name+"-out", name)
+		looped := amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: amqp.Table{"x-link-hops": int64(16)}, Body: []byte("0")}
+		check(there, there.channel().Publish("only-there", name, false, false, looped))
+		key := object.Key{Kind: object.KindLink, VirtualHost: vhost, Name: name}
+		here.try(key, `"source": `+there.end("amqp", fmt.Sprintf(`"queue": %q`, name))+`, "target": `+target)
+		here.awaitLink(name, "has set the message aside", func(l client.Link) bool { return l.Looped == 1 && l.InFlight == 0 })
+	}
+	if moved := process.Must(here.admin.Return(here.Context(), client.ReturnRequest{VirtualHost: vhost, Queue: object.UnroutedQueue})); moved.Messages != len(targets) {
+		here.Fatalf("the return gives %+v", moved)
+	}
+	for name := range targets {
+		messages, _ := there.consume(name + "-out")
+		if m := expect(here.T, messages, 0, 1); m.Headers["x-link-return"] != nil {
+			here.Errorf("the message of %s has the headers %v", name, m.Headers)
+		}
+	}
+}
+
+func importsNeedAWord(here, _ *broker) {
+	importShovel := func(source string, args ...string) (string, error) {
+		const file = `{"parameters": [{"component": "shovel", "vhost": "/", "name": "i",
+			"value": {"src-uri": "amqp://", %s, "dest-uri": "amqp://", "dest-queue": "never", "dest-predeclared": true}}]}`
+		command := process.Command(append([]string{"definitions", "import", "-", "--url", "http://" + here.address("http"), "--user", user + ":" + password}, args...)...)
+		command.Stdin = strings.NewReader(fmt.Sprintf(file, source))
+		out, err := command.CombinedOutput()
+		return string(out), err
+	}
+	process.Must(importShovel(`"src-exchange": "amq.direct", "src-exchange-key": "i"`))
+	here.publish("amq.direct", "i", 0, 3)
+	if out, err := importShovel(`"src-queue": "i"`); err == nil || !strings.Contains(out, "3 messages wait") || !strings.Contains(out, "import with --discard") {
+		here.Errorf("an import that loses messages gives %v: %s", err, out)
+	}
+	here.awaitQueue("link:i", 3)
+	process.Must(importShovel(`"src-queue": "i"`, "--discard"))
+	here.awaitQueue("link:i", -1)
 }
 
 // giveBack returns the messages that a queue has set aside.

@@ -10,7 +10,6 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -56,6 +55,7 @@ func exportSize(all []object.Object, vhost string) int64 {
 func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error {
 	p := parameters{Values: r.URL.Query()}
 	options := hub.ApplyOptions{DryRun: p.flag("dryRun"), KeepGuest: true}
+	discard := p.flag("discard")
 	if p.err != nil {
 		return p.err
 	}
@@ -69,7 +69,7 @@ func (s *Server) importDefinitions(w http.ResponseWriter, r *http.Request) error
 	}
 	imported.Caller = callerOf(r).User()
 	usersBefore, _ := s.Hub.Catalog().Users()
-	report, err := management.Import(r.Context(), s.Hub, callerOf(r).Audit(), imported, options)
+	report, err := s.Management.Import(r.Context(), callerOf(r), imported, options, discard)
 	if err != nil {
 		return err
 	}

@@ -185,7 +185,7 @@ func (s *Server) table() []route {
 		{http.MethodGet, "/v1/queues", monitoring, []string{"vhost"}, s.queues},
 		{http.MethodGet, "/v1/connections", monitoring, nil, s.connections},
 		{http.MethodGet, "/v1/definitions", administrator, []string{"vhost"}, s.exportDefinitions},
-		{http.MethodPost, "/v1/definitions", administrator, []string{"vhost", "dryRun", "strict"}, s.importDefinitions},
+		{http.MethodPost, "/v1/definitions", administrator, []string{"vhost", "dryRun", "strict", "discard"}, s.importDefinitions},
 		{http.MethodGet, "/api/definitions", administrator, nil, s.exportDefinitions},
 		{http.MethodPost, "/api/definitions", administrator, nil, s.importDefinitions},
 		{http.MethodGet, definitionsOf + "{vhost}", administrator, nil, s.exportDefinitions},

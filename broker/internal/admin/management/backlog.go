@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -34,6 +35,7 @@ type guard struct {
 	changes  []object.Change
 	options  hub.ApplyOptions
 	cluster  *Cluster // nil for a caller that cannot ask the nodes
+	remedy   string   // how the caller discards messages, unless it is with object.Change.Discard
 	deadline time.Time
 }
 
@@ -111,7 +113,7 @@ func (g *guard) applyUntilDeadline(ctx context.Context, changes []object.Change,
 	for i, r := range results {
 		if r.Reason == object.ReasonNotEmpty && (catalog.HasBuffers(r.Kind) || catalog.IsAtomic(changes)) {
 			late, again = append(late, i), append(again, changes[i])
-			results[i].Message = refusalOf(changes[i], r.Message)
+			results[i].Message = g.refusalOf(changes[i], r.Message)
 		}
 	}
 	if len(late) == 0 || !g.pause(ctx) {
@@ -159,12 +161,13 @@ func nextOf(c object.Change) *object.Object {
 }
 
 // refusalOf returns the text for a change that would lose a backlog.
-func refusalOf(c object.Change, backlog string) string {
+func (g *guard) refusalOf(c object.Change, backlog string) string {
 	verb := "change"
 	if c.Delete != "" {
 		verb = "delete"
 	}
-	return fmt.Sprintf("cannot %s %s: %s; let it finish them, stop it and then return, move or purge them, or %[1]s it with discard", verb, c.Key, backlog)
+	remedy := cmp.Or(g.remedy, verb+" it with discard")
+	return fmt.Sprintf("cannot %s %s: %s; let it finish them, stop it and then return, move or purge them, or %s", verb, c.Key, backlog, remedy)
 }
 
 // storable returns a change without AsClient while a member does not know that field, so that shovels can be made during an upgrade.
@@ -239,7 +242,7 @@ func (g *guard) checkBacklog(ctx context.Context, before *object.Object, c objec
 			return r, err
 		}
 		if !g.pause(ctx) {
-			r.Outcome, r.Reason, r.Message = object.Refused, object.ReasonNotEmpty, refusalOf(c, b.Text)
+			r.Outcome, r.Reason, r.Message = object.Refused, object.ReasonNotEmpty, g.refusalOf(c, b.Text)
 			return r, nil
 		}
 	}

@@ -283,14 +283,36 @@ func findTargets(out *client.PolicyPreview, v *hub.VirtualHost, o object.Object)
 	}
 }
 
-// Import applies definitions over the objects that a hub has. It checks no caller: the start of a broker imports too.
-func Import(ctx context.Context, h *hub.Hub, by audit.Actor, imported *definitions.Imported, o hub.ApplyOptions) (client.ImportReport, error) {
+// Import applies definitions over the objects that the broker has, for an administrator. With discard, it also changes links and rules
+// whose waiting messages are then lost.
+func (s *Service) Import(ctx context.Context, c *Caller, imported *definitions.Imported, o hub.ApplyOptions, discard bool) (client.ImportReport, error) {
+	return importWith(s.hub, imported, o.DryRun, func(changes []object.Change) ([]object.Result, error) {
+		for i := range changes {
+			changes[i].Discard = discard && catalog.HasBuffers(changes[i].Kind)
+		}
+		g := &guard{hub: s.hub, owner: AnyOwner, changes: changes, options: o, cluster: s.Cluster, remedy: "import with --discard, or ?discard=true"}
+		return applyGuarded(ctx, c.actor, g)
+	})
+}
+
+// ImportAtStart is Service.Import for a file of the configuration.
+func ImportAtStart(ctx context.Context, h *hub.Hub, by audit.Actor, imported *definitions.Imported) (client.ImportReport, error) {
+	return importWith(h, imported, false, func(changes []object.Change) ([]object.Result, error) {
+		return ApplyAtStart(ctx, h, by, AnyOwner, changes)
+	})
+}
+
+// ApplyAtStart is ApplyAs for a file of the configuration. Such a file cannot discard messages, since it would do so at every start.
+func ApplyAtStart(ctx context.Context, h *hub.Hub, by audit.Actor, owner string, changes []object.Change) ([]object.Result, error) {
+	const remedy = `give them up with "turnstone links delete NAME --discard --force", or "rules delete"; the file applies at the next start`
+	return applyGuarded(ctx, by, &guard{hub: h, owner: owner, changes: changes, remedy: remedy})
+}
+
+func importWith(h *hub.Hub, imported *definitions.Imported, dryRun bool, apply func([]object.Change) ([]object.Result, error)) (client.ImportReport, error) {
 	present, _ := h.Catalog().List("", "")
 	imported.Keep(present, func(vhost string) bool {
 		v, err := h.VirtualHost(vhost)
 		return err == nil && v.Unused()
 	})
-	return definitions.Apply(imported, o.DryRun, func(changes []object.Change) ([]object.Result, error) {
-		return ApplyAs(ctx, h, by, AnyOwner, changes, o)
-	})
+	return definitions.Apply(imported, dryRun, apply)
 }
