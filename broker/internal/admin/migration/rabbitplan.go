@@ -37,7 +37,7 @@ func planRabbitMQ(s rabbitSurvey, old, api object.LinkEnd, present inventory) (*
 			continue
 		}
 		if o.Kind == object.KindLink {
-			o = withStandby(o, api)
+			o = p.withStandby(o, api)
 		}
 		if p.objects = append(p.objects, o); o.Kind == object.KindQueue {
 			end := old
@@ -50,7 +50,7 @@ func planRabbitMQ(s rabbitSurvey, old, api object.LinkEnd, present inventory) (*
 }
 
 // withStandby has the copy of a shovel or an upstream discard the messages that the original has moved, for as long as that exists.
-func withStandby(link object.Object, api object.LinkEnd) object.Object {
+func (p *plan) withStandby(link object.Object, api object.LinkEnd) object.Object {
 	spec, err := object.Decode[object.LinkSpec](link)
 	component := definitions.ComponentOf(spec)
 	if err != nil || !spec.GathersAtPeer() || component == "" || spec.Paused {
@@ -58,6 +58,8 @@ func withStandby(link object.Object, api object.LinkEnd) object.Object {
 	}
 	api.URLs = []string{api.URLs[0] + "parameters/" + component + "/" + url.PathEscape(link.VirtualHost) + "/" + url.PathEscape(link.Name)}
 	spec.StandbyFor = api
+	p.notes = append(p.notes, note{link.Key.String(), "RabbitMQ does not tell which message of the exchange it has moved last: hold the exchange's " +
+		"publishers for three seconds before you delete it at RabbitMQ, or the messages of that time can arrive twice"})
 	return mustNew(link.Key, link.Ref, spec)
 }
 
