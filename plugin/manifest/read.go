@@ -162,8 +162,8 @@ func Parse(at string, text []byte) ([]Document, error) {
 		} `json:"metadata"`
 		Items []runtime.RawExtension `json:"items"`
 	}
-	if err := yaml.Unmarshal(b, &head); err != nil {
-		return nil, fmt.Errorf("%s: it is not a Kubernetes object: %w", at, err)
+	if err := json.Unmarshal(b, &head); err != nil {
+		return nil, fmt.Errorf("%s: it is not a Kubernetes object: %w", at, withAdvice(err))
 	}
 	if head.Kind == "" || head.APIVersion == "" {
 		return nil, fmt.Errorf("%s: it is not a Kubernetes object: apiVersion or kind is missing", at)
@@ -205,7 +205,7 @@ func (d Document) Topology(s *runtime.Scheme, namespace string) (v1alpha1.Topolo
 		return nil, nil
 	}
 	if err := unmarshalStrict(d.JSON, t); err != nil {
-		why := strings.TrimPrefix(err.Error(), "error unmarshaling JSON: while decoding JSON: json: ")
+		why := strings.TrimPrefix(withAdvice(err).Error(), "json: ")
 		return nil, fmt.Errorf("%s: %s %q: %s", d.At, d.Kind, d.Name, why)
 	}
 	if t.GetName() == "" {
@@ -215,9 +215,24 @@ func (d Document) Topology(s *runtime.Scheme, namespace string) (v1alpha1.Topolo
 	return t, nil
 }
 
+// withAdvice explains a value that kubectl reads as a boolean or a number, and that Kubernetes then refuses in a field for text.
+func withAdvice(err error) error {
+	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok || wrong.Type.Kind() != reflect.String || wrong.Value != "bool" && wrong.Value != "number" {
+		return err
+	}
+	return fmt.Errorf("%s must be a text, and kubectl reads its value as a %s: put it in quotes", wrong.Field, wrong.Value)
+}
+
+// strict refuses unknown fields. Package yaml would turn the false of a plain NO into the text "false".
+func strict(data []byte, into any) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	return d.Decode(into)
+}
+
 // unmarshalStrict refuses unknown fields, also in a spec that decodes itself.
 func unmarshalStrict(data []byte, t v1alpha1.Topology) error {
-	strict := func(data []byte, into any) error { return yaml.UnmarshalStrict(data, into) }
 	if err := strict(data, t); err != nil {
 		return err
 	}

@@ -75,6 +75,8 @@ func TestWrongManifests(t *testing.T) {
 		head + "kind: Shelf\nmetadata: {name: a}":                                                           "x[0]: kind Shelf does not exist in messaging.turnstone.dev/v1alpha1",
 		"apiVersion: messaging.turnstone.dev/v9\nkind: Queue\nmetadata: {name: a}":                          "apiVersion messaging.turnstone.dev/v9 is not known",
 		head + "kind: Queue\nmetadata: {name: a}\nspec: {brokerRef: {name: b}, maxlen: 5}":                  `x[0]: Queue "a": unknown field "maxlen"`,
+		head + "kind: Binding\nmetadata: {name: a}\nspec: {source: s, destination: q, routingKey: NO}":      "routingKey must be a text",
+		head + "kind: Binding\nmetadata: {name: 01234}":                                                     "metadata.name must be a text",
 		head + "kind: Queue\nspec: {brokerRef: {name: b}}":                                                  "Queue has no metadata.name",
 		head + "kind: Queue\nmetadata: {name: a}\nspec: {brokerRef: {name: b}, maxLength: 5, maxLength: 6}": "already set",
 	} {

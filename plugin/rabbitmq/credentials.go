@@ -2,10 +2,9 @@ package rabbitmq
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"slices"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
@@ -34,7 +33,7 @@ func (t *translation) secret(name string) (keys map[string]string, found bool) {
 		Data       map[string][]byte `json:"data"`
 		StringData map[string]string `json:"stringData"`
 	}
-	if i < 0 || yaml.Unmarshal(t.secrets[i].JSON, &s) != nil {
+	if i < 0 || json.Unmarshal(t.secrets[i].JSON, &s) != nil {
 		return nil, false
 	}
 	keys = make(map[string]string)

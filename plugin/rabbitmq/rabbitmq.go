@@ -6,6 +6,7 @@ package rabbitmq
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
@@ -26,7 +27,10 @@ func (r *Result) skip(subject, format string, args ...any) {
 	r.Skipped = append(r.Skipped, admin.Skipped{What: subject, Why: fmt.Sprintf(format, args...)})
 }
 
-// IsDefinitions reports whether a file is RabbitMQ's definitions.json rather than Kubernetes objects.
+// firstKey matches the beginning of an object in JSON or YAML.
+var firstKey = regexp.MustCompile(`^\s*\{|(?m:^\w+:)`)
+
+// IsDefinitions reports whether a file has RabbitMQ's definitions, as JSON or YAML, rather than Kubernetes objects.
 func IsDefinitions(file []byte) bool {
 	text, err := textfile.JSON(file)
 	var sections map[string]json.RawMessage
@@ -34,7 +38,7 @@ func IsDefinitions(file []byte) bool {
 		if text, err = textfile.Decode(file); err != nil {
 			return false
 		}
-		return strings.HasPrefix(strings.TrimSpace(string(text)), "{") && !strings.Contains(string(text), "apiVersion")
+		return firstKey.Match(text) && !strings.Contains(string(text), "apiVersion")
 	}
 	_, version := sections["apiVersion"]
 	return !version

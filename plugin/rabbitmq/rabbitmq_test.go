@@ -114,3 +114,14 @@ func TestParametersBecomeLinksWithTheirUser(t *testing.T) {
 	}
 	compare(t, "parameters.golden.yaml", r)
 }
+
+func TestDefinitionsInYAMLKeepTheirText(t *testing.T) {
+	file := []byte("# of the shop\nqueues:\n  - {name: NO, vhost: /, durable: true}\n")
+	if !IsDefinitions(file) {
+		t.Fatal("the file counts as a manifest")
+	}
+	r, err := Definitions(file, "", manifest.Target{Broker: "b"})
+	if err != nil || len(r.Objects) != 1 || r.Objects[0].(*v1alpha1.Queue).Spec.Name != "NO" {
+		t.Errorf("got %+v, %v", r, err)
+	}
+}

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -183,7 +182,7 @@ func read[S any](t *translation, d manifest.Document, f func(S) (v1alpha1.Topolo
 		Metadata metadata        `json:"metadata"`
 		Spec     json.RawMessage `json:"spec"`
 	}
-	if err := yaml.Unmarshal(d.JSON, &resource); err != nil {
+	if err := json.Unmarshal(d.JSON, &resource); err != nil {
 		return err
 	}
 	if resource.Metadata.Name == "" {
