@@ -97,6 +97,7 @@ func waitsWithoutCost(here, there *broker, prefix, argument string, hasWaited fu
 	}
 	for name := range sources {
 		here.awaitLink(name, "has waited", hasWaited)
+		peerOf(name).awaitQueue(name, 5)
 	}
 	for name := range sources {
 		here.bind("amq.direct", name+"-out", name)
