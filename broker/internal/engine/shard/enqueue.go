@@ -21,6 +21,7 @@ import (
 type Enqueue struct {
 	Message *message.Message
 	Queue   *Queue         // nil: the message is delayed or only recorded for deduplication, or a forwarded item's queue is gone
+	Late    bool           // a forwarded item's queue is gone, and Shard.HasEndedEmpty
 	QoS     uint8          // with the flags of a delivery, see record.NewItem
 	sheds   bool           // see state.ProposedItem.Overflows
 	Share   uint32         // with Dedup: the shared subscription by which it comes, see record.DedupShare; zero for none
@@ -141,6 +142,8 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 		if q == nil || !q.takesMessages() {
 			if it.QoS&record.FlagShared != 0 { // another member can get the message
 				a.reply.Refuse(q, it.Token, ErrMemberLeft)
+			} else if it.Late || q != nil && s.HasEndedEmpty(q.Identity()) {
+				a.reply.Refuse(q, it.Token, errEndedEmpty)
 			}
 			continue // the queue was deleted after the message was routed: as if it had not been there
 		}

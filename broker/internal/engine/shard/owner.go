@@ -109,6 +109,9 @@ func (q queueOwner) Replaced() { q.publishState() }
 
 func (q queueOwner) Dropped() {
 	q.countEnded()
+	if q.sealed && q.shard != nil {
+		q.shard.endedEmpty.add(q.Identity())
+	}
 	q.Removal().Unlock()
 	q.limits().setMemory(0, 0, 0)
 	if q.timer != nil {

@@ -66,6 +66,25 @@ func (q Removal) lock(c Condition, now bool, r *shardrpc.Result) {
 	}
 }
 
+// endedEmpty has the queues of a shard that were last deleted on the condition of being empty. Messages that were routed to them before are
+// refused, since their publishers would take a confirmation for the queue's.
+type endedEmpty struct{ newer, older map[uint64]bool }
+
+func (e *endedEmpty) add(id uint64) {
+	const maxNewer = 2048
+	if e.newer == nil || len(e.newer) == maxNewer {
+		e.newer, e.older = make(map[uint64]bool), e.newer
+	}
+	e.newer[id] = true
+}
+
+// HasEndedEmpty reports whether a queue that is gone still refuses messages. The shard's goroutine calls it.
+func (s *Shard) HasEndedEmpty(id uint64) bool {
+	return s.endedEmpty.newer[id] || s.endedEmpty.older[id]
+}
+
+var errEndedEmpty = errcode.Errorf(errcode.Unavailable, "the message's queue has just been deleted")
+
 // Lock returns the present lock for deletion, which is closed when it ends; nil for none.
 func (q Removal) Lock() <-chan struct{} { return q.deleting }
 

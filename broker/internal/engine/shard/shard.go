@@ -65,6 +65,7 @@ type Shard struct {
 	duplicates  duplicates
 	documents   documents
 	lastLetters lastLetters
+	endedEmpty  endedEmpty
 	check       selfCheck
 }
 

@@ -79,6 +79,7 @@ func (a *agent) itemsOf(r *shardrpc.Enqueue) []shard.Enqueue {
 			q = s.Queue(from.Queue)
 		}
 		it := shard.Enqueue{Message: from.Message, Queue: q, QoS: from.QoS, Share: from.Share, Dedup: from.Dedup, Token: uint64(i + 1)}
+		it.Late = q == nil && s.HasEndedEmpty(from.Queue)
 		if from.Delay != nil {
 			h := s.Store().Host(r.Host.Name)
 			if h == nil {
