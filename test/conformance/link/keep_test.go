@@ -350,6 +350,7 @@ func standbysRepeatNothing(here, there *broker) {
 	spec := `"source": ` + there.end("amqp", `"exchange": "standby"`) + `, "target": {"queue": "standby"}`
 	here.link("standby", client.LinkRunning, "%s", spec)
 	here.link("standby", client.LinkPaused, `%s, "paused": true, "standbyFor": {"urls": [%q]}`, spec, old.URL)
+	here.awaitLink("standby", "has stopped its former revision", func(l client.Link) bool { return l.Node != "" })
 	there.publish("standby", "", 0, 30)
 	here.await(func() error {
 		queues := process.Must(there.admin.ListQueues(here.Context(), client.Query{Name: ":standby"})).Items
