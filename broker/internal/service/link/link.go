@@ -67,9 +67,10 @@ type Service struct {
 	spreadAt time.Time                // when links return to their preferred nodes; zero if they have
 	running  crash.Group
 
-	mu      sync.Mutex // guards the rest
-	runs    map[object.Key]*run
-	retired map[object.Key]retired
+	mu       sync.Mutex // guards the rest
+	runs     map[object.Key]*run
+	retired  map[object.Key]retired
+	discards map[object.Key]discardNote
 }
 
 // New returns a service, which runs nothing until Run.
@@ -77,6 +78,7 @@ func New(o Options) *Service {
 	return &Service{
 		options: o, wake: end.NewSignal(), turns: rule.NewTurns(),
 		waiting: make(map[object.Key]time.Time), retired: make(map[object.Key]retired), runs: make(map[object.Key]*run),
+		discards: make(map[object.Key]discardNote),
 	}
 }
 
@@ -193,19 +195,6 @@ func (s *Service) deleteUnusedBuffers(ctx context.Context) error {
 		}
 	}
 	return err
-}
-
-// AllowDiscard sets whether the next change or deletion of some links may delete the messages that wait for them at their peers.
-func (s *Service) AllowDiscard(links []object.Key, isAllowed bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, key := range links {
-		for _, r := range []*run{s.runs[key], s.retired[key].run} {
-			if r != nil {
-				r.discards.Store(isAllowed)
-			}
-		}
-	}
 }
 
 // Status returns the links that this node runs, without their specs.

@@ -93,7 +93,7 @@ func (s *Service) tidyRetired() {
 	for key, r := range s.retired {
 		deleted := s.wanted[key] == nil && s.runs[key] == nil
 		if deleted {
-			s.running.Go(func() { r.tidy(r.ends, nil, r.discards.Load()) }) // ends after removeTimeout for each end
+			s.running.Go(func() { r.tidy(r.ends, nil, s.takeDiscard(r.object, nil)) }) // ends after removeTimeout for each end
 		}
 		if deleted || time.Now().After(r.until) {
 			delete(s.retired, key)

@@ -45,9 +45,9 @@ type run struct {
 	host      *hub.VirtualHost
 	stop      context.CancelCauseFunc
 	ended     chan struct{}
-	federated *atomic.Int64 // the flows of federation on this node
-	own       progress      // of what precedes the flows
-	discards  atomic.Bool   // see Service.AllowDiscard
+	federated *atomic.Int64                     // the flows of federation on this node
+	own       progress                          // of what precedes the flows
+	discards  func(o, next *object.Object) bool // is Service.takeDiscard
 
 	// These are nil for a link, apart from the turns.
 	rule   *object.RuleSpec
@@ -60,6 +60,7 @@ type run struct {
 	maxBytes int64     // of a message
 	ends     []end.End // of the flows that ran last
 	removed  bool      // they have tidied up after the deletion of the link
+	isDone   bool      // a link of mode object.LinkOnce has moved its messages
 	claim    *hub.Claim
 
 	mu    sync.Mutex // guards the rest
@@ -80,7 +81,7 @@ func newRun(options Options, o *object.Object) *run {
 // start begins a run.
 func (s *Service) start(ctx context.Context, v *hub.VirtualHost, o *object.Object) *run {
 	r := newRun(s.options, o)
-	r.host, r.federated, r.turns = v, &s.federated, s.turns
+	r.host, r.federated, r.turns, r.discards = v, &s.federated, s.turns, s.takeDiscard
 	ctx, r.stop = context.WithCancelCause(ctx)
 	s.running.Go(func() { // ends when ctx does, or without the claim
 		defer s.wake.Raise()
@@ -125,7 +126,7 @@ func (r *run) hold(ctx context.Context) {
 		if c.next == nil && r.access == nil && len(r.spec.Source.URLs)+len(r.spec.Target.URLs) > 0 {
 			r.Logger.Warn("link is deleted without a connection to its peer: delete its queue or session there, if it has one")
 		}
-		r.tidy(r.ends, c.next, r.discards.Swap(false))
+		r.tidy(r.ends, c.next, r.isDone || r.discards(r.object, c.next))
 		r.removed = c.next == nil && r.ends != nil
 	}
 }
@@ -268,7 +269,7 @@ func (r *run) isFinished() bool {
 
 // deleteLink deletes a link that has done its work, and waits for the end of the run. It must not move messages a second time.
 func (r *run) deleteLink(ctx context.Context) error {
-	r.discards.Store(true) // its mode asks for no further messages
+	r.isDone = true // its mode asks for no further messages
 	gone := object.Change{Object: object.Object{Key: r.object.Key, ID: r.object.ID}, Delete: object.DeleteAlways}
 	for pause := (end.Backoff{Longest: r.spec.Retry()}); ; {
 		results, err := r.Hub.Apply(ctx, catalog.Anyone, []object.Change{gone}, hub.ApplyOptions{})
