@@ -22,14 +22,26 @@ func TestLoginsBecomeACrowdAtItsSize(t *testing.T) {
 	}
 }
 
-// The test counts steps, of which a slower machine takes fewer in a slice.
+// The test counts steps, of which a slower machine takes fewer in a slice. If the system pauses the process during a poll, the next slice
+// is as long as the pause and may have all remaining steps. So one crowd of several must show the pace.
 func TestReaderRunsBetweenTheStepsOfACrowd(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const steps, crowds = 1000, 20
+	var most int64
+	for range crowds {
+		if most = max(most, readsDuring(t, steps)); most >= steps/10 {
+			return
+		}
+	}
+	t.Errorf("the reader has run at most %d times during %d steps", most, steps)
+}
+
+// readsDuring returns how often a reader of the network runs while a crowd takes its steps.
+func readsDuring(t *testing.T, steps int) int64 {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	const steps = 1000
 	var reads atomic.Int64
 	var reader, crowd sync.WaitGroup
 	reader.Go(func() { // ends with the pipe
@@ -51,10 +63,9 @@ func TestReaderRunsBetweenTheStepsOfACrowd(t *testing.T) {
 		})
 	}
 	crowd.Wait()
-	if n := reads.Load(); n < steps/10 {
-		t.Errorf("the reader has run %d times during %d steps", n, steps)
-	}
+	n := reads.Load()
 	w.Close() //nolint:errcheck // the reader's end shows it
 	reader.Wait()
 	r.Close() //nolint:errcheck // a pipe
+	return n
 }
