@@ -35,13 +35,34 @@ const (
 	loanVoid                    // it lends them again: a borrower has ended, and its copies may be only in memory or nowhere
 )
 
+// A debt is the state of a member as a borrower. It only rises.
+type debt uint8
+
+const (
+	noDebt     debt = iota
+	debtOpen        // it may have copies
+	debtRepaid      // it has ended, and has left no copy outside the disk
+)
+
+func (c *Client) owes() debt {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.debt
+}
+
+func (c *Client) raiseDebt(to debt) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.debt = max(c.debt, to)
+}
+
 // admit is Eligible for the members that can borrow, and notes them.
 func (l *loan) admit(member *Client, qos uint8) bool {
 	if qos == 0 || member.IsPersistent() || !member.IsConnected() {
 		return false
 	}
 	if _, noted := l.borrowers[member]; !noted {
-		member.borrows.Store(true)
+		member.raiseDebt(debtOpen)
 		_, l.borrowers[member], _ = member.Span()
 	}
 	return true
@@ -67,7 +88,7 @@ func (l *loan) state() loanState {
 		if exists && oldest < next {
 			return loanOpen
 		}
-		if !exists && !member.repaid.Load() {
+		if !exists && member.owes() != debtRepaid {
 			state = loanVoid
 		}
 	}

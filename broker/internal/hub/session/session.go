@@ -34,8 +34,6 @@ type Client struct {
 	filtered atomic.Bool // see filter.go
 	lost     atomic.Bool // the client was lost with its node, and this node has yet to report that
 	strands  atomic.Bool // other members may have to take its messages; see absent.go
-	borrows  atomic.Bool // it may have copies of an absent member's messages; see loan.go
-	repaid   atomic.Bool // it has ended, and left no such copy outside the disk
 
 	exchangeSteps atomic.Int32                // see memory.go
 	absent        atomic.Pointer[absentOwner] // see ownerAccess
@@ -45,6 +43,7 @@ type Client struct {
 	account *budget.Account // guarded by mu; see memory.go
 	ending  *time.Timer     // guarded by mu; ends the session; nil while a connection is attached, and for sessions that never expire
 	closed  bool            // guarded by mu
+	debt    debt            // guarded by mu; see loan.go
 	overdue bool            // guarded by mu; ending has fired
 
 	formerShares map[string]struct{} // guarded by mu; see rememberShare
@@ -406,11 +405,11 @@ func (c *Client) handOver() error {
 			return errcode.ErrClosed
 		}
 	}
-	repaid := true
+	borrows, repaid := c.owes() != noDebt, true
 	for from, more := uint64(0), true; more; {
 		var left []queue.Delivery
 		left, from, more = c.ListShared(from)
-		if c.borrows.Load() {
+		if borrows {
 			left = c.repay(shares, left)
 			repaid = repaid && len(left) == 0
 		}
@@ -423,7 +422,9 @@ func (c *Client) handOver() error {
 			}
 		}
 	}
-	c.repaid.Store(repaid)
+	if borrows && repaid {
+		c.raiseDebt(debtRepaid)
+	}
 	return nil
 }
 

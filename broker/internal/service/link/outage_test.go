@@ -111,7 +111,7 @@ func TestOutageOfAnHourLosesNothing(t *testing.T) {
 			New(Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Network: dial.Guard{Connect: web.connect}}).Run(ctx)
 		})
 		defer running.Wait()
-		defer server.Close()
+		defer server.Close() //nolint:errcheck // its listener cannot fail
 		defer stop()
 		time.Sleep(time.Second) // of the bubble's clock, as all below
 

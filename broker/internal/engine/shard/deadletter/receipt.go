@@ -47,4 +47,8 @@ func (b *Backlog) TakeReceipts() (all []Receipt) {
 }
 
 // Forget removes the receipts of a transient dead letter that is no longer pending.
-func (b *Backlog) Forget(id uint64) { delete(b.partly, id) }
+func (b *Backlog) Forget(id uint64) {
+	if b.letters != nil {
+		delete(b.partly, id)
+	}
+}
