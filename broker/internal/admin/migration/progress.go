@@ -41,6 +41,8 @@ type activity struct {
 	messages map[object.Key]depth
 	// published grows with each message that the broker gets, also from a client that is gone before anyone has seen it.
 	published uint64
+	// undescribed counts the clients of which the broker has not yet told whether they are links.
+	undescribed int
 	// stamp changes whenever the broker renews its report; empty if the broker has no such thing.
 	stamp string
 	// remark is added to the line of progress.
@@ -255,6 +257,9 @@ func (m *Migration) awaitLinks(ctx context.Context) error {
 	}
 }
 
+// describeTimeout is how long a broker may take to describe a connection. RabbitMQ collects such details every five seconds.
+const describeTimeout = 12 * time.Second
+
 // refuseClients returns an error if the old broker reports clients throughout the quiet period, and in a renewed report.
 func (m *Migration) refuseClients(ctx context.Context) error {
 	for first := (observation{}); ; {
@@ -265,7 +270,11 @@ func (m *Migration) refuseClients(ctx context.Context) error {
 		if first.at.IsZero() {
 			first = o
 		}
-		if o.at.Sub(first.at) >= m.QuietPeriod && (o.stamp == "" || o.stamp != first.stamp) {
+		patience := m.QuietPeriod
+		if o.undescribed == o.count {
+			patience = max(patience, describeTimeout)
+		}
+		if o.at.Sub(first.at) >= patience && (o.stamp == "" || o.stamp != first.stamp) {
 			return fmt.Errorf("cannot finish: the old broker has %s (%s); move them, or add --force to leave them there", amount(o.count, "client"), some(o.clients))
 		}
 		if err := m.pause(ctx); err != nil {

@@ -199,6 +199,9 @@ func rabbitActivity(overview rabbitOverview, connections []rabbitConnection, par
 			peer, _, _ := strings.Cut(c.Name, " -> ")
 			a.clients = append(a.clients, c.User+" at "+peer)
 		}
+		if c.Properties == nil {
+			a.undescribed++
+		}
 	}
 	for _, p := range parameters {
 		if p.Component == definitions.Shovel || p.Component == definitions.Upstream {
