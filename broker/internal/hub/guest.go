@@ -33,7 +33,8 @@ func (h editor) applyToUsers(ctx context.Context, r metadata.Request, keepGuest 
 	return results, err
 }
 
-// needsGuest reports whether a request to a broker without users takes guest for one, or would create some and no administrator.
+// needsGuest reports whether a request to a broker without users takes guest for one, or would create some and no administrator
+// who can log in.
 func (h editor) needsGuest(ctx context.Context, r metadata.Request) (bool, error) {
 	if changesOnlyGuest(r.Changes) {
 		return true, nil
@@ -48,12 +49,17 @@ func (h editor) needsGuest(ctx context.Context, r metadata.Request) (bool, error
 		if results[i].Outcome != object.Created {
 			continue
 		}
-		if spec, err := object.Decode[object.UserSpec](c.Object); err != nil || c.Key == guestKey || slices.Contains(spec.Tags, catalog.TagAdministrator) {
+		if spec, err := object.Decode[object.UserSpec](c.Object); err != nil || c.Key == guestKey || canAdminister(spec) {
 			return false, err
 		}
 		creates = true
 	}
 	return creates, nil
+}
+
+// canAdminister reports whether a user is an administrator who can log in with a password.
+func canAdminister(u object.UserSpec) bool {
+	return slices.Contains(u.Tags, catalog.TagAdministrator) && !u.Disabled && u.Password+u.PasswordHash != ""
 }
 
 // keepGuest creates the kept guest, with all permissions.
@@ -76,13 +82,17 @@ func (h editor) keepGuest(ctx context.Context) error {
 	return h.changeGuest(ctx, changes...)
 }
 
-// EndKeptGuest deletes the kept guest if there is another administrator.
+// EndKeptGuest deletes the kept guest if another administrator can log in.
 func (h *Hub) EndKeptGuest(ctx context.Context) error {
 	if _, administrators := h.metadata.Users(); administrators < 2 || !h.Authority().KeepsGuest() {
 		return nil
 	}
-	h.logger.Info("guest is deleted: there is another administrator")
-	return h.editor().changeGuest(ctx, object.Change{Object: object.Object{Key: guestKey}, Delete: object.DeleteAlways})
+	deletion := object.Change{Object: object.Object{Key: guestKey}, Delete: object.DeleteAlways}
+	results, err := h.editor().applyInPortions(ctx, metadata.Request{Owner: catalog.Anyone, Changes: []object.Change{deletion}})
+	if err == nil && results[0].Outcome == object.Deleted { // the catalogue keeps the last administrator with a password
+		h.logger.Info("guest is deleted: there is another administrator")
+	}
+	return err
 }
 
 // changeGuest applies changes of which the first concerns the user. The others may be refused: a virtual host may be gone.

@@ -52,8 +52,8 @@ func (d *Draft) spare(c object.Change) (_ object.Result, spared bool) {
 		return refused(c.Key, object.ReasonProtected, "%s is protected from deletion: apply it without protectedFromDeletion first", c.Key), true
 	case c.Delete == object.DeleteIfExpired && !Stored[object.BanSpec](before).Expired(d.with.Now()):
 		return refused(c.Key, object.ReasonInUse, "%s has not expired", c.Key), true
-	case administrates(before) && len(d.admins) == 1:
-		return refused(c.Key, object.ReasonProtected, "user %q is the last administrator: create another one first", c.Name), true
+	case administrates(before):
+		return d.refuseLockout(before, nil)
 	case c.Kind == object.KindExchange && c.Delete == object.DeleteIfUnused:
 		if n := d.outOf(c.Key); n > 0 {
 			r := refused(c.Key, object.ReasonInUse, "%s has %d bindings: delete them first", c.Key, n)

@@ -305,14 +305,8 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 			return differs(before, differ), nil
 		}
 	}
-	if administrates(before) && !administrates(&wanted) && len(d.admins) == 1 {
-		if Stored[object.UserSpec](&wanted).Disabled {
-			return refused(wanted.Key, object.ReasonProtected, "user %q is the last administrator and cannot be disabled: create another one first", wanted.Name), nil
-		}
-		return refused(wanted.Key, object.ReasonProtected, "user %q is the last administrator and must keep the tag %q: create another one first", wanted.Name, TagAdministrator), nil
-	}
-	if d.locksOut(before, &wanted) {
-		return refused(wanted.Key, object.ReasonProtected, "user %q is the last administrator with a password and must keep it: create another one first", wanted.Name), nil
+	if r, refuses := d.refuseLockout(before, &wanted); refuses {
+		return r, nil
 	}
 	if string(before.Spec) == string(wanted.Spec) && !adopted && before.Ref == wanted.Ref {
 		return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil
@@ -354,21 +348,6 @@ func (d *Draft) changedInPlace(before *object.Object, wanted object.Object) *obj
 	changed.Spec = encode(spec)
 	return &changed
 }
-
-// locksOut reports whether a change disables the last administrator with a password, or removes that password.
-func (d *Draft) locksOut(before, wanted *object.Object) bool {
-	if !administrates(before) || !hasPassword(before) || hasPassword(wanted) && !Stored[object.UserSpec](wanted).Disabled {
-		return false
-	}
-	for name := range d.admins {
-		if name != wanted.Name && hasPassword(d.get(object.Key{Kind: object.KindUser, Name: name})) {
-			return false
-		}
-	}
-	return true
-}
-
-func hasPassword(user *object.Object) bool { return Stored[object.UserSpec](user).PasswordHash != "" }
 
 // setPassword replaces the password in a user's spec by its stored forms: the present ones if they are of the same
 // password, or if the spec has no password. Keys of SCRAM never outlive their hash. Shared access keys stay unless the spec replaces or
