@@ -267,7 +267,8 @@ func (s *scope) clientAuthorities(ctx context.Context, was resource.Shown, next 
 	a := t.ClientAuthentication
 	parts := []clientPart{{a.CASecretRef.Name, a.CASecretRef.Key, certificate.CheckAuthorities, was.ClientCA, &next.ClientCA}}
 	if a.CRLSecretRef != nil {
-		parts = append(parts, clientPart{a.CRLSecretRef.Name, a.CRLSecretRef.Key, certificate.CheckRevocations, was.ClientCRL, &next.ClientCRL})
+		check := func(lists []byte) error { return certificate.CheckRevocations(lists, next.ClientCA, s.now) }
+		parts = append(parts, clientPart{a.CRLSecretRef.Name, a.CRLSecretRef.Key, check, was.ClientCRL, &next.ClientCRL})
 	}
 	for _, p := range parts {
 		no, err := p.read(ctx, s)
@@ -280,6 +281,9 @@ func (s *scope) clientAuthorities(ctx context.Context, was resource.Shown, next 
 		s.note(condition.CertificateReady, metav1.ConditionFalse, no.reason, no.message)
 		s.again(no.after)
 		if *p.to = p.was; len(p.was) > 0 {
+			if p.to == &next.ClientCRL { // the former lists may not fit new authorities
+				next.ClientCA = was.ClientCA
+			}
 			continue
 		}
 		return wait{no.reason, no.message, no.after}, nil

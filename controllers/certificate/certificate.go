@@ -18,6 +18,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/revocation"
 )
 
 // How long certificates live. Each is renewed when a third of its life is left.
@@ -194,25 +196,14 @@ func CheckAuthorities(text []byte) error {
 	return nil
 }
 
-// CheckRevocations returns an error if a text holds no revocation lists, in PEM form, or one in DER form.
-func CheckRevocations(text []byte) error {
-	lists := 0
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "X509 CRL" {
-			continue
-		}
-		if _, err := x509.ParseRevocationList(block.Bytes); err != nil {
-			return fmt.Errorf("it holds a revocation list that cannot be read: %w", err)
-		}
-		lists++
+// CheckRevocations returns an error if a broker would refuse a text as the revocation lists of some authorities, or refuse all clients
+// of an authority because its list has expired.
+func CheckRevocations(text, authorities []byte, now time.Time) error {
+	lists, err := revocation.Read(text, authorities)
+	if err != nil {
+		return err
 	}
-	if lists > 0 {
-		return nil
-	}
-	if _, err := x509.ParseRevocationList(text); err != nil {
-		return errors.New("it holds no revocation list in PEM or DER form")
-	}
-	return nil
+	return lists.Expired(now)
 }
 
 // Renewal returns when the pair becomes due.

@@ -147,10 +147,15 @@ func TestAuthoritiesAndRevocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	armored := pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
-	if CheckAuthorities(ca.Certificate) != nil || CheckRevocations(der) != nil || CheckRevocations(armored) != nil {
+	check := func(lists []byte) error { return CheckRevocations(lists, ca.Certificate, now) }
+	namesake, _ := pairs(t)
+	if CheckRevocations(der, namesake.Certificate, now) == nil || CheckRevocations(der, ca.Certificate, now.Add(2*time.Hour)) == nil {
+		t.Error("a list of another key, or an expired list, is taken")
+	}
+	if CheckAuthorities(ca.Certificate) != nil || check(der) != nil || check(armored) != nil {
 		t.Error("good ones are refused")
 	}
-	if CheckAuthorities(ca.Key) == nil || CheckRevocations(ca.Certificate) == nil || CheckRevocations(nil) == nil || CheckRevocations(append(armored, pem.EncodeToMemory(&pem.Block{Type: "X509 CRL"})...)) == nil {
+	if CheckAuthorities(ca.Key) == nil || check(ca.Certificate) == nil || check(nil) == nil || check(append(armored, pem.EncodeToMemory(&pem.Block{Type: "X509 CRL"})...)) == nil {
 		t.Error("bad ones are taken")
 	}
 }
