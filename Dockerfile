@@ -52,6 +52,7 @@ ENV PATH=/opt/rabbitmq/sbin:/usr/local/bin:/usr/bin:/bin \
     TURNSTONE_DATA=/var/lib/rabbitmq/turnstone \
     TURNSTONE_LISTEN="amqp://:5672 mqtt://:1883 ws://:15675 http://:15672 metrics://:15692" \
     TURNSTONE_RABBITMQ_DIR=/etc/rabbitmq \
+    TURNSTONE_METRICS_FROM=network \
     TURNSTONE_CONTROL_SOCKET=/dev/shm/turnstone/control
 EXPOSE 1883 8883 5672 5671 15672 15671 15675 15692 61613 61614 15674 15673
 VOLUME /var/lib/rabbitmq

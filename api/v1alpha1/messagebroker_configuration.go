@@ -17,6 +17,9 @@ type Configuration struct {
 	// +kubebuilder:validation:Enum="1.2";"1.3"
 	// +optional
 	MinTLSVersion string `json:"minTLSVersion,omitempty"`
+	// CipherSuites that clients may use, as OpenSSL or IANA name them. Changing them restarts the pod.
+	// +optional
+	CipherSuites []string `json:"cipherSuites,omitempty"`
 	// Anonymous admits clients without a name.
 	// +optional
 	Anonymous bool `json:"anonymous,omitempty"`

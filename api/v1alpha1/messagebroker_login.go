@@ -94,6 +94,8 @@ type TokenSource struct {
 	ScopeClaims []string `json:"scopeClaims,omitempty"`
 	// ScopeAliases replace a scope by others.
 	ScopeAliases map[string][]string `json:"scopeAliases,omitempty"`
+	// TopicsNeedKeys lets no scope without a key grant topics.
+	TopicsNeedKeys bool `json:"topicsNeedKeys,omitempty"`
 	// IgnoreACL ignores the claim acl.
 	IgnoreACL bool `json:"ignoreACL,omitempty"`
 }
@@ -112,8 +114,8 @@ type TokenKey struct {
 type LDAPSource struct {
 	// Servers are URLs with ldaps or ldap.
 	Servers []string `json:"servers"`
-	// StartTLS encrypts ldap URLs.
-	StartTLS bool `json:"startTLS,omitempty"`
+	// StartTLS encrypts ldap URLs. The default is true, except on loopback.
+	StartTLS *bool `json:"startTLS,omitempty"`
 	// TLS as in token.
 	TLS *ClientTLS `json:"tls,omitempty"`
 	// BindDN is the account that searches.

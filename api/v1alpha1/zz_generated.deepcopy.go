@@ -523,6 +523,11 @@ func (in *Configuration) DeepCopyInto(out *Configuration) {
 		*out = new(int)
 		**out = **in
 	}
+	if in.CipherSuites != nil {
+		in, out := &in.CipherSuites, &out.CipherSuites
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.ScramIterations != nil {
 		in, out := &in.ScramIterations, &out.ScramIterations
 		*out = new(int)
@@ -1155,6 +1160,11 @@ func (in *LDAPSource) DeepCopyInto(out *LDAPSource) {
 		in, out := &in.Servers, &out.Servers
 		*out = make([]string, len(*in))
 		copy(*out, *in)
+	}
+	if in.StartTLS != nil {
+		in, out := &in.StartTLS, &out.StartTLS
+		*out = new(bool)
+		**out = **in
 	}
 	if in.TLS != nil {
 		in, out := &in.TLS, &out.TLS

@@ -81,6 +81,9 @@ type TLS struct {
 	CRLFile string `json:"crlFile,omitempty"`
 	// MinVersion is the lowest version of TLS that clients may use: 1.2 or 1.3.
 	MinVersion string `json:"minVersion,omitempty"`
+	// CipherSuites are the cipher suites that clients may use, by the names of OpenSSL or IANA. A version of TLS for which the list has
+	// none keeps its default: in TLS 1.2 the suites with ECDHE and with AES-GCM, ChaCha20 or AES-CBC-SHA, and in TLS 1.3 all.
+	CipherSuites []string `json:"cipherSuites,omitempty" hash:"set"`
 	// Certificates are for listeners that have another certificate than CertFile: a list of listener, certFile and keyFile.
 	Certificates []ListenerCertificate `json:"certificates,omitempty" hash:"set"`
 }
@@ -124,9 +127,12 @@ type Auth struct {
 	// a client without a name.
 	UnknownUsers string `json:"unknownUsers,omitempty" live:"true"`
 	// DefaultPasswords is from where well-known passwords, such as guest of the user guest, are accepted: "loopback" (from this
-	// machine; the default) or "always".
+	// machine; the default), "network" (also from the networks of this machine's interfaces) or "always".
 	// "bootstrap" is "always" for the bootstrap users and "loopback" for all others.
 	DefaultPasswords string `json:"defaultPasswords,omitempty" live:"true"`
+	// MetricsFrom is from where the listeners with the scheme metrics serve metrics, which need no login there: "network" (from this
+	// machine and the networks of its interfaces) or "always" (the default).
+	MetricsFrom string `json:"metricsFrom,omitempty" live:"true"`
 	// ScramIterations is the iteration count of SCRAM for passwords that are set from now on, from 4096 to 10000000. With -1 their
 	// users cannot log in by SCRAM.
 	ScramIterations int `json:"scramIterations,omitempty" live:"true"`
@@ -158,8 +164,15 @@ const (
 // From where default passwords are accepted.
 const (
 	DefaultPasswordsLoopback  = "loopback"
+	DefaultPasswordsNetwork   = "network"
 	DefaultPasswordsAlways    = "always"
 	DefaultPasswordsBootstrap = "bootstrap"
+)
+
+// The values of Auth.MetricsFrom.
+const (
+	MetricsFromNetwork = "network"
+	MetricsFromAlways  = "always"
 )
 
 // The names in a certificate that can be its user's.

@@ -15,6 +15,7 @@ var variables = []struct {
 	{"TURNSTONE_TLS_CERT", func(c *Config, v string) { c.TLS.CertFile = v }},
 	{"TURNSTONE_TLS_KEY", func(c *Config, v string) { c.TLS.KeyFile = v }},
 	{"TURNSTONE_TLS_CLIENT_CA", func(c *Config, v string) { c.TLS.ClientCAFile = v }},
+	{"TURNSTONE_METRICS_FROM", func(c *Config, v string) { c.Auth.MetricsFrom = v }},
 	{"TURNSTONE_DIALECT", func(c *Config, v string) { c.Dialect = v }},
 	{"TURNSTONE_EMULATOR_KEY", func(c *Config, v string) { c.ServiceBus.EmulatorKey = v }},
 	{"TURNSTONE_EMULATOR_CONFIG", func(c *Config, v string) { c.ServiceBus.EmulatorConfig = v }},

@@ -2,6 +2,10 @@ package config
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -84,6 +88,9 @@ type TokenSource struct {
 	ScopeClaims []string `json:"scopeClaims,omitempty"`
 	// ScopeAliases has the scopes for which a scope stands.
 	ScopeAliases map[string][]string `json:"scopeAliases,omitempty"`
+	// TopicsNeedKeys lets a scope without a routing key grant no topic, as in RabbitMQ. Without it, that is so in a token that has a
+	// scope with a key.
+	TopicsNeedKeys bool `json:"topicsNeedKeys,omitempty"`
 	// IgnoreACL is for an issuer whose claim acl does not have topic rules for this broker.
 	IgnoreACL bool `json:"ignoreACL,omitempty"`
 }
@@ -101,12 +108,30 @@ type TokenKey struct {
 // TokenAlgorithms are the signature algorithms of tokens.
 var TokenAlgorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", "HS256", "HS384", "HS512"}
 
+// SecretBytes returns how long a shared secret must be for an algorithm; 0 if the algorithm takes none. RFC 7518 §3.2
+func SecretBytes(algorithm string) int {
+	return map[string]int{"HS256": 32, "HS384": 48, "HS512": 64}[algorithm]
+}
+
+// CheckSecret returns an error if a shared secret of some length is too short for all of the source's algorithms that take one.
+func (t *TokenSource) CheckSecret(bytes int) error {
+	for _, name := range TokenAlgorithms { // the shortest secret first
+		if need := SecretBytes(name); need > 0 && slices.Contains(t.Algorithms, name) {
+			if bytes < need {
+				return fmt.Errorf("the secret has %d bytes, and %s needs at least %d", bytes, name, need)
+			}
+			break
+		}
+	}
+	return nil
+}
+
 // An LDAPSource verifies passwords by binding to a directory. Its attributes are dn, group and groupName, whose case does not matter.
 type LDAPSource struct {
 	// Servers are URLs such as ldaps://HOST or ldap://HOST:389. The next one is asked when a server does not answer.
 	Servers []string `json:"servers"`
-	// StartTLS encrypts the connections to servers with the scheme ldap.
-	StartTLS bool      `json:"startTLS,omitempty"`
+	// StartTLS encrypts the connections to servers with the scheme ldap. The default is true, except for a server on loopback if TLS is not set.
+	StartTLS *bool     `json:"startTLS,omitempty"`
 	TLS      ClientTLS `json:"tls,omitzero"`
 	// BindDN is the account that searches. Without it, users are searched anonymously, and their groups with their own login.
 	BindDN           string `json:"bindDN,omitempty"`
@@ -129,6 +154,19 @@ type LDAPSource struct {
 	GroupFilter string `json:"groupFilter,omitempty"`
 	// NestedGroups also finds the groups of groups.
 	NestedGroups bool `json:"nestedGroups,omitempty"`
+}
+
+// StartsTLS reports whether the connection to one of the servers begins without TLS, and is then encrypted.
+func (l *LDAPSource) StartsTLS(server *url.URL) bool {
+	switch {
+	case server.Scheme != "ldap":
+		return false
+	case l.StartTLS != nil:
+		return *l.StartTLS
+	}
+	address, _ := netip.ParseAddr(server.Hostname()) // zero for a name
+	isLoopback := address.IsLoopback() || strings.EqualFold(server.Hostname(), "localhost")
+	return !isLoopback || l.TLS != ClientTLS{}
 }
 
 // A CertificateSource admits the clients whose certificate a listener has verified. Its attributes are subject, issuer, and
@@ -168,6 +206,16 @@ func (s *LoginSource) ServesListener(listener string) bool {
 func namesListener(name, listener string) bool {
 	scheme, _, _ := strings.Cut(listener, "://")
 	return name == listener || name == scheme
+}
+
+// Attributes returns the names of the attributes that Require and Grants depend on, in order.
+func (s *LoginSource) Attributes() []string {
+	names := slices.Collect(maps.Keys(s.Require))
+	for _, g := range s.Grants {
+		names = slices.AppendSeq(names, maps.Keys(g.Match))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // ServesVirtualHost reports whether the source's users may enter a virtual host.

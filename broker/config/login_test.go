@@ -37,7 +37,7 @@ func TestLoginSourcesAreValidated(t *testing.T) {
 		"name: a, " + token + ", secret: s}":                                          `unknown field "secret"`,
 		"name: a, ldap: {servers: [a], userBase: b}":                                  "is not ldaps://HOST",
 		"name: a, ldap: {servers: ['ldaps://a']}":                                     "ldap.userBase: set it",
-		"name: a, " + ldap + ", tls: {caFile: c}}":                                    "would not use it",
+		"name: a, " + ldap + ", startTLS: false, tls: {caFile: c}}":                   "would not use it",
 		"name: a, " + ldap + ", bindDN: d}":                                           "belong together",
 		"name: a, " + ldap + ", userFilter: (uid=x)}":                                 "must have %u",
 		"name: a, " + ldap + ", nestedGroups: true}":                                  "ldap.groupBase",

@@ -157,8 +157,8 @@ func (l *LDAPSource) validate(errs *problems) {
 		switch u, err := url.Parse(raw); {
 		case err != nil || u.Hostname() == "" || u.Scheme != "ldap" && u.Scheme != "ldaps" || strings.Trim(u.Path, "/") != "" || u.User != nil:
 			errs.add("ldap.servers: %q is not ldaps://HOST, ldap://HOST, or one of them with a port", raw)
-		case u.Scheme == "ldap" && !l.StartTLS && l.TLS != ClientTLS{}:
-			errs.add("ldap.tls: %q would not use it: write ldaps, or set ldap.startTLS", raw)
+		case u.Scheme == "ldap" && !l.StartsTLS(u) && l.TLS != ClientTLS{}:
+			errs.add("ldap.tls: %q would not use it: write ldaps, or remove ldap.startTLS", raw)
 		}
 	}
 	errs.addIf((l.BindDN == "") != (l.BindPasswordFile+l.BindPassword == ""), "ldap.bindDN: it and bindPasswordFile belong together")

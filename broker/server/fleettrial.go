@@ -75,11 +75,8 @@ func (t *fleetTrial) generateCertificate(fleets []config.Fleet) (*listener.Certi
 	if err := ensureIssued(t.dir, t.addresses, names); err != nil {
 		return nil, err
 	}
-	files := config.TLS{CertFile: filepath.Join(t.dir, issuedFile), KeyFile: filepath.Join(t.dir, issuedKeyFile), MinVersion: t.options.Config.TLS.MinVersion}
 	t.authority = filepath.Join(t.dir, authorityFile)
-	certificates := listener.NewCertificates(files)
-	_, err := certificates.Load()
-	return certificates, err
+	return t.sockets.Certificates.Showing(filepath.Join(t.dir, issuedFile), filepath.Join(t.dir, issuedKeyFile))
 }
 
 // createOnce is for first credentials of which the broker keeps only hashes. It returns their secrets, which it keeps in a file. At the first

@@ -101,11 +101,9 @@ func (s *Server) serviceBusCertificates(addresses []netip.AddrPort) (_ *listener
 	if err != nil {
 		return nil, "", fmt.Errorf("generate a certificate for the sb listeners: %w", err)
 	}
-	files := c.TLS
-	files.CertFile, files.KeyFile, files.Certificates = filepath.Join(dir, selfSignedFile), filepath.Join(dir, selfSignedKeyFile), nil
-	certificates := listener.NewCertificates(files)
-	_, err = certificates.Load()
-	return certificates, files.CertFile, err
+	generated = filepath.Join(dir, selfSignedFile)
+	certificates, err := s.sockets.Certificates.Showing(generated, filepath.Join(dir, selfSignedKeyFile))
+	return certificates, generated, err
 }
 
 // tellClients prints the variables with which clients connect, and writes them into the data directory.

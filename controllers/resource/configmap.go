@@ -148,6 +148,7 @@ func choose(c *config.Config, u *v1alpha1.Configuration) error {
 	if u.MinTLSVersion != "" {
 		c.TLS.MinVersion = u.MinTLSVersion
 	}
+	c.TLS.CipherSuites = u.CipherSuites
 	if u.Anonymous {
 		c.Auth.Anonymous = "always"
 	}

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -80,9 +81,12 @@ func convertSource(given v1alpha1.LoginSource) (s config.LoginSource, files logi
 	}
 	if t := given.Token; t != nil {
 		files.addTLS("token.tls", t.TLS, &s.Token.TLS)
+		checkSecret := func(content []byte) error {
+			return cmp.Or(checkSharedSecret(content), s.Token.CheckSecret(len(content)))
+		}
 		for n, k := range t.Keys {
 			s.Token.Keys[n].File = files.add(fmt.Sprintf("token.keys[%d].publicKeySecretRef", n), k.PublicKeySecretRef, checkPublicKeys)
-			s.Token.Keys[n].SecretFile = files.add(fmt.Sprintf("token.keys[%d].sharedSecretRef", n), k.SharedSecretRef, checkSharedSecret)
+			s.Token.Keys[n].SecretFile = files.add(fmt.Sprintf("token.keys[%d].sharedSecretRef", n), k.SharedSecretRef, checkSecret)
 		}
 	}
 	if l := given.LDAP; l != nil {

@@ -145,7 +145,10 @@ func value(v reflect.Value) string {
 }
 
 // renamed are the fields of a MessageBroker that have another name than their key.
-var renamed = map[string]string{"log.level": "logLevel", "tls.minVersion": "minTLSVersion", "auth.pageLogin.clientSecretFile": "pageLogin.clientSecretRef"}
+var renamed = map[string]string{
+	"log.level": "logLevel", "tls.minVersion": "minTLSVersion", "tls.cipherSuites": "cipherSuites",
+	"auth.pageLogin.clientSecretFile": "pageLogin.clientSecretRef",
+}
 
 // fieldOf returns the field below spec.configuration for a key.
 func fieldOf(configuration apiextensionsv1.JSONSchemaProps, key string) string {

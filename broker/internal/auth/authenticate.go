@@ -24,6 +24,7 @@ type Credentials struct {
 	// passwordOnly is set by a mechanism in which the peer has chosen to prove a password, and may not come in otherwise.
 	passwordOnly bool
 	Peer         netip.Addr // for loopback rules and for counting failures
+	Relayed      bool       // the peer may be a proxy or a foreign web page; see package ambient
 	Listener     string     // the entry of config.Config.Listeners at which the peer has arrived
 	// VirtualHost is where the peer wants to enter; empty for the admin API, which covers all virtual hosts.
 	VirtualHost string

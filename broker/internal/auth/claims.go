@@ -52,7 +52,7 @@ type Scope struct {
 	Action      Action  `json:"a"` // ActionConfigure, ActionWrite or ActionRead
 	VirtualHost Pattern `json:"v"`
 	Name        Pattern `json:"n"`
-	Key         Pattern `json:"k"` // of messages and bindings, if the name is a topic exchange
+	Key         Pattern `json:"k"` // of messages and bindings, if the name is a topic exchange; nil for no key
 }
 
 // A Pattern has the literal parts of a text, between which any text may stand. In the Name and the Key of a Scope, {vhost} stands for the

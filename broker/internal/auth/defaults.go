@@ -2,11 +2,11 @@ package auth
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/ambient"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -34,17 +34,26 @@ func isDefaultHash(user, hash string) func() bool {
 	})
 }
 
-// acceptsDefaults reports whether a default password of a user is right when it comes from an address.
-func (a *Authority) acceptsDefaults(user string, peer netip.Addr) bool {
-	c := a.config().Auth
-	first := slices.ContainsFunc(c.BootstrapUsers, func(u config.BootstrapUser) bool { return u.Name == user })
-	return isLoopback(peer) || c.DefaultPasswords == config.DefaultPasswordsAlways || c.DefaultPasswords == config.DefaultPasswordsBootstrap && first
+// AcceptsDefaults reports whether a default password of a user is right when it comes from a peer.
+func (a *Authority) AcceptsDefaults(from Credentials) bool {
+	switch c := a.config().Auth; {
+	case isLoopback(from.Peer):
+		return true
+	case c.DefaultPasswords == config.DefaultPasswordsNetwork:
+		return ambient.Sender{Peer: from.Peer, Relayed: from.Relayed}.InOwnNetwork()
+	case c.DefaultPasswords == config.DefaultPasswordsBootstrap:
+		return slices.ContainsFunc(c.BootstrapUsers, func(u config.BootstrapUser) bool { return u.Name == from.User })
+	default:
+		return c.DefaultPasswords == config.DefaultPasswordsAlways
+	}
 }
 
 // errDefaultPassword returns why a default password is refused. It is for the log: the peer learns no more than with a
 // wrong one.
 func errDefaultPassword(user string) error {
-	return fmt.Errorf("the password is a well-known default of user %q, which is accepted from loopback addresses only: set another password, or auth.defaultPasswords: always", user)
+	return fmt.Errorf("the password is a well-known default of user %q, which is accepted from loopback addresses only, or with "+
+		"auth.defaultPasswords: network from the broker's own networks, and not through a proxy, a foreign host name or a foreign page: "+
+		"set another password, or auth.defaultPasswords: always", user)
 }
 
 // When guest creates the first user, and that is no administrator, guest becomes a user of the catalogue itself: no other user could

@@ -49,7 +49,8 @@ func TestDefaultPasswords(t *testing.T) {
 		return err
 	}
 	w.config.Auth.BootstrapUsers = []config.BootstrapUser{{Name: "admin"}}
-	for _, setting := range []string{"", config.DefaultPasswordsBootstrap, config.DefaultPasswordsLoopback, config.DefaultPasswordsAlways} {
+	remote := netip.MustParseAddr("240.0.0.7") // in no machine's network
+	for _, setting := range []string{"", config.DefaultPasswordsBootstrap, config.DefaultPasswordsLoopback, config.DefaultPasswordsNetwork, config.DefaultPasswordsAlways} {
 		w.config.Auth.DefaultPasswords = setting
 		for _, c := range []struct {
 			how            string

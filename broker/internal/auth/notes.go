@@ -2,7 +2,6 @@ package auth
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -43,11 +42,7 @@ func (n *Notes) add(format string, args ...any) {
 
 // noteAttributes notes the values that require and the grants are matched with.
 func (s *LoginSource) noteAttributes(n *Notes, claims *Claims) {
-	names := slices.Collect(maps.Keys(s.config.Require))
-	for _, g := range s.config.Grants {
-		names = slices.AppendSeq(names, maps.Keys(g.Match))
-	}
-	for _, name := range sortedSet(names) {
+	for _, name := range s.config.Attributes() {
 		switch values := claims.valuesOf(name); {
 		case len(values) > 0:
 			n.List(fmt.Sprintf("source '%s' sees %s", s.Name(), name), values)
@@ -74,4 +69,7 @@ func (a *Authority) noteUnused(n *Notes, r *storedRights, host string) {
 	all := a.roles[host]
 	exists := func(name string) bool { return all != nil && all.byName[name] != nil }
 	n.List(fmt.Sprintf("granted roles that do not exist in vhost '%s'", host), slices.DeleteFunc(slices.Clone(r.Roles), exists))
+	if name := a.missingRoleLocked(r.Roles); name != "" {
+		n.add("the user may enter no vhost while the granted role '%s' exists in none: create it, or remove it from the grants", name)
+	}
 }

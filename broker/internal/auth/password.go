@@ -22,7 +22,7 @@ import (
 
 // identifyByPassword identifies a user of the catalogue, and guest while there is no user.
 func (a *Authority) identifyByPassword(ctx context.Context, c Credentials) (Principal, error) {
-	if IsDefaultPassword(c.User, c.Password) && !a.acceptsDefaults(c.User, c.Peer) {
+	if IsDefaultPassword(c.User, c.Password) && !a.AcceptsDefaults(c) {
 		// It is refused before it is compared: the time that this takes does not reveal whether it is right.
 		return Principal{}, &Failure{Err: ErrCredentials, Why: errDefaultPassword(c.User).Error()}
 	}

@@ -21,6 +21,9 @@ type rights struct {
 
 	mu     sync.Mutex
 	byHost map[string]compiledRights // guarded by mu
+	// missing is one of the Roles that no virtual host had at the Authority.roleVersion missingAt; both are guarded by mu.
+	missing   string
+	missingAt uint64
 }
 
 // storedRights are a part of the Identity in a session. The names of the fields are on disk.
@@ -134,6 +137,12 @@ func (a *Authority) permissionOfLocked(r *rights, host string) *permission {
 	now := compiledRights{roles: a.roles[host], keepsDots: a.keepsDots[host]}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.missingAt != a.roleVersion+1 {
+		r.missing, r.missingAt = a.missingRoleLocked(r.Roles), a.roleVersion+1
+	}
+	if r.missing != "" {
+		return nil
+	}
 	if c, ok := r.byHost[host]; ok && c.roles == now.roles && c.keepsDots == now.keepsDots {
 		return c.permission
 	}
@@ -154,6 +163,21 @@ func (a *Authority) permissionOfLocked(r *rights, host string) *permission {
 	}
 	r.byHost[host] = now
 	return now.permission
+}
+
+// missingRoleLocked returns one of some granted roles that no virtual host has; empty if there is none. Its users have no permission
+// meanwhile, since the role may be meant to deny.
+func (a *Authority) missingRoleLocked(granted []string) string {
+	for _, name := range granted {
+		exists := false
+		for _, all := range a.roles {
+			exists = exists || all.byName[name] != nil
+		}
+		if !exists {
+			return name
+		}
+	}
+	return ""
 }
 
 // credentialRole is the name under which refusals cite the topic rules of a credential.
@@ -201,7 +225,7 @@ func scopesIn(all []Scope, host string, keepsDots bool) *permission {
 	for _, scope := range all {
 		if scope.VirtualHost.matches(host) {
 			scope.Name, scope.Key = scope.Name.in(host), scope.Key.in(host)
-			s.list, restrictsKeys = append(s.list, scope), restrictsKeys || !slices.Equal(scope.Key, AnyText)
+			s.list, restrictsKeys = append(s.list, scope), restrictsKeys || scope.Action != ActionConfigure && !slices.Equal(scope.Key, AnyText)
 		}
 	}
 	if len(s.list) == 0 {

@@ -250,7 +250,7 @@ func (s *scramSteps) lookUp(name string) (scram.StoredCredentials, error) {
 
 // guest reports whether the client may be guest as long as there is no user.
 func (s *scramSteps) guest() bool {
-	return s.credentials.User == GuestName && s.authority.acceptsDefaults(s.credentials.User, s.credentials.Peer)
+	return s.credentials.User == GuestName && s.authority.AcceptsDefaults(s.credentials)
 }
 
 // final verifies the client's proof and returns the broker's own.
@@ -281,7 +281,7 @@ func (s *scramSteps) provenByFormer() (Principal, error) {
 	switch {
 	case !ok || subtle.ConstantTimeCompare(k.StoredKey, s.formerKeys.StoredKey) == 0:
 		return Principal{}, errors.New("the previous password has expired")
-	case !s.authority.acceptsDefaults(s.credentials.User, s.credentials.Peer) && u.previous.isDefault():
+	case !s.authority.AcceptsDefaults(s.credentials) && u.previous.isDefault():
 		return Principal{}, errDefaultPassword(u.name)
 	}
 	return u.principal(), nil
@@ -305,7 +305,7 @@ func (s *scramSteps) proven(err error) (Principal, error) {
 		return Principal{}, errors.New("the password changed meanwhile")
 	case !s.conversation.Valid():
 		return Principal{}, errors.New("the proof is wrong")
-	case !s.authority.acceptsDefaults(s.credentials.User, s.credentials.Peer) && u.isDefault():
+	case !s.authority.AcceptsDefaults(s.credentials) && u.isDefault():
 		return Principal{}, errDefaultPassword(u.name)
 	}
 	return u.principal(), nil

@@ -26,7 +26,7 @@ func (n *failoverNode) request(line string) *httptest.ResponseRecorder {
 	})
 	method, path, _ := strings.Cut(line, " ")
 	r, w := httptest.NewRequest(method, path, nil), httptest.NewRecorder()
-	r.RemoteAddr = "127.0.0.1:1"
+	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
 	r.SetBasicAuth("guest", "guest")
 	httpapi.New(httpapi.Options{Hub: n.hub, Logger: logger, Management: service, API: api}).ServeHTTP(w, r)
 	return w

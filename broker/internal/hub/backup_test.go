@@ -18,7 +18,7 @@ import (
 
 func (b *bench) askForBackup(query ...string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(http.MethodGet, "/v1/backup?"+strings.Join(query, "&"), nil), httptest.NewRecorder()
-	r.RemoteAddr = "127.0.0.1:1"
+	r.RemoteAddr, r.Host = "127.0.0.1:1", "localhost"
 	r.SetBasicAuth("guest", "guest")
 	httpapi.New(httpapi.Options{Hub: b.hub, Logger: slog.New(slog.DiscardHandler), Free: func() int64 { return -1 }}).ServeHTTP(w, r)
 	return w

@@ -815,6 +815,11 @@ spec:
                         description: UnknownNames records unknown user names, which may be passwords.
                         type: boolean
                     type: object
+                  cipherSuites:
+                    description: CipherSuites that clients may use, as OpenSSL or IANA name them. Changing them restarts the pod.
+                    items:
+                      type: string
+                    type: array
                   defaultPasswords:
                     description: DefaultPasswords, such as guest/guest, are accepted from loopback addresses only, or always.
                     enum:
@@ -1615,7 +1620,7 @@ spec:
                             type: string
                           type: array
                         startTLS:
-                          description: StartTLS encrypts ldap URLs.
+                          description: StartTLS encrypts ldap URLs. The default is true, except on loopback.
                           type: boolean
                         tls:
                           description: TLS as in token.
@@ -1783,6 +1788,9 @@ spec:
                               description: ServerName in the server's certificate; unset, the URL's host.
                               type: string
                           type: object
+                        topicsNeedKeys:
+                          description: TopicsNeedKeys lets no scope without a key grant topics.
+                          type: boolean
                         userClaims:
                           description: UserClaims have the user's name; unset, sub.
                           items:

@@ -128,7 +128,7 @@ func (d *Dialect) Prove(r *deviceapi.Request) (endpoint.LogIn, error) {
 	r.Note, r.From.User = s.Service, s.KeyID
 	h := d.fleets.Hub()
 	return func(ctx context.Context, c auth.Credentials) (*auth.Access, error) {
-		c = auth.Credentials{User: s.KeyID, Peer: c.Peer, Listener: c.Listener, ClientID: c.ClientID, VirtualHost: d.settings.VirtualHost}
+		c = auth.Credentials{User: s.KeyID, Peer: c.Peer, Relayed: c.Relayed, Listener: c.Listener, ClientID: c.ClientID, VirtualHost: d.settings.VirtualHost}
 		return h.Authority().AuthenticateKey(ctx, c, func() (auth.Principal, error) { return h.SharedAccess().UserOf(s.KeyID, s.IsMadeWith) })
 	}, nil
 }

@@ -1,4 +1,4 @@
-// Package foreign has what the imports of other brokers' configurations share. The packages mosquitto and activemq call it.
+// Package foreign has what the imports of other brokers' configurations share. The packages mosquitto, rabbitmq and activemq call it.
 package foreign
 
 import (

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/ambient"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -30,7 +31,9 @@ func (s *Server) authorize(r *request, q client.Question) (out client.Decision, 
 		ask.Login = s.Management.ExternalLogin(ask.VirtualHost, q.User, q.ClientID)
 		d.Refused = s.Hub.Authority().Bans().Check(q.ClientID, auth.NameInBans(q.User), netip.Addr{})
 	} else {
-		sent := auth.Credentials{User: q.User, Password: q.Password, Peer: peerOf(r.http), VirtualHost: ask.VirtualHost, ClientID: q.ClientID}
+		sent := auth.Credentials{User: q.User, Password: q.Password, VirtualHost: ask.VirtualHost, ClientID: q.ClientID}
+		sender := ambient.SenderOf(r.http, nil)
+		sent.Peer, sent.Relayed = sender.Peer, sender.Relayed
 		sent.Listener, err = s.findListener(q.Listener)
 		if err = cmp.Or(r.caller.Require(management.Administrator), err); err != nil { // a source's reasons reveal which users it has
 			return out, err

@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/ambient"
 )
 
 //go:embed openapi.json
@@ -93,6 +95,12 @@ func (s *Server) MetricsOnly() http.Handler {
 		serve := s.routes[path][http.MethodGet].serve
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			deadline(w, answerTimeout)
+			isConfined := below(path, "/metrics") && s.Hub.Config().Auth.MetricsFrom == config.MetricsFromNetwork
+			if isConfined && !ambient.SenderOf(r, nil).InOwnNetwork() {
+				s.refuse(w, r, failf(http.StatusForbidden, "metrics without a login are for the broker's own networks: "+
+					"log in at the admin API, or set auth.metricsFrom: always"))
+				return
+			}
 			if readsList(r) {
 				_, end, err := s.begin(w, r, management.Observer())
 				if err != nil {

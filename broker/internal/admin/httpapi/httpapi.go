@@ -25,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/pagelogin"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/ambient"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -329,7 +330,7 @@ func belowAny(path string, folders []string) bool {
 
 // credentials returns the user and password of the request, its token, or else the client's certificate.
 func (s *Server) credentials(r *http.Request) auth.Credentials {
-	c := auth.Credentials{Peer: peerOf(r), Listener: listenerOf(r)}
+	c := sentBy(r, auth.Credentials{})
 	c.User, c.Password, _ = r.BasicAuth()
 	if a := s.adapterAt(r.URL.Path); a != nil {
 		c.PathHost = a.VirtualHostOf(r)
@@ -343,11 +344,15 @@ func (s *Server) credentials(r *http.Request) auth.Credentials {
 	return c
 }
 
-// peerOf returns the address of the client. Without an address it counts as an address of its own, and is not loopback.
-func peerOf(r *http.Request) netip.Addr {
-	a, _ := netip.ParseAddrPort(r.RemoteAddr)
-	return a.Addr()
+// sentBy returns credentials with the origin of a request.
+func sentBy(r *http.Request, c auth.Credentials) auth.Credentials {
+	sender := ambient.SenderOf(r, nil)
+	c.Peer, c.Relayed, c.Listener = sender.Peer, sender.Relayed, listenerOf(r)
+	return c
 }
+
+// peerOf returns the address of the client, as far as it counts. The zero address counts as an address of its own, and is not loopback.
+func peerOf(r *http.Request) netip.Addr { return ambient.SenderOf(r, nil).Peer }
 
 // failure is an answer other than 200.
 type failure struct {

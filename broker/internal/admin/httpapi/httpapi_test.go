@@ -54,10 +54,12 @@ func newAPI(t *testing.T) *api {
 	return a
 }
 
-func newAPIWithoutUsers(t *testing.T) *api {
+func newAPIWithoutUsers(t *testing.T) *api { return newAPIWith(t, config.Default()) }
+
+func newAPIWith(t *testing.T, c config.Config) *api {
 	t.Helper()
 	panics.Watch(t)
-	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Incarnation: "first", Logger: slog.New(slog.DiscardHandler)})
+	h, err := hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Incarnation: "first", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -103,7 +103,7 @@ func (s *Server) identify(r *http.Request) (*management.Caller, error) {
 		return management.Local(), nil
 	}
 	if cookie, err := r.Cookie(s.cookieName(r)); err == nil {
-		if c, err := s.Management.Logins.Resume(cookie.Value, listenerOf(r)); err == nil || r.Header.Get("Authorization") == "" {
+		if c, err := s.Management.Logins.Resume(cookie.Value, sentBy(r, auth.Credentials{})); err == nil || r.Header.Get("Authorization") == "" {
 			return c, err
 		}
 	}
@@ -176,7 +176,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 
 // issueCookie authenticates credentials, and responds with the cookie of a new login.
 func (s *Server) issueCookie(w http.ResponseWriter, r *http.Request, c auth.Credentials) error {
-	c.Peer, c.Listener = peerOf(r), listenerOf(r)
+	c = sentBy(r, c)
 	caller, err := s.authenticate(r, c)
 	if err != nil {
 		return err

@@ -42,11 +42,13 @@ type Caller struct {
 	access *auth.Access // in no virtual host; nil for the Observer
 	// password reports whether the user's password is still the password of the login; nil if the caller showed none.
 	password func() bool
-	login    *login           // nil for a caller that showed credentials
-	request  *request         // nil unless the caller is from Begin
-	local    bool             // see Local
-	from     auth.Credentials // only the origin of its request; see From
-	actor    audit.Actor      // see From
+	// isAcceptedFrom reports whether the password would be right at the origin of other credentials; nil if it is right everywhere.
+	isAcceptedFrom func(auth.Credentials) bool
+	login          *login           // nil for a caller that showed credentials
+	request        *request         // nil unless the caller is from Begin
+	local          bool             // see Local
+	from           auth.Credentials // only the origin of its request; see From
+	actor          audit.Actor      // see From
 }
 
 // Observer returns a caller with the tag Monitoring and no user, for metrics that need no login. Its requests do not start
@@ -70,6 +72,12 @@ func (s *Service) Authenticate(ctx context.Context, c auth.Credentials) (*Caller
 	caller := &Caller{access: access}
 	if c.Password != "" && access.LoginSource() == "" {
 		caller.password = func() bool { return authority.PasswordStamp(user) == stamp }
+		if auth.IsDefaultPassword(user, c.Password) {
+			caller.isAcceptedFrom = func(origin auth.Credentials) bool {
+				origin.User = user
+				return authority.AcceptsDefaults(origin)
+			}
+		}
 	}
 	return caller, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
 const (
@@ -51,7 +52,7 @@ func (l *Logins) Begin(c *Caller) (token string, _ *Caller, err error) {
 	}
 	token, now := rand.Text(), time.Now()
 	l.sampler.markUse(now)
-	in := &Caller{access: c.access, password: c.password, login: &login{key: keyOf(token), expires: now.Add(loginTimeout)}}
+	in := &Caller{access: c.access, password: c.password, isAcceptedFrom: c.isAcceptedFrom, login: &login{key: keyOf(token), expires: now.Add(loginTimeout)}}
 	in.login.lastUse.Store(now.UnixNano())
 	if c.access != nil {
 		if expires := c.access.Expires(); !expires.IsZero() && expires.Before(in.login.expires) {
@@ -68,12 +69,12 @@ func (l *Logins) Begin(c *Caller) (token string, _ *Caller, err error) {
 }
 
 // Resume returns the caller of a token, and renews its idle time. The error is ErrLoginEnded, also at a listener that does not admit
-// the user.
-func (l *Logins) Resume(token, listener string) (*Caller, error) {
+// the user, and from an address that may not use the user's default password.
+func (l *Logins) Resume(token string, origin auth.Credentials) (*Caller, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.callers[keyOf(token)]
-	if c == nil || c.access != nil && !c.access.MayUse(listener) {
+	if c == nil || c.access != nil && !c.access.MayUse(origin.Listener) || c.isAcceptedFrom != nil && !c.isAcceptedFrom(origin) {
 		return nil, ErrLoginEnded
 	}
 	if err := c.Check(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -14,7 +15,7 @@ func (f *fixture) login(c *Caller) string {
 }
 
 func (f *fixture) valid(token string) bool {
-	_, err := f.Logins.Resume(token, "")
+	_, err := f.Logins.Resume(token, auth.Credentials{})
 	return err == nil
 }
 
@@ -28,7 +29,7 @@ func TestLoginEnds(t *testing.T) {
 		"no tags":  func(f *fixture, _ string) { f.change(object.Change{Object: ann}) },
 		"old": func(f *fixture, token string) {
 			for end := time.Now().Add(loginTimeout); time.Now().Before(end); pass(loginIdleTimeout / 2) {
-				must(f.Logins.Resume(token, ""))
+				must(f.Logins.Resume(token, auth.Credentials{}))
 			}
 		},
 		"too many": func(f *fixture, _ string) {

@@ -29,6 +29,8 @@ type listener struct {
 	authorities     string
 	authorityFolder string
 	revoked         string
+	ciphers         directive
+	ciphersTLS13    directive
 	needsClient     bool  // certificates of clients are required
 	anonymous       bool  // allow_anonymous true is among its options
 	ownAnonymous    *bool // listener_allow_anonymous, which overrides allow_anonymous; nil unless it is set
@@ -72,6 +74,10 @@ func (i *importer) listenerOption(d directive) bool {
 		return false // it is reported
 	case "crlfile":
 		l.revoked = d.value
+	case "ciphers":
+		l.ciphers = d
+	case "ciphers_tls1.3":
+		l.ciphersTLS13 = d
 	case "require_certificate":
 		l.needsClient = i.truth(d)
 	case "max_connections":

@@ -48,6 +48,9 @@ func Import(path string) (*Imported, error) {
 		return nil, err
 	}
 	i.listen()
+	if err := i.useCiphers(); err != nil {
+		return nil, err
+	}
 	if err := i.access(); err != nil {
 		return nil, err
 	}

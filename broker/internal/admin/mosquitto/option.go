@@ -18,7 +18,6 @@ var without = []struct{ name, consequence string }{
 	{"auth_plugin_deny_special_chars", ""},
 	{"mount_point", "there are no prefixes of topics for a listener: give its clients a virtual host, which they name as VHOST:USER, or a topicPolicy that rewrites"},
 	{"capath", "the authorities of clients are one file: join them, and name it as tls.clientCAFile"},
-	{"ciphers", "the ciphers are those of Go"},
 	{"dhparamfile", ""},
 	{"tls_engine", "keys are files in PEM form"},
 	{"tls_keyform", "keys are files in PEM form"},

@@ -77,10 +77,17 @@ func (i *importer) readSettings(path string, depth int) error {
 		if isEmptyPrefix := strings.HasSuffix(m[1], ".scope_prefix") && strings.HasPrefix(m[2], "''"); err != nil && !isEmptyPrefix {
 			return fmt.Errorf("%s: %w", m[1], err)
 		}
+		if i.Guest && filepath.Base(path) == imageDefaults && m[1] == "loopback_users.guest" && value == "false" {
+			i.freesGuest = true
+			return nil
+		}
 		i.settings.put(at, strings.ReplaceAll(m[1], `\.`, "."), value)
 		return nil
 	})
 }
+
+// imageDefaults is the file with which RabbitMQ's image, and this broker's, lets other containers log in as guest.
+const imageDefaults = "10-defaults.conf"
 
 // foldBlock puts an assignment whose value has several lines between triple quotes on its first line. Carriage returns, which readText
 // leaves nowhere else, stand for the value's line ends.

@@ -3,6 +3,7 @@ package rabbitmq
 import (
 	"cmp"
 	"net"
+	"net/url"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -33,20 +34,31 @@ func (b *backend) ldap() []config.LoginSource {
 	if b.hasRights() && len(b.obstacles) == 0 {
 		source.Grants = b.ldapGrants(l, base)
 	}
+	if l.GroupBase != "" && l.UserBase == "" && !strings.Contains(l.UserDN, "=") {
+		b.obstruct("a user's groups cannot be found: bind with a DN in auth_ldap.user_dn_pattern, or set dn_lookup_base and dn_lookup_attribute")
+	}
 	return []config.LoginSource{source}
 }
 
 func (b *backend) ldapServers(l *config.LDAPSource) {
-	scheme, port := "ldap://", cmp.Or(b.ldapOption("port"), "389") // RabbitMQ's default, also with TLS
+	scheme, port := "ldap", cmp.Or(b.ldapOption("port"), "389") // RabbitMQ's default, also with TLS
 	secure, options := b.truth(b.settings.take("auth_ldap.use_ssl"), false), b.clientTLS("auth_ldap.ssl_options")
 	if secure {
-		scheme = "ldaps://"
+		scheme = "ldaps"
 	}
-	if l.StartTLS = b.truth(b.settings.take("auth_ldap.use_starttls"), false) && !secure; secure || l.StartTLS {
+	if s := b.settings.take("auth_ldap.use_starttls"); s != nil && !secure {
+		l.StartTLS = new(b.truth(s, true))
+	}
+	startsTLS := false
+	for _, host := range b.settings.takeList("auth_ldap.servers").values() {
+		server := &url.URL{Scheme: scheme, Host: net.JoinHostPort(host, port)}
+		l.Servers, startsTLS = append(l.Servers, server.String()), startsTLS || l.StartsTLS(server)
+	}
+	if secure || startsTLS {
 		l.TLS = options
 	}
-	for _, host := range b.settings.takeList("auth_ldap.servers").values() {
-		l.Servers = append(l.Servers, scheme+net.JoinHostPort(host, port))
+	if startsTLS && l.StartTLS == nil {
+		b.translate(b.at, "the directory is asked over StartTLS: to send passwords as plain text, set auth_ldap.use_starttls = false")
 	}
 	if len(l.Servers) == 0 {
 		b.obstruct("the directory has no server: set auth_ldap.servers.1")
@@ -68,9 +80,7 @@ func (b *backend) ldapUsers(l *config.LDAPSource) {
 	dn, bind := pattern("user_dn_pattern"), pattern("user_bind_pattern")
 	attribute, base, searcher := b.ldapOption("dn_lookup_attribute"), b.ldapOption("dn_lookup_base"), b.ldapOption("dn_lookup_bind")
 	if attribute == "" || base == "" {
-		if l.UserDN = cmp.Or(bind, dn); !strings.Contains(l.UserDN, "=") {
-			b.obstruct("a user's entry cannot be found: bind with a DN in auth_ldap.user_dn_pattern, or set dn_lookup_base and dn_lookup_attribute")
-		}
+		l.UserDN = cmp.Or(bind, dn, "%u")
 		return
 	}
 	l.UserBase, l.UserFilter = base, "("+attribute+"="+filterEscapes.Replace(cmp.Or(dn, "%u"))+")"

@@ -57,7 +57,7 @@ func (b *backend) resourceServer(section, id string) config.LoginSource {
 		provider += ".oauth_providers." + s.value
 	}
 	t := b.provider(provider)
-	t.Audiences, t.IgnoreACL = []string{id}, true
+	t.Audiences, t.IgnoreACL, t.TopicsNeedKeys = []string{id}, true, true
 	// RabbitMQ calls a user "unknown" whose token has no preferred claim. A better name is harmless unless the rights follow from it.
 	if t.UserClaims = inherited("preferred_username_claims").values(); len(t.UserClaims) == 0 || b.hasRights() {
 		t.UserClaims = append(t.UserClaims, "sub", "client_id")

@@ -114,9 +114,10 @@ type importer struct {
 	plugins  []string // with those that they depend on
 	listed   string   // the place of the list of plug-ins; empty without one
 
-	verifies bool          // a listener asks clients for certificates
-	loads    *setting      // that names definitions; nil without any
-	defined  []definedUser // the users of the definitions
+	freesGuest bool          // the image's own file does, which no other setting has to agree with
+	verifies   bool          // a listener asks clients for certificates
+	loads      *setting      // that names definitions; nil without any
+	defined    []definedUser // the users of the definitions
 }
 
 func (i *importer) skip(what any, format string, args ...any) {

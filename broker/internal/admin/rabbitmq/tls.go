@@ -2,10 +2,12 @@ package rabbitmq
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 )
 
 const verifyPeer = "verify_peer"
@@ -24,6 +26,7 @@ func (i *importer) secure(listeners []securedListener) {
 		i.useCertificate(l, &t)
 		i.useVersions(l.options+".versions", &t)
 		i.useVersions("ssl.versions", &t)
+		i.useCiphers(l.options+".ciphers", &t)
 		if !i.verifyClients(l, &t) {
 			lenient = append(lenient, l)
 		}
@@ -84,6 +87,51 @@ func (i *importer) useVersions(name string, t *config.TLS) {
 			i.translate(versions[0], "the broker speaks TLS 1.2 and 1.3")
 		}
 	}
+}
+
+// useCiphers applies a list of cipher suites. An item is a name, or several with colons between them.
+func (i *importer) useCiphers(name string, t *config.TLS) {
+	found := i.settings.takeList(name)
+	if len(found) == 0 {
+		return
+	}
+	var names []string
+	for _, s := range found {
+		names = append(names, strings.FieldsFunc(withoutTuple(s.value), func(r rune) bool { return strings.ContainsRune(`:'" `, r) })...)
+	}
+	suites, lacking, err := foreign.CipherSuites(names)
+	if err == nil {
+		err = foreign.Restrict(t, suites)
+	}
+	if err != nil {
+		i.refuse(found[0].at+" "+name, "%v", err)
+		return
+	}
+	if tls12, _ := (config.TLS{CipherSuites: suites}).Suites(); tls12 == nil { // no client of TLS 1.2 finds a suite there
+		t.MinVersion = "1.3"
+	}
+	if len(lacking) > 0 {
+		i.translate(name, "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
+	}
+	if slices.ContainsFunc(suites, func(s string) bool { return !slices.Contains(t.CipherSuites, s) }) {
+		i.translate(name, "all listeners have the same cipher suites: the suites that each of them allows")
+	}
+}
+
+// suiteTuple matches {KEY_EXCHANGE, CIPHER, MAC} and {KEY_EXCHANGE, CIPHER, MAC, PRF} of advanced.config, as term.plain writes them.
+var suiteTuple = regexp.MustCompile(`^([a-z_]+)[.:]([a-z0-9_]+)[.:]([a-z0-9]+)(?:\.([a-z0-9_]+))?$`)
+
+// withoutTuple returns IANA's name for a suite that is written as a tuple, and any other value as it is.
+func withoutTuple(value string) string {
+	m := suiteTuple.FindStringSubmatch(value)
+	if m == nil {
+		return value
+	}
+	exchange, cipher, hash := m[1]+"_with_", m[2], m[3]
+	if hash == "aead" || hash == "null" {
+		hash = m[4]
+	}
+	return strings.ToUpper("tls_" + strings.TrimPrefix(exchange, "any_with_") + cipher + "_" + hash)
 }
 
 // verifyClients applies a listener's rules for certificates of clients, and reports whether it requires one.

@@ -147,7 +147,7 @@ func (i *importer) loopbackUsers() {
 			confines = true
 		}
 	}
-	if len(found) == 0 && !i.confinable(auth.GuestName) {
+	if len(found) == 0 && !i.freesGuest && !i.confinable(auth.GuestName) {
 		i.skip("loopback_users", "RabbitMQ confines guest to loopback by default. Here guest has a password of its own, and can log in from anywhere")
 	}
 	first := i.out.First
@@ -159,6 +159,8 @@ func (i *importer) loopbackUsers() {
 		i.out.set(key, config.DefaultPasswordsLoopback)
 	case free && !confines && administrator: // without one, the broker's own guest could come from anywhere
 		i.out.set(key, config.DefaultPasswordsAlways)
+	case !free && (i.freesGuest || i.Guest && public && first.Name == auth.GuestName && i.First.Password != ""):
+		i.out.set(key, config.DefaultPasswordsNetwork)
 	case public && (free || first.Name != auth.GuestName || i.First.Password != ""):
 		i.out.set(key, config.DefaultPasswordsBootstrap)
 	case free:

@@ -2,6 +2,7 @@ package ldap
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	goldap "github.com/go-ldap/ldap/v3"
@@ -12,6 +13,8 @@ import (
 const (
 	// maxGroups bounds the groups of a user. A user with more is refused, because a role that is left out might deny something.
 	maxGroups = 2000
+	// maxRangedGroups bounds the values of memberOf, which cost no search each.
+	maxRangedGroups = 10_000
 	// membersPerSearch is for how many groups one search finds the groups that contain them.
 	membersPerSearch = 50
 )
@@ -19,10 +22,7 @@ const (
 // groupsOf returns the normalized DNs of a user's groups. Each group is followed once, so cycles end.
 func (l *lookup) groupsOf(entry *goldap.Entry, name string) (groups []string, err error) {
 	if l.config.GroupBase == "" {
-		for _, dn := range entry.GetEqualFoldAttributeValues(memberOf) {
-			groups = append(groups, normalize(dn))
-		}
-		return groups, nil
+		return l.readMemberOf(entry)
 	}
 	seen := make(map[string]bool)
 	for filters := []string{fillFilter(l.config.GroupFilter, name, entry.DN)}; len(filters) > 0; {
@@ -46,6 +46,52 @@ func (l *lookup) groupsOf(entry *goldap.Entry, name string) (groups []string, er
 		}
 	}
 	return groups, nil
+}
+
+// readMemberOf returns the normalized values of an entry's memberOf. Active Directory sends a long attribute in ranges, such as
+// memberOf;range=0-1499, of which the last ends with *. MS-ADTS §3.1.1.3.1.3.3
+func (l *lookup) readMemberOf(entry *goldap.Entry) (groups []string, err error) {
+	const ranged = memberOf + ";range="
+	isRange := func(a *goldap.EntryAttribute) bool {
+		return strings.HasPrefix(strings.ToLower(a.Name), strings.ToLower(ranged))
+	}
+	if !slices.ContainsFunc(entry.Attributes, isRange) || !l.needsGroups {
+		return appendNormalized(nil, entry.GetEqualFoldAttributeValues(memberOf)), nil
+	}
+	if l.config.BindDN != "" {
+		if err := l.bindForSearch(); err != nil {
+			return nil, err
+		}
+	}
+	for entries := []*goldap.Entry{entry}; len(entries) == 1; {
+		i := slices.IndexFunc(entries[0].Attributes, isRange)
+		if i < 0 {
+			break
+		}
+		part := entries[0].Attributes[i]
+		first, last, _ := strings.Cut(part.Name[len(ranged):], "-")
+		if first != strconv.Itoa(len(groups)) || len(part.Values) == 0 && last != "*" {
+			break
+		}
+		groups = appendNormalized(groups, part.Values)
+		switch {
+		case len(groups) > maxRangedGroups:
+			return nil, auth.Refusal("%q has more groups than %d: narrow them with ldap.groupBase", entry.DN, maxRangedGroups)
+		case last == "*":
+			return groups, nil
+		}
+		if entries, _, err = l.search(entry.DN, goldap.ScopeBaseObject, anyEntry, 1, ranged+strconv.Itoa(len(groups))+"-*"); err != nil {
+			return nil, err
+		}
+	}
+	return nil, auth.Refusal("the directory sends no more than %d of the groups of %q: set ldap.groupBase", len(groups), entry.DN)
+}
+
+func appendNormalized(all, dns []string) []string {
+	for _, dn := range dns {
+		all = append(all, normalize(dn))
+	}
+	return all
 }
 
 // normalize returns a DN without needless spaces and escapes.

@@ -26,6 +26,7 @@ type Source struct {
 	config       config.LDAPSource
 	bindPassword string
 	servers      *servers
+	needsGroups  bool // rights depend on them
 }
 
 const (
@@ -35,7 +36,8 @@ const (
 
 // New returns the source of a valid configuration. Files has the contents of the files that the configuration names. The caller must
 // close the source.
-func New(c config.LDAPSource, files map[string][]byte, secure *tls.Config) (*Source, error) {
+func New(source config.LoginSource, files map[string][]byte, secure *tls.Config) (*Source, error) {
+	c := *source.LDAP
 	c.UserFilter, c.GroupFilter = cmp.Or(c.UserFilter, defaultUserFilter), cmp.Or(c.GroupFilter, defaultGroupFilter)
 	for _, filter := range []string{c.UserFilter, c.GroupFilter} {
 		if _, err := goldap.CompileFilter(fillFilter(filter, "user", "cn=user")); err != nil {
@@ -43,6 +45,7 @@ func New(c config.LDAPSource, files map[string][]byte, secure *tls.Config) (*Sou
 		}
 	}
 	s := &Source{config: c, bindPassword: c.BindPassword}
+	s.needsGroups = slices.Contains(source.Attributes(), "group") || slices.Contains(source.Attributes(), "groupName")
 	if c.BindPasswordFile != "" {
 		text, err := textfile.Decode(files[c.BindPasswordFile])
 		if s.bindPassword = strings.TrimRight(string(text), "\r\n"); err == nil && s.bindPassword == "" {
@@ -143,7 +146,10 @@ func (l *lookup) verify(password string) (*goldap.Entry, error) {
 		}
 		return l.findAndBind(password)
 	}
-	dn := strings.ReplaceAll(l.config.UserDN, "%u", goldap.EscapeDN(l.user))
+	dn := strings.ReplaceAll(l.config.UserDN, "%u", l.user)
+	if isDN(dn) {
+		dn = strings.ReplaceAll(l.config.UserDN, "%u", goldap.EscapeDN(l.user))
+	}
 	if err := l.conn.Bind(dn, password); isRefusedBind(err) { // the answer is the same for a user that does not exist
 		return nil, auth.UnknownUser("the directory has no %q, or refuses the password: %v", dn, err)
 	} else if err != nil {
@@ -159,6 +165,9 @@ func (l *lookup) verify(password string) (*goldap.Entry, error) {
 	}
 	return l.readUser(dn)
 }
+
+// isDN tells a DN from the other names with which Active Directory binds, such as ann@corp.example and CORP\ann. These have no escapes.
+func isDN(name string) bool { return strings.Contains(name, "=") }
 
 // findAndBind searches the user's entry, and verifies that the password is that entry's.
 func (l *lookup) findAndBind(password string) (*goldap.Entry, error) {
@@ -208,7 +217,10 @@ func (l *lookup) search(base string, scope int, filter string, limit int, attrib
 	return result.Entries, len(result.Entries) > limit, nil
 }
 
-const memberOf = "memberOf"
+const (
+	memberOf = "memberOf"
+	anyEntry = "(objectClass=*)"
+)
 
 func (l *lookup) findUser() (*goldap.Entry, error) {
 	filter := fillFilter(l.config.UserFilter, l.user, "")
@@ -226,12 +238,20 @@ func (l *lookup) findUser() (*goldap.Entry, error) {
 
 // readUser returns the entry of a name that has been bound. It has no attributes if the name is no DN, or the entry is hidden.
 func (l *lookup) readUser(dn string) (*goldap.Entry, error) {
-	entries, _, err := l.search(dn, goldap.ScopeBaseObject, "(objectClass=*)", 1, l.config.UserAttribute, memberOf)
-	if len(entries) == 1 {
-		return entries[0], nil
+	if !isDN(dn) {
+		if l.needsGroups && (l.config.GroupBase == "" || strings.Contains(l.config.GroupFilter, "%d")) {
+			return nil, auth.Refusal("the groups of %q are unknown, since the name is no DN: set ldap.userBase and ldap.userFilter", dn)
+		}
+		return &goldap.Entry{DN: dn}, nil
 	}
-	if err != nil && !goldap.IsErrorAnyOf(err, goldap.LDAPResultNoSuchObject, goldap.LDAPResultInvalidDNSyntax, goldap.LDAPResultInsufficientAccessRights) {
+	entries, _, err := l.search(dn, goldap.ScopeBaseObject, anyEntry, 1, l.config.UserAttribute, memberOf)
+	switch {
+	case len(entries) == 1:
+		return entries[0], nil
+	case err != nil && !goldap.IsErrorAnyOf(err, goldap.LDAPResultNoSuchObject, goldap.LDAPResultInvalidDNSyntax, goldap.LDAPResultInsufficientAccessRights):
 		return nil, err
+	case l.needsGroups && l.config.GroupBase == "":
+		return nil, auth.Refusal("the groups of %q are unknown, since its entry cannot be read: set ldap.bindDN or ldap.groupBase", dn)
 	}
 	return &goldap.Entry{DN: dn}, nil
 }

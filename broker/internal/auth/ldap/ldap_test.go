@@ -63,7 +63,7 @@ func afterBind(answer []byte) func(byte) []byte {
 
 func logIn(t *testing.T, timeout time.Duration, c config.LDAPSource) error {
 	c.UserDN = "uid=%u"
-	s, err := New(c, nil, &tls.Config{})
+	s, err := New(config.LoginSource{LDAP: &c}, nil, &tls.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,13 +105,13 @@ func TestNextServerIsAsked(t *testing.T) {
 	if err := logIn(t, 3*time.Second, config.LDAPSource{Servers: []string{hung, busy, serve(t, afterBind(result(2, searchDone, 0)))}}); err != nil {
 		t.Error(err)
 	}
-	if err := logIn(t, 100*time.Millisecond, config.LDAPSource{Servers: []string{hung}, StartTLS: true}); !errors.Is(err, auth.ErrNoAnswer) {
+	if err := logIn(t, 100*time.Millisecond, config.LDAPSource{Servers: []string{hung}, StartTLS: new(true)}); !errors.Is(err, auth.ErrNoAnswer) {
 		t.Errorf("a server that is silent: %v", err)
 	}
 	if err := logIn(t, time.Minute, config.LDAPSource{Servers: []string{busy}}); isAnswer(err) || errors.Is(err, auth.ErrNoAnswer) {
 		t.Errorf("an error of a server, which a client might cause, must not pause the source: %v", err)
 	}
-	if err := logIn(t, time.Minute, config.LDAPSource{Servers: []string{busy}, StartTLS: true}); err == nil || !strings.Contains(err.Error(), "StartTLS") {
+	if err := logIn(t, time.Minute, config.LDAPSource{Servers: []string{busy}, StartTLS: new(true)}); err == nil || !strings.Contains(err.Error(), "StartTLS") {
 		t.Errorf("a server that refuses StartTLS: %v", err)
 	}
 }

@@ -21,7 +21,7 @@ import (
 // servers are the replicas of a directory, with the idle connections to them. A login begins with the server that has answered last.
 type servers struct {
 	urls      []*url.URL
-	startTLS  bool
+	startsTLS func(*url.URL) bool
 	secure    *tls.Config
 	preferred atomic.Int32 // an index of urls
 
@@ -34,7 +34,7 @@ type servers struct {
 const maxIdleTime = time.Minute
 
 func newServers(c config.LDAPSource, secure *tls.Config) (*servers, error) {
-	s := &servers{startTLS: c.StartTLS, secure: secure}
+	s := &servers{startsTLS: c.StartsTLS, secure: secure}
 	for _, raw := range c.Servers {
 		u, err := url.Parse(raw)
 		if err != nil {
@@ -128,10 +128,10 @@ func (s *servers) dial(ctx context.Context, server int) (*connection, error) {
 		c.Conn = goldap.NewConn(c.socket, false)
 	}
 	c.Start() // its goroutines end with close
-	if u.Scheme == "ldap" && s.startTLS {
+	if s.startsTLS(u) {
 		if err := c.do(ctx, func(conn *goldap.Conn) error { return conn.StartTLS(secure) }); err != nil {
 			c.close()
-			return nil, fmt.Errorf("StartTLS: %w", err)
+			return nil, fmt.Errorf("StartTLS, without which passwords would be sent as plain text (see ldap.tls and ldap.startTLS): %w", err)
 		}
 	}
 	return c, nil

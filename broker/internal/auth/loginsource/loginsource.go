@@ -143,7 +143,7 @@ func (c *Chain) newAuthenticator(s config.LoginSource, files map[string][]byte) 
 	case s.Token != nil:
 		return token.New(s, files, secure, c.authority.Processors())
 	case s.LDAP != nil:
-		return ldap.New(*s.LDAP, files, secure)
+		return ldap.New(s, files, secure)
 	case s.HTTP != nil:
 		return webservice.New(s, files, secure, c.logger.With("source", s.Name))
 	case s.Certificate != nil:

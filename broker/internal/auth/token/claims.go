@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -44,6 +45,16 @@ func appendFound(found []any, in any, path string) []any {
 		}
 	}
 	return found
+}
+
+// omits reports whether the token says that it lacks the values at a path. OpenID Connect Core §5.6.2; Entra ID also has hasgroups.
+func (c claimSet) omits(path string) bool {
+	if len(c.texts(path)) > 0 {
+		return false
+	}
+	elsewhere, _ := c["_claim_names"].(map[string]any)
+	name, _, _ := strings.Cut(path, ".")
+	return elsewhere[path] != nil || elsewhere[name] != nil || name == "groups" && slices.Contains(c.texts("hasgroups"), "true")
 }
 
 // Attributes returns auth.Claims.Attribute for a decoded JSON object whose numbers are json.Number.

@@ -22,10 +22,24 @@ func (s *Source) scopesOf(claims claimSet) (scopes []auth.Scope, tags []string) 
 	if !ok {
 		return nil, nil
 	}
-	return readScopes(s.scopeTexts(claims, prefix), prefix, claims)
+	return s.readScopes(s.scopeTexts(claims, prefix), prefix, claims)
 }
 
-func readScopes(texts []string, prefix string, claims claimSet) (scopes []auth.Scope, tags []string) {
+// impliedKey returns the key of the scopes that have none. A token that names keys has only those, also if such a scope grants nothing
+// because of its claims.
+func (s *Source) impliedKey(texts []string, prefix string) auth.Pattern {
+	namesKey := func(text string) bool {
+		scope, ok := strings.CutPrefix(text, prefix)
+		return ok && (strings.HasPrefix(scope, "read:") || strings.HasPrefix(scope, "write:")) && strings.Count(scope, "/") >= keyField
+	}
+	if s.config.TopicsNeedKeys || slices.ContainsFunc(texts, namesKey) {
+		return nil
+	}
+	return auth.AnyText
+}
+
+func (s *Source) readScopes(texts []string, prefix string, claims claimSet) (scopes []auth.Scope, tags []string) {
+	key := s.impliedKey(texts, prefix)
 	for _, text := range texts {
 		text, ok := strings.CutPrefix(text, prefix)
 		if !ok {
@@ -37,7 +51,7 @@ func readScopes(texts []string, prefix string, claims claimSet) (scopes []auth.S
 				tags = append(tags, rest)
 			}
 		case auth.ActionConfigure, auth.ActionWrite, auth.ActionRead:
-			if scope, ok := parseScope(auth.Action(kind), rest, claims); ok {
+			if scope, ok := parseScope(auth.Action(kind), rest, key, claims); ok {
 				scopes = append(scopes, scope)
 			}
 		}
@@ -57,7 +71,7 @@ func (s *Source) noteIgnoredScopes(n *auth.Notes, claims claimSet) {
 	for _, text := range texts {
 		if !strings.HasPrefix(text, prefix) {
 			foreign = append(foreign, text)
-		} else if scopes, tags := readScopes([]string{text}, prefix, claims); len(scopes)+len(tags) == 0 {
+		} else if scopes, tags := s.readScopes([]string{text}, prefix, claims); len(scopes)+len(tags) == 0 {
 			unreadable = append(unreadable, text)
 		}
 	}
@@ -76,10 +90,16 @@ func (s *Source) scopePrefix() (prefix string, ok bool) {
 	return "", false
 }
 
+// keycloakScopes is where Keycloak's authorization services put scopes.
+const keycloakScopes = "authorization.permissions.scopes"
+
 // scopeTexts returns the scopes in all claims that have some, with aliases replaced. They are sorted, so that tokens with the same scopes
 // in another order have equal rights.
 func (s *Source) scopeTexts(claims claimSet, prefix string) (texts []string) {
 	given := wordsOf(claims["scope"])
+	for _, value := range claims.find(keycloakScopes) {
+		given = append(given, wordsOf(value)...)
+	}
 	for _, name := range s.config.ScopeClaims {
 		for _, value := range claims.find(name) {
 			given = append(given, wordsOf(value)...)
@@ -107,9 +127,11 @@ func (s *Source) scopeTexts(claims claimSet, prefix string) (texts []string) {
 	return slices.Compact(texts)
 }
 
-func parseScope(action auth.Action, text string, claims claimSet) (_ auth.Scope, ok bool) {
-	const keyField = 2
-	patterns, fields := [...]auth.Pattern{keyField: auth.AnyText}, strings.Split(text, "/")
+// keyField is the place of the routing key in a scope.
+const keyField = 2
+
+func parseScope(action auth.Action, text string, impliedKey auth.Pattern, claims claimSet) (_ auth.Scope, ok bool) {
+	patterns, fields := [...]auth.Pattern{keyField: impliedKey}, strings.Split(text, "/")
 	if len(fields) < 2 || len(fields) > len(patterns) || fields[0] == "" { // no virtual host has the empty name
 		return auth.Scope{}, false
 	}

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -27,11 +28,16 @@ type Source struct {
 	keys       []jose.JSONWebKey // from files
 	issuer     *issuer           // nil if all keys are in files
 	processors *auth.Processors
+	decisive   []string    // the claims without which a user may have more rights, since a role or a rule can deny
+	postSecret atomic.Bool // the provider has last accepted the page's secret in the form
 }
 
 // New returns the source of a valid configuration. Files has the contents of the files that the configuration names.
 func New(c config.LoginSource, files map[string][]byte, secure *tls.Config, processors *auth.Processors) (*Source, error) {
-	s := &Source{config: *c.Token, processors: processors}
+	s := &Source{config: *c.Token, processors: processors, decisive: c.Attributes()}
+	if !s.config.IgnoreACL {
+		s.decisive = append(s.decisive, "acl")
+	}
 	names := s.config.Algorithms
 	if len(names) == 0 {
 		names = config.TokenAlgorithms
@@ -43,6 +49,11 @@ func New(c config.LoginSource, files map[string][]byte, secure *tls.Config, proc
 		keys, err := readKeys(k, files)
 		if err != nil {
 			return nil, err
+		}
+		if secret, ok := keys[0].Key.([]byte); ok {
+			if err := s.config.CheckSecret(len(secret)); err != nil {
+				return nil, fmt.Errorf("%s: %w", k.SecretFile, err)
+			}
 		}
 		s.keys = append(s.keys, keys...)
 	}
@@ -112,6 +123,12 @@ func (s *Source) verify(ctx context.Context, signed *jose.JSONWebSignature, peer
 		return busy
 	}
 	why := fmt.Sprintf("no key verifies the token's signature, which has the algorithm %s and the key id %.100q", header.Algorithm, header.KeyID)
+	need := config.SecretBytes(header.Algorithm)
+	for _, k := range s.keys {
+		if secret, ok := k.Key.([]byte); ok && len(secret) < need {
+			why += fmt.Sprintf("; a secret has %d bytes, and %s needs at least %d", len(secret), header.Algorithm, need)
+		}
+	}
 	if s.config.Issuer == "" { // the token may be for another source
 		return auth.UnknownUser("%s", why)
 	}
@@ -143,6 +160,10 @@ func (s *Source) interpret(claims claimSet, sent string, now time.Time) (out aut
 	}
 	if out.User, err = s.userOf(claims, sent); err != nil {
 		return out, err
+	}
+	if i := slices.IndexFunc(s.decisive, claims.omits); i >= 0 {
+		return out, auth.OpenRefusal("the issuer has left the claim %s out of the token, as it does with too many groups: "+
+			"let it send only the groups that are assigned to this application", s.decisive[i])
 	}
 	if !s.config.IgnoreACL {
 		if out.Topics, err = ReadACL(claims["acl"]); err != nil {

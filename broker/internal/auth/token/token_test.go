@@ -196,6 +196,10 @@ func TestScopes(t *testing.T) {
 		{claims: fields{"scope": "broker.read:v/{vhost}-*{sub}/u-{x}", "sub": "*/%2F", "x": "y"}, want: `[{read ["v"] ["{vhost}-" "*/%2F"] ["u-y"]}] []`},
 		{claims: fields{"scope": "broker.read:v/n/u.{a}.* broker.read:v/n/{b} broker.read:v/n/{c}", "a": "+", "b": "#", "c": "x.*"}, want: `[] []`},
 		{claims: fields{"scope": "broker.read:v/" + strings.Repeat("{x}", 1000), "x": strings.Repeat("x", 1000)}, want: `[] []`},
+		{claims: fields{"scope": "broker.read:*/* broker.read:v/n/k"}, want: `[{read ["" ""] ["" ""] []} {read ["v"] ["n"] ["k"]}] []`},
+		{claims: fields{"scope": "broker.read:*/* broker.read:v/n/{sub}", "sub": "#"}, want: `[{read ["" ""] ["" ""] []}] []`},
+		{config.TokenSource{TopicsNeedKeys: true}, fields{"scope": "broker.read:v/q"}, `[{read ["v"] ["q"] []}] []`},
+		{claims: fields{"authorization": fields{"permissions": []fields{{"scopes": []string{"broker.tag:management"}}}}}, want: `[] [management]`},
 		{config.TokenSource{ScopePrefix: new("")}, fields{"scope": "configure:v/q"}, `[{configure ["v"] ["q"] ["" ""]}] []`},
 		{extra, fields{"roles": []string{"admin"}}, `[{read ["" ""] ["" ""] ["" ""]}] [administrator]`},
 		{extra, fields{"roles": fields{"broker": "tag:management", "other": "tag:administrator"}}, `[] [management]`},
@@ -271,4 +275,26 @@ func FuzzClaims(f *testing.F) {
 			}
 		}
 	})
+}
+
+// withSecret returns a source with a shared secret that is long enough only for HS256, and with a grant for a group.
+func withSecret(algorithms ...string) (*Source, error) {
+	c := config.TokenSource{Issuer: issuerURL, AnyAudience: true, Algorithms: algorithms, Keys: []config.TokenKey{{SecretFile: "f"}}}
+	grants := []config.Grant{{Match: config.Match{"groups": "contractors"}}}
+	return New(config.LoginSource{Token: &c, Grants: grants}, map[string][]byte{"f": []byte(secret)}, nil, new(auth.Processors))
+}
+
+func TestShortSecretIsNamed(t *testing.T) {
+	if _, err := withSecret("RS256", "HS512"); !strings.Contains(fmt.Sprint(err), "HS512 needs at least 64") {
+		t.Errorf("the source loads with %v", err)
+	}
+	token := sign(jose.JSONWebKey{Key: []byte(secret + secret), Algorithm: "HS384"}, nil)
+	expect(t, "HS384", must(withSecret()), token, "no: HS384 needs at least 48")
+}
+
+func TestGroupsThatAreLeftOutAdmitNoUser(t *testing.T) {
+	s, key := must(withSecret()), jose.JSONWebKey{Key: []byte(secret), Algorithm: "HS256"}
+	expect(t, "groups elsewhere", s, sign(key, fields{"_claim_names": fields{"groups": "src1"}}), "no: left the claim groups out")
+	expect(t, "hasgroups", s, sign(key, fields{"hasgroups": true}), "no: left the claim groups out")
+	expect(t, "another claim elsewhere", s, sign(key, fields{"_claim_names": fields{"address": "src1"}}), "yes: ann")
 }

@@ -126,7 +126,7 @@ func (c *Conn) Since() time.Time { return c.endpoint.began.Add(c.accepted) }
 
 // Credentials returns the credentials that the connection itself has, apart from a certificate: the peer's address and the listener.
 func (c *Conn) Credentials() auth.Credentials {
-	return auth.Credentials{Peer: c.Peer(), Listener: c.Listener()}
+	return auth.Credentials{Peer: c.Peer(), Relayed: isRelayed(c.In.conn), Listener: c.Listener()}
 }
 
 // Listener returns the entry of Config.Listeners that has accepted the connection; empty if none has.

@@ -26,13 +26,19 @@ func TLSState(conn net.Conn) *tls.ConnectionState {
 }
 
 // Peer returns the client's address. A client on a Unix socket is on this machine; the zero address stands for a transport
-// which has none, and for a web page from elsewhere in a browser on this machine.
+// which has none, and for a proxy or a foreign web page on this machine.
 func Peer(conn net.Conn) netip.Addr {
 	a := ipOf(conn.RemoteAddr())
-	if page, ok := conn.(interface{ Foreign() bool }); ok && page.Foreign() && a.IsLoopback() {
+	if a.IsLoopback() && isRelayed(conn) {
 		return netip.Addr{}
 	}
 	return a
+}
+
+// isRelayed reports whether a WebSocket may have begun elsewhere than at its address; see package ambient.
+func isRelayed(conn net.Conn) bool {
+	webSocket, ok := conn.(interface{ Relayed() bool })
+	return ok && webSocket.Relayed()
 }
 
 func ipOf(a net.Addr) netip.Addr {

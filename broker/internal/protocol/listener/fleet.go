@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/ambient"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
@@ -46,7 +47,7 @@ func withAnyCertificate(c *tls.Config) *tls.Config {
 	c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		own, err := configure(hello)
 		if err == nil {
-			own.ClientAuth, own.ClientCAs, own.VerifyConnection = tls.RequestClientCert, nil, nil
+			own.ClientAuth, own.ClientCAs = tls.RequestClientCert, nil
 		}
 		return own, err
 	}
@@ -56,10 +57,10 @@ func withAnyCertificate(c *tls.Config) *tls.Config {
 func (p *port) fleetRequests(listener string, api FleetAPI) http.Handler {
 	upgrade := p.upgrader(listener, p.served(), "subprotocol must be mqtt")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		const relayed = false // no peer has rights by its address here
-		from := credentialsOf(r, p.Config.WebSocket.Origins, relayed)
+		sender := ambient.SenderOf(r, p.Config.WebSocket.Origins)
+		from := credentialsOf(r, sender)
 		from.Listener, from.HostName = listener, strings.ToLower((&url.URL{Host: r.Host}).Hostname())
-		if counts, _ := ambientCredentials(r, p.Config.WebSocket.Origins); counts && r.TLS != nil {
+		if sender.HasCertificate && r.TLS != nil {
 			from.Unverified = auth.ShownCertificate(r.TLS)
 		}
 		if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {

@@ -18,6 +18,7 @@ import (
 // cryptography, and a slow client cannot keep it.
 type pacedConn struct {
 	net.Conn
+	closeHook
 	turn      atomic.Pointer[auth.Turn] // nil outside a turn
 	closed    atomic.Bool
 	handshake *handshake // owned by the reader; nil before the hello, and when no further turn is needed
@@ -104,6 +105,7 @@ func (c *pacedConn) Write(p []byte) (int, error) {
 
 func (c *pacedConn) Close() error {
 	c.closed.Store(true)
+	c.runHook()
 	c.endTurn()
 	return c.Conn.Close()
 }

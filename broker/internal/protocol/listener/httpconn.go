@@ -51,6 +51,7 @@ func (l *countedListener) Accept() (net.Conn, error) {
 
 type countedConn struct {
 	net.Conn
+	closeHook
 	listener *countedListener
 	parsed   atomic.Bool // the header of the current request is complete, or the connection is a WebSocket
 
@@ -130,6 +131,7 @@ func followState(conn net.Conn, state http.ConnState) {
 
 func (c *countedConn) Close() error {
 	defer c.release()
+	c.runHook()
 	return c.Conn.Close()
 }
 

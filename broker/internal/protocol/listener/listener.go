@@ -78,7 +78,7 @@ type Set struct {
 
 // New returns a set without listeners.
 func New(o Options) *Set {
-	s := &Set{Options: o, Certificates: NewCertificates(o.Config.TLS), trusted: newTrusted(o.Config.ProxyProtocol.TrustedNetworks)}
+	s := &Set{Options: o, Certificates: NewCertificates(o.Config.TLS, o.Logger), trusted: newTrusted(o.Config.ProxyProtocol.TrustedNetworks)}
 	s.left = s.leave
 	s.SetLimit(o.Config.Limits.Connections)
 	return s

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	proxyproto "github.com/pires/go-proxyproto"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // trusted are the networks of load balancers and HTTP proxies that are trusted about the addresses of their clients.
@@ -38,19 +40,23 @@ func (t trusted) unwrap(conn net.Conn, timeout time.Duration) net.Conn {
 	if len(t) == 0 || !t.has(conn.RemoteAddr().String()) {
 		return conn
 	}
-	return proxyproto.NewConn(conn, proxyproto.WithPolicy(proxyproto.USE), proxyproto.SetReadHeaderTimeout(timeout), proxyproto.ValidateHeader(ignoreLocal))
+	validate := func(h *proxyproto.Header) error {
+		ignoreLocal(h, conn)
+		return nil
+	}
+	return proxyproto.NewConn(conn, proxyproto.WithPolicy(proxyproto.USE), proxyproto.SetReadHeaderTimeout(timeout), proxyproto.ValidateHeader(validate))
 }
 
 // ignoreLocal keeps the balancer's address for a client on the balancer's own machine: a loopback address or a Unix socket has
-// rights of its own, so no header can claim one.
-func ignoreLocal(h *proxyproto.Header) error {
-	if h.SourceAddr == nil {
-		return nil
-	}
-	if source, _, ok := h.IPs(); !ok || source.IsLoopback() {
+// rights of its own, so no header can claim one. A client whose address is unknown does not get a balancer's loopback address either.
+func ignoreLocal(h *proxyproto.Header, balancer net.Conn) {
+	source, _, ok := h.IPs()
+	switch {
+	case h.SourceAddr != nil && (!ok || source.IsLoopback()):
 		h.Command = proxyproto.LOCAL
+	case h.SourceAddr == nil && endpoint.Peer(balancer).IsLoopback():
+		h.Command, h.SourceAddr, h.DestinationAddr = proxyproto.PROXY, &net.TCPAddr{IP: net.IPv4zero}, balancer.LocalAddr()
 	}
-	return nil
 }
 
 // forwarded gives requests of HTTP proxies the addresses of their clients.
@@ -67,15 +73,14 @@ func (t trusted) forwarded(next http.Handler) http.Handler {
 	})
 }
 
-// clientOf returns the client of a request that came through an HTTP proxy: the last address in X-Forwarded-For that is not
+// clientOf returns the client of a request that came through an HTTP proxy: the last of its hops that is not
 // a proxy's, since clients can write the addresses before it. A loopback address has rights of its own, so no header can claim one.
 func (t trusted) clientOf(r *http.Request) (client netip.Addr, ok bool) {
 	if !t.has(r.RemoteAddr) {
 		return client, false
 	}
-	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")
-	for _, hop := range slices.Backward(hops) {
-		a, err := netip.ParseAddr(strings.TrimSpace(hop))
+	for _, hop := range slices.Backward(hopsOf(r.Header)) {
+		a, err := parseHop(hop)
 		if err != nil || a.Unmap().IsLoopback() {
 			break
 		}
@@ -85,4 +90,35 @@ func (t trusted) clientOf(r *http.Request) (client netip.Addr, ok bool) {
 		}
 	}
 	return client, ok
+}
+
+// hopsOf returns the addresses in the first of X-Forwarded-For, Forwarded (RFC 7239) and X-Real-IP that a request has.
+func hopsOf(h http.Header) (hops []string) {
+	elements := func(name string) []string { return strings.Split(strings.Join(h.Values(name), ","), ",") }
+	switch {
+	case h.Values("X-Forwarded-For") != nil:
+		return elements("X-Forwarded-For")
+	case h.Values("Forwarded") == nil:
+		return elements("X-Real-Ip")
+	}
+	for _, element := range elements("Forwarded") {
+		hop := ""
+		for pair := range strings.SplitSeq(element, ";") {
+			if name, value, _ := strings.Cut(strings.TrimSpace(pair), "="); strings.EqualFold(name, "for") {
+				hop = value
+			}
+		}
+		hops = append(hops, hop)
+	}
+	return hops
+}
+
+// parseHop reads an address with or without quotes, brackets and a port.
+func parseHop(hop string) (netip.Addr, error) {
+	hop = strings.Trim(hop, " \t\"")
+	a, err := netip.ParseAddr(strings.Trim(hop, "[]"))
+	if port := strings.LastIndexByte(hop, ':'); err != nil && port > 0 {
+		return netip.ParseAddr(strings.Trim(hop[:port], "[]"))
+	}
+	return a, err
 }

@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
-	"net/netip"
-	"net/url"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/ambient"
 )
 
 // A connection string of Service Bus has one port for AMQP and HTTP, and the clients differ in which of the two they encrypt. So an sb
@@ -60,41 +58,28 @@ func (s *Set) serviceBusRequests(listener string, o ServiceBus) http.Handler {
 			routes = append(routes, r)
 		}
 	}
-	machine, _ := os.Hostname() // empty if it is unknown
 	upgrade := s.upgrader(listener, routes, "subprotocol must be AMQPWSB10 or amqp")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.TrimSuffix(r.URL.Path, "/") == serviceBusWebSocketPath:
-			upgrade(w, r, func(c *webSocketConn) { c.foreign = c.foreign || isRelayed(r, machine) })
+			upgrade(w, r, func(*webSocketConn) {})
 		case isHealthCheck(r):
 			answerHealth(w, o.Problems())
 		default:
-			c := credentialsOf(r, s.Config.WebSocket.Origins, isRelayed(r, machine))
+			c := credentialsOf(r, ambient.SenderOf(r, s.Config.WebSocket.Origins))
 			c.Listener = listener
 			o.API.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), credentialsKey{}, c)))
 		}
 	})
 }
 
-// credentialsOf returns the address and the certificate of a request, as far as they count; see ambientCredentials.
-func credentialsOf(r *http.Request, origins []string, relayed bool) (c auth.Credentials) {
-	certificate, loopback := ambientCredentials(r, origins)
-	address, _ := netip.ParseAddrPort(r.RemoteAddr) // zero for none
-	if peer := address.Addr().Unmap(); !peer.IsLoopback() || loopback && !relayed {
-		c.Peer = peer
-	}
-	if r.TLS != nil && certificate {
+// credentialsOf returns the address and the certificate of a request, as far as they count.
+func credentialsOf(r *http.Request, sender ambient.Sender) auth.Credentials {
+	c := auth.Credentials{Peer: sender.Peer, Relayed: sender.Relayed}
+	if r.TLS != nil && sender.HasCertificate {
 		c.Certificate = auth.PeerCertificate(*r.TLS)
 	}
 	return c
-}
-
-// isRelayed reports whether a request from a loopback address may have begun elsewhere: behind a proxy, or in a page whose owner has pointed
-// its name at this machine. A browser sends no Origin with such a page's GET.
-func isRelayed(r *http.Request, machine string) bool {
-	host := strings.ToLower((&url.URL{Host: r.Host}).Hostname())
-	isLocal := isLoopbackName(host) || strings.EqualFold(host, machine)
-	return !isLocal || r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != ""
 }
 
 // isHealthCheck tells the emulator's health check from a request about a queue named health.

@@ -6,6 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
+	"maps"
+	"net"
 	"os"
 	"slices"
 	"sync"
@@ -13,33 +16,59 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/internal/revocation"
 )
 
 // Certificates are the certificates in the TLS files. New handshakes use the certificates that were loaded last; a file that
 // cannot be used leaves them in force.
 type Certificates struct {
-	files   config.TLS
-	current atomic.Pointer[tls.Config]
-	others  map[string]*Certificates // of schemes that show another certificate
+	files       config.TLS
+	logger      *slog.Logger
+	current     atomic.Pointer[tls.Config]
+	revocations revocations
+	others      map[string]*Certificates // of schemes that show another certificate
 
-	mu   sync.Mutex
-	seen [][]byte // the contents that were tried last, nil when a file could not be read; guarded by mu
+	mu          sync.Mutex
+	seen        [][]byte        // the contents that were tried last, nil when a file could not be read; guarded by mu
+	authorities []byte          // the content of the ClientCAFile in force; guarded by mu
+	generated   []*Certificates // see Showing; guarded by mu
+	expired     bool            // the log has told that a revocation list has expired; guarded by mu
 }
 
 // NewCertificates returns the certificates of some files, which the caller loads.
-func NewCertificates(files config.TLS) *Certificates {
-	c := &Certificates{files: files, others: map[string]*Certificates{}}
+func NewCertificates(files config.TLS, logger *slog.Logger) *Certificates {
+	c := &Certificates{files: files, logger: logger, others: map[string]*Certificates{}}
 	for _, l := range files.Certificates {
-		files.CertFile, files.KeyFile = l.CertFile, l.KeyFile
-		c.others[l.Listener] = &Certificates{files: files}
+		c.others[l.Listener] = c.with(l.CertFile, l.KeyFile)
 	}
 	return c
+}
+
+func (c *Certificates) with(certFile, keyFile string) *Certificates {
+	files := c.files
+	files.CertFile, files.KeyFile = certFile, keyFile
+	return &Certificates{files: files, logger: c.logger}
+}
+
+// Showing loads a generated certificate, whose listeners have the same rules for clients as all others. Load reads its files again.
+func (c *Certificates) Showing(certFile, keyFile string) (*Certificates, error) {
+	generated := c.with(certFile, keyFile)
+	if _, err := generated.loadOwn(); err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.generated = append(c.generated, generated)
+	return generated, nil
 }
 
 // Load reads the files and reports whether they have changed since the last call. On an error the former certificates stay.
 func (c *Certificates) Load() (changed bool, err error) {
 	changed, err = c.loadOwn()
-	for _, o := range c.others {
+	c.mu.Lock()
+	rest := slices.AppendSeq(slices.Clone(c.generated), maps.Values(c.others))
+	c.mu.Unlock()
+	for _, o := range rest {
 		also, problem := o.loadOwn()
 		changed, err = changed || also, errors.Join(err, problem)
 	}
@@ -53,6 +82,7 @@ func (c *Certificates) loadOwn() (changed bool, err error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.reportExpiryLocked()
 	contents, err := c.read()
 	if err != nil {
 		changed = c.seen != nil || c.current.Load() == nil
@@ -63,12 +93,42 @@ func (c *Certificates) loadOwn() (changed bool, err error) {
 		return false, nil
 	}
 	c.seen = contents
-	made, err := c.make(contents[0], contents[1], contents[2], contents[3])
+	made, err := c.make(contents[0], contents[1], contents[2])
+	if err == nil || c.current.Load() != nil && bytes.Equal(contents[2], c.authorities) { // a faulty key must not delay a revocation
+		err = errors.Join(err, c.loadRevocations(contents[3], contents[2]))
+	}
 	if err != nil {
 		return true, err
 	}
+	c.authorities = contents[2]
 	c.current.Store(made)
 	return true, nil
+}
+
+func (c *Certificates) loadRevocations(file, authorities []byte) error {
+	if c.files.CRLFile == "" {
+		return nil
+	}
+	lists, err := revocation.Read(file, authorities)
+	if err != nil {
+		return fmt.Errorf("TLS: %s: %w", c.files.CRLFile, err)
+	}
+	c.revocations.replace(lists, func(peer net.Addr, cause error) {
+		c.logger.Info("connection closed because of a revocation", "peer", peer, "error", cause)
+	})
+	return nil
+}
+
+func (c *Certificates) reportExpiryLocked() {
+	lists := c.revocations.lists.Load()
+	if lists == nil {
+		return
+	}
+	err := lists.Expired(time.Now())
+	if err != nil && !c.expired {
+		c.logger.Error("the certificates of an authority are refused", "file", c.files.CRLFile, "error", err)
+	}
+	c.expired = err != nil
 }
 
 // read returns the contents of certificate, key, client authorities and revocation lists; empty where no file is configured.
@@ -85,7 +145,7 @@ func (c *Certificates) read() (contents [][]byte, err error) {
 	return contents, nil
 }
 
-func (c *Certificates) make(cert, key, clientCA, lists []byte) (*tls.Config, error) {
+func (c *Certificates) make(cert, key, clientCA []byte) (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %s and %s are no pair: %w", c.files.CertFile, c.files.KeyFile, err)
@@ -105,13 +165,6 @@ func (c *Certificates) make(cert, key, clientCA, lists []byte) (*tls.Config, err
 	if c.files.RequireClientCert {
 		made.ClientAuth = tls.RequireAndVerifyClientCert
 	}
-	if c.files.CRLFile != "" {
-		revoked, err := readRevocations(lists)
-		if err != nil {
-			return nil, fmt.Errorf("TLS: %s: %w", c.files.CRLFile, err)
-		}
-		made.VerifyConnection = revoked.verify // also when a session is resumed
-	}
 	return made, nil
 }
 
@@ -122,16 +175,25 @@ func (c *Certificates) server(scheme string, protocols ...string) *tls.Config {
 		c = o
 	}
 	lenient := Administrative(scheme) && c.files.AdminWithoutCert
+	tls12, tls13 := c.files.Suites()
 	return &tls.Config{
 		NextProtos: protocols,
 		MinVersion: tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			now := c.current.Load()
 			if now == nil {
 				return nil, errors.New("no certificate is loaded")
 			}
 			now = now.Clone()
-			now.NextProtos = protocols
+			now.NextProtos, now.CipherSuites = protocols, tls12
+			if !allowsHTTP2(hello, tls12) {
+				now.NextProtos = slices.DeleteFunc(slices.Clone(protocols), func(name string) bool { return name == "h2" })
+			}
+			steerTLS13(hello, tls13)
+			socket := hello.Conn
+			now.VerifyConnection = func(s tls.ConnectionState) error { // also when a session is resumed
+				return errors.Join(checkTLS13(s, tls13), c.revocations.verify(socket, s))
+			}
 			if lenient && now.ClientAuth == tls.RequireAndVerifyClientCert {
 				now.ClientAuth = tls.VerifyClientCertIfGiven
 			}

@@ -35,6 +35,7 @@ func TestProxyProtocol(t *testing.T) {
 		{"127.0.0.0/8", "PROXY TCP6 2001:db8::7 ::1 4660 1883\r\n", "[2001:db8::7]:4660", "ping"},
 		{"127.0.0.0/8", version2, "192.0.2.7:4660", "ping"},
 		{"127.0.0.0/8", "", "", "ping"},
+		{"127.0.0.0/8", "PROXY UNKNOWN\r\n", "0.0.0.0:0", "ping"},
 		{"127.0.0.0/8", "PROXY TCP4 127.0.0.9 127.0.0.1 4660 1883\r\n", "", "ping"},
 		{"127.0.0.0/8", "PROXY TCP6 ::1 ::1 4660 1883\r\n", "", "ping"},
 		{"127.0.0.0/8", "\r\n\r\n\x00\r\nQUIT\n\x21\x31\x00\xd8" + strings.Repeat("s", 216), "", "ping"}, // from a Unix socket
@@ -152,6 +153,8 @@ func TestStaleSocket(t *testing.T) {
 func TestForwardedAddress(t *testing.T) {
 	for name, c := range map[string]struct{ network, header, peer string }{
 		"a client":                           {"127.0.0.0/8", "192.0.2.7", "192.0.2.7"},
+		"with a port":                        {"127.0.0.0/8", "192.0.2.7:50123", "192.0.2.7"},
+		"with brackets and a port":           {"127.0.0.0/8", "[2001:db8::7]:50123", "2001:db8::7"},
 		"with a header of its own":           {"127.0.0.0/8", "198.51.100.1, 192.0.2.7", "192.0.2.7"},
 		"behind two proxies":                 {"127.0.0.0/8,10.0.0.0/8", "2001:db8::7, 10.1.2.3", "2001:db8::7"},
 		"that claims to be on this machine":  {"127.0.0.0/8,10.0.0.0/8", "127.0.0.1, 10.1.2.3", "10.1.2.3"},
@@ -184,6 +187,16 @@ func TestForwardedAddress(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+func TestOtherHeadersOfProxies(t *testing.T) {
+	for name, value := range map[string]string{"Forwarded": `for=198.51.100.1, proto=https;For="[2001:db8::7]:4711"`, "X-Real-IP": "2001:db8::7"} {
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
+		r.Header.Set(name, value)
+		if client, _ := newTrusted([]string{"192.0.2.0/24"}).clientOf(r); client.String() != "2001:db8::7" {
+			t.Errorf("%s: the client is %v", name, client)
+		}
 	}
 }
 
@@ -266,41 +279,6 @@ func (a *authority) revoke(serials ...int64) []byte {
 	return der
 }
 
-// TestRevocation: a certificate on its authority's list is refused, in PEM and DER, and not one of another authority with
-// the same number.
-func TestRevocation(t *testing.T) {
-	ours, theirs := newAuthority(t), newAuthority(t)
-	client := func(a *authority, serial int64) tls.ConnectionState {
-		c, _ := a.issue(&x509.Certificate{SerialNumber: big.NewInt(serial)})
-		return tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{c, a.cert}}}
-	}
-	der := ours.revoke(7, 8)
-	armored := pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
-	for _, form := range [][]byte{der, armored} {
-		r, err := readRevocations(form)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, c := range []struct {
-			of      *authority
-			serial  int64
-			revoked bool
-		}{{ours, 7, true}, {ours, 8, true}, {ours, 9, false}, {theirs, 7, false}} {
-			if err := r.verify(client(c.of, c.serial)); (err != nil) != c.revoked {
-				t.Errorf("serial %d: %v", c.serial, err)
-			}
-		}
-		if err := r.verify(tls.ConnectionState{}); err != nil {
-			t.Errorf("without a certificate: %v", err)
-		}
-	}
-	for _, bad := range []string{"", "nothing", "-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n"} {
-		if _, err := readRevocations([]byte(bad)); err == nil {
-			t.Errorf("%q is a list", bad)
-		}
-	}
-}
-
 // TestAdminWithoutCert: where clients must show a certificate, probes of https need not.
 func TestAdminWithoutCert(t *testing.T) {
 	a := newAuthority(t)
@@ -372,12 +350,12 @@ func TestCertificateOfAListener(t *testing.T) {
 	c.TLS.CertFile, c.TLS.KeyFile = issue("common")
 	certFile, keyFile := issue("public")
 	c.TLS.Certificates = []config.ListenerCertificate{{Listener: "mqtts", CertFile: certFile, KeyFile: keyFile}}
-	certs := NewCertificates(c.TLS)
+	certs := NewCertificates(c.TLS, nil)
 	if _, err := certs.Load(); err != nil {
 		t.Fatal(err)
 	}
 	shown := func(scheme string) string {
-		now, err := certs.server(scheme).GetConfigForClient(nil)
+		now, err := certs.server(scheme).GetConfigForClient(new(tls.ClientHelloInfo))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/ambient"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
@@ -57,7 +58,7 @@ func (s *Set) upgrader(listener string, routes []Route, refusal string) upgrader
 		upgrade := &hijacker{ResponseWriter: w}
 		ws, err := websocket.Accept(upgrade, r, &websocket.AcceptOptions{
 			Subprotocols: names, // [MQTT-6.0.0-4]
-			// Unless origins are named, any page may connect: it then needs credentials of its own (see ambientCredentials).
+			// Unless origins are named, any page may connect: it then needs credentials of its own (see package ambient).
 			InsecureSkipVerify: len(settings.Origins) == 0,
 			OriginPatterns:     settings.Origins,
 			CompressionMode:    websocket.CompressionDisabled,
@@ -96,8 +97,8 @@ type webSocketConn struct {
 	net.Conn
 	secure *tls.ConnectionState
 	peer   net.Addr
-	// foreign is set for a page from elsewhere in a browser: a loopback address gives it no rights.
-	foreign bool
+	// relayed is ambient.Sender.Relayed.
+	relayed bool
 	// frameSize is endpoint.Protocol.TextFrameSize.
 	frameSize func([]byte) int
 
@@ -108,14 +109,14 @@ type webSocketConn struct {
 
 // newWebSocketConn returns the connection of a handshake, without the credentials that a browser has added for a foreign page.
 func newWebSocketConn(conn net.Conn, r *http.Request, origins []string) *webSocketConn {
-	certificate, loopback := ambientCredentials(r, origins)
-	c := &webSocketConn{Conn: conn, secure: r.TLS, foreign: !loopback}
+	sender := ambient.SenderOf(r, origins)
+	c := &webSocketConn{Conn: conn, secure: r.TLS, relayed: sender.Relayed}
 	if a, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		c.peer = net.TCPAddrFromAddrPort(a)
 	} else {
 		c.peer = conn.RemoteAddr()
 	}
-	if r.TLS != nil && !certificate {
+	if r.TLS != nil && !sender.HasCertificate {
 		c.secure = new(*r.TLS)
 		c.secure.PeerCertificates, c.secure.VerifiedChains = nil, nil
 	}
@@ -133,8 +134,8 @@ func (c *webSocketConn) FrameSize(frames []byte) int {
 	return c.frameSize(frames)
 }
 
-// Foreign is for endpoint.Peer.
-func (c *webSocketConn) Foreign() bool { return c.foreign }
+// Relayed is for endpoint.Peer.
+func (c *webSocketConn) Relayed() bool { return c.relayed }
 
 // RemoteAddr implements net.Conn.
 func (c *webSocketConn) RemoteAddr() net.Addr { return c.peer }
