@@ -91,8 +91,9 @@ func (f LoginFile) Copy(to, from *corev1.Secret) error {
 		if !has && len(from.Data) > 0 {
 			return fmt.Errorf("key %q is not in Secret %q, which has %q: add the key, or correct its name", key, f.Secret, slices.Sorted(maps.Keys(from.Data)))
 		}
-		if text, err := textfile.Decode(content); err == nil {
-			content = bytes.TrimRight(text, "\r\n")
+		content, err := textfile.Secret(content)
+		if err != nil {
+			return fmt.Errorf("key %q of Secret %q: %w", key, f.Secret, err)
 		}
 		if len(content) == 0 {
 			return fmt.Errorf("key %q of Secret %q is missing or empty: add it", key, f.Secret)

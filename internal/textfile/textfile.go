@@ -4,12 +4,13 @@ package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"unicode"
-	"unicode/utf16"
+	"regexp"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const byteOrderMark = "\ufeff"
@@ -17,76 +18,38 @@ const byteOrderMark = "\ufeff"
 // ErrCutOff is the cause of errors about files that end too early.
 var ErrCutOff = errors.New("the file was cut off: save or download it again")
 
-// signatures are the first bytes of files that are no text, with a remedy for each. UTF-32 comes before UTF-16, whose mark it
-// begins with.
-var signatures = []struct{ begin, problem string }{
-	{"\x1f\x8b", "the file is compressed with gzip: unpack it first"},
-	{"PK\x03\x04", "the file is a ZIP archive: unpack it first"},
-	{"\xff\xfe\x00\x00", "the file is in UTF-32: save it as UTF-8"},
-	{"\x00\x00\xfe\xff", "the file is in UTF-32: save it as UTF-8"},
-}
-
-// Decode returns the text of a file in UTF-8, without byte-order marks. It may return a part of file.
+// Decode returns the text of a file in UTF-8, without byte-order marks. Only such a mark makes it read UTF-16.
 func Decode(file []byte) ([]byte, error) {
-	for _, s := range signatures {
-		if bytes.HasPrefix(file, []byte(s.begin)) {
-			return nil, errors.New(s.problem)
-		}
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), file)
+	if err != nil {
+		return nil, err
 	}
-	if order := utf16Order(file); order != nil {
-		var err error
-		if file, err = decodeUTF16(file, order); err != nil {
-			return nil, err
-		}
+	if at := bytes.IndexRune(text, utf8.RuneError); at >= 0 && utf8.Valid(text) && !utf8.Valid(file) { // the decoder has replaced something
+		return nil, atLine(text, at, errors.New("the file was cut off, or has a character that does not fit its byte-order mark: save it as UTF-8"))
 	}
-	file = bytes.TrimPrefix(file, []byte(byteOrderMark))
-	if joined := []byte("\n" + byteOrderMark); bytes.Contains(file, joined) { // by "cat A B" or "copy A+B"
-		file = bytes.ReplaceAll(file, joined, []byte("\n"))
-	}
-	return file, check(file)
+	text = bytes.ReplaceAll(text, []byte("\n"+byteOrderMark), []byte("\n")) // by "cat A B" or "copy A+B"
+	return text, check(text)
 }
 
-// utf16Order returns the byte order of a file in UTF-16, nil for other files. Without a byte-order mark, a file in UTF-16 is known
-// by the zero in its first character, which is ASCII in every format that this package is for.
-func utf16Order(file []byte) binary.ByteOrder {
-	if len(file) < 2 {
-		return nil
+// Secret returns the bytes of a file with a secret. A text in UTF-8 loses the byte-order mark and the final line ends that editors add.
+// Nothing is converted, since any bytes can be a key.
+func Secret(file []byte) ([]byte, error) {
+	if wideASCII.Match(bytes.ToValidUTF8(file, []byte("?"))) {
+		return nil, errors.New("the file is in UTF-16, as PowerShell writes it: save it as UTF-8")
 	}
-	switch first, second := file[0], file[1]; {
-	case first == 0xff && second == 0xfe, first != 0 && second == 0:
-		return binary.LittleEndian
-	case first == 0xfe && second == 0xff, first == 0 && second != 0:
-		return binary.BigEndian
+	if check(file) != nil {
+		return file, nil
 	}
-	return nil
+	return bytes.TrimRight(bytes.TrimPrefix(file, []byte(byteOrderMark)), "\r\n"), nil
 }
 
-func decodeUTF16(file []byte, order binary.ByteOrder) ([]byte, error) {
-	text := make([]byte, 0, len(file)/2)
-	for len(file) >= 2 {
-		r := rune(order.Uint16(file))
-		file = file[2:]
-		if utf16.IsSurrogate(r) {
-			if len(file) < 2 {
-				return nil, atLine(text, len(text), ErrCutOff)
-			}
-			if r = utf16.DecodeRune(r, rune(order.Uint16(file))); r == unicode.ReplacementChar {
-				return nil, atLine(text, len(text), errors.New("the file is damaged: half a character of UTF-16"))
-			}
-			file = file[2:]
-		}
-		text = utf8.AppendRune(text, r)
-	}
-	if len(file) > 0 {
-		return nil, atLine(text, len(text), ErrCutOff)
-	}
-	return text, nil
-}
+// wideASCII matches a text in UTF-16 whose byte-order mark was replaced by a question mark. Random bytes of a key's length do not match.
+var wideASCII = regexp.MustCompile(`^\?(([ -~\r\n]\x00){4,}|(\x00[ -~\r\n]){4,})$`)
 
 // check reports the first byte that no text in UTF-8 has.
 func check(text []byte) error {
 	if nul := bytes.IndexByte(text, 0); nul >= 0 {
-		return atLine(text, nul, errors.New("a zero byte: the file is damaged, or is no text"))
+		return atLine(text, nul, errors.New("a zero byte: the file is damaged, compressed with gzip, a ZIP archive, or in UTF-32 or UTF-16 without a byte-order mark: unpack it, or save it as UTF-8"))
 	}
 	if utf8.Valid(text) {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -25,8 +26,6 @@ func TestDecode(t *testing.T) {
 		"UTF-8 with mark":      "\ufeff" + text,
 		"UTF-16 little-endian": in16("\ufeff"+text, binary.LittleEndian),
 		"UTF-16 big-endian":    in16("\ufeff"+text, binary.BigEndian),
-		"little without mark":  in16(text, binary.LittleEndian),
-		"big without mark":     in16(text, binary.BigEndian),
 		"joined files":         "\ufeffname: Köln 🚋\r\n\ufeffnext: 1\n",
 	} {
 		if got, err := Decode([]byte(file)); err != nil || string(got) != text {
@@ -39,12 +38,13 @@ func TestDecodeNamesTheCause(t *testing.T) {
 	for name, c := range map[string]struct{ file, want string }{
 		"Windows-1252":     {"a\nb\nK\xf6ln\n", "line 3: byte 0xF6 is not UTF-8, so the file is in another encoding, such as Windows-1252"},
 		"half a character": {"a\nK\xc3", "line 2: the file was cut off"},
-		"half a unit":      {in16("a\nb", binary.LittleEndian)[:5], "line 2: the file was cut off"},
-		"half a pair":      {in16("ab\n🚋", binary.LittleEndian)[:8], "line 2: the file was cut off"},
-		"lone surrogate":   {in16("ab🚋", binary.LittleEndian)[:6] + "c\x00", "line 1: the file is damaged"},
+		"half a unit":      {in16("\ufeffa\nb", binary.LittleEndian)[:7], "line 2: the file was cut off"},
+		"half a pair":      {in16("\ufeffab\n🚋", binary.LittleEndian)[:10], "line 2: the file was cut off"},
+		"lone surrogate":   {in16("\ufeffab🚋", binary.LittleEndian)[:8] + "c\x00", "line 1: the file was cut off, or has a character"},
+		"no mark":          {in16("a: b", binary.LittleEndian), "UTF-16 without a byte-order mark"},
 		"zeros":            {"a: b\n\x00\x00\x00", "line 2: a zero byte"},
 		"gzip":             {"\x1f\x8b\x08\x00", "compressed with gzip"},
-		"ZIP":              {"PK\x03\x04\x14", "ZIP archive"},
+		"ZIP":              {"PK\x03\x04\x14\x00", "ZIP archive"},
 		"UTF-32":           {"\xff\xfe\x00\x00a\x00\x00\x00", "UTF-32"},
 	} {
 		if got, err := Decode([]byte(c.file)); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -112,4 +112,28 @@ func FuzzJSON(f *testing.F) {
 			t.Errorf("%q becomes %q, which is not JSON", file, text)
 		}
 	})
+}
+
+func TestSecretsAreNotConverted(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	for _, begin := range []string{"", "a\x00", "\x00a", "\xff\xfe", "\xfe\xff", "\ufeff", "\x1f\x8b"} {
+		for range 1000 {
+			key := make([]byte, 32)
+			random.Read(key) //nolint:errcheck // it has no error
+			file := begin + string(key) + "\n"
+			if got, err := Secret([]byte(file)); err != nil || string(got) != file {
+				t.Fatalf("%q becomes %q, %v", file, got, err)
+			}
+		}
+	}
+	for _, file := range []string{"pässword", "pässword\n", "pässword\r\n", "\ufeffpässword\r\n"} {
+		if got, err := Secret([]byte(file)); err != nil || string(got) != "pässword" {
+			t.Errorf("%q becomes %q, %v", file, got, err)
+		}
+	}
+	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
+		if _, err := Secret([]byte(in16("\ufeffpassword\r\n", order))); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+			t.Errorf("a text in UTF-16 gives %v", err)
+		}
+	}
 }

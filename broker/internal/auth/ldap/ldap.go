@@ -47,8 +47,8 @@ func New(source config.LoginSource, files map[string][]byte, secure *tls.Config)
 	s := &Source{config: c, bindPassword: c.BindPassword}
 	s.needsGroups = slices.Contains(source.Attributes(), "group") || slices.Contains(source.Attributes(), "groupName")
 	if c.BindPasswordFile != "" {
-		text, err := textfile.Decode(files[c.BindPasswordFile])
-		if s.bindPassword = strings.TrimRight(string(text), "\r\n"); err == nil && s.bindPassword == "" {
+		text, err := textfile.Secret(files[c.BindPasswordFile])
+		if s.bindPassword = string(text); err == nil && s.bindPassword == "" {
 			err = errors.New("the file is empty")
 		}
 		if err != nil {

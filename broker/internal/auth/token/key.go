@@ -58,11 +58,10 @@ func readKeys(k config.TokenKey, files map[string][]byte) (keys []jose.JSONWebKe
 
 // readSecret reads a shared secret. A line break at the end of a text is no part of it; a file that is no text is taken as it is.
 func readSecret(file []byte) ([]jose.JSONWebKey, error) {
-	secret := file
-	if text, err := textfile.Decode(file); err == nil {
-		secret = bytes.TrimRight(text, "\r\n")
-	}
+	secret, err := textfile.Secret(file)
 	switch {
+	case err != nil:
+		return nil, err
 	case bytes.Contains(secret, []byte("-----BEGIN")) || bytes.Contains(secret, []byte(`"kty"`)):
 		return nil, errors.New("it has a key and no shared secret: name it as file, not as secretFile")
 	case len(secret) < minSecretBytes:
