@@ -3,6 +3,7 @@ package v1alpha1
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // Backup describes the CronJobs that back up a running broker and verify backups by restoring them.
+// +kubebuilder:validation:XValidation:rule="!has(self.recipients) || !has(self.verify) || !self.verify || has(self.identitySecretName)",message="verify needs identitySecretName with recipients"
 type Backup struct {
 	// Schedule as in a CronJob, in UTC, such as "0 3 * * *".
 	// +kubebuilder:validation:MinLength=1
@@ -21,6 +22,16 @@ type Backup struct {
 	// Verify restores the newest backup every night, into a volume that is deleted afterwards.
 	// +optional
 	Verify bool `json:"verify,omitempty"`
+	// Recipients are public keys of age. Backups are encrypted to them, and then include the encryption key.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:Pattern=`^age1[a-z0-9]+$`
+	// +listType=atomic
+	// +optional
+	Recipients []string `json:"recipients,omitempty"`
+	// IdentitySecretName is the Secret with a private key of age in "identity", for verify.
+	// +optional
+	IdentitySecretName string `json:"identitySecretName,omitempty"`
 	// S3 is the bucket for the backups.
 	S3 S3 `json:"s3"`
 }
@@ -32,6 +43,9 @@ type Restore struct {
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.-]+$`
 	// +optional
 	Name string `json:"name,omitempty"`
+	// IdentitySecretName is the Secret with a private key of age in "identity", for an encrypted backup.
+	// +optional
+	IdentitySecretName string `json:"identitySecretName,omitempty"`
 	// S3 is where the backup is, as in spec.backup. Without a prefix it is one of a broker of this namespace and name.
 	S3 S3 `json:"s3"`
 }

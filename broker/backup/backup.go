@@ -30,8 +30,11 @@ const (
 // JournalFolder is the folder of the journal in a data directory.
 const JournalFolder = "journal"
 
-// format is the version of the archive. Another one is refused.
-const format = 1
+// The versions of the archive. Another one is refused.
+const (
+	format         = 1
+	formatWithKeys = 2 // it has files that earlier versions refuse
+)
 
 // Manifest describes an archive.
 type Manifest struct {
@@ -45,6 +48,10 @@ type Manifest struct {
 	HasPeers bool `json:"hasPeers,omitempty"`
 	// Behind is why the node could not catch up with its cluster, and so may lack what other members had confirmed; empty if it could.
 	Behind string `json:"behind,omitempty"`
+	// HasKeys means that the archive has the encryption keys, and the certificates and keys that the broker has generated.
+	HasKeys bool `json:"hasKeys,omitempty"`
+	// Lacks names those files, with spaces between them, as far as the data needs them and the archive does not have them.
+	Lacks string `json:"lacks,omitempty"`
 	// Damage is the note of Writer.NoteDamage; Extract sets it.
 	Damage string `json:"-"`
 }
@@ -69,6 +76,9 @@ func NewWriter(w io.Writer, m Manifest) (*Writer, error) {
 		return nil, err
 	}
 	m.Format = format
+	if m.HasKeys {
+		m.Format = formatWithKeys
+	}
 	b, err := json.Marshal(m)
 	if err != nil {
 		return nil, err
@@ -122,7 +132,7 @@ func MaxSize(files int64) int64 { return files + files/100 + 1<<20 }
 // The name of a backup has its time in UTC, so that names are sorted by age, and the beginning of the incarnation of its data.
 const nameTime = "20060102T150405.000Z"
 
-var names = regexp.MustCompile(`^turnstone-\d{8}T\d{6}\.\d{3}Z(?:-([0-9a-z]{1,8}))?\.tar\.zst$`)
+var names = regexp.MustCompile(`^turnstone-\d{8}T\d{6}\.\d{3}Z(?:-([0-9a-z]{1,8}))?\.tar\.zst(?:\.age)?$`)
 
 // NameAt returns the name of a backup that was taken at a time. An unknown incarnation is empty.
 func NameAt(t time.Time, incarnation string) string {

@@ -145,7 +145,7 @@ func TestExtractNamesTheFault(t *testing.T) {
 	}{
 		{"text", []byte("a text that somebody wrote"), "no backup of Turnstone"},
 		{"another tar file", tarball(t, tar.Header{Name: "etc/passwd"}, "root"), "no backup of Turnstone"},
-		{"a later format", tarball(t, manifest, `{"format":2,"version":"9.1"}`), "format 2, this version reads 1: restore it with version 9.1"},
+		{"a later format", tarball(t, manifest, `{"format":3,"version":"9.1"}`), "format 3, this version reads up to 2: restore it with version 9.1"},
 		{"a manifest without end", tarball(t, manifest, strings.Repeat(" ", 1<<20)), "damaged"},
 		{"a file outside", archive(t, file{"journal/../../x.seg", "x"}), "damaged"},
 		{"a file of another kind", archive(t, file{"journal/x.sh", "x"}), "damaged"},

@@ -12,6 +12,7 @@ import (
 	"io"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
@@ -133,11 +134,11 @@ func (x *extraction) begin() error {
 		return fmt.Errorf("%w (manifest: %w)", ErrChanged, err)
 	}
 	switch f := x.manifest.Format; f {
-	case format:
+	case format, formatWithKeys:
 	case 0:
 		return fmt.Errorf("%w (manifest)", ErrChanged)
 	default:
-		return fmt.Errorf("the backup has format %d, this version reads %d: restore it with version %s", f, format, x.manifest.Version)
+		return fmt.Errorf("the backup has format %d, this version reads up to %d: restore it with version %s", f, formatWithKeys, x.manifest.Version)
 	}
 	return x.fs.MkdirAll(filepath.Join(x.dir, JournalFolder))
 }
@@ -147,7 +148,7 @@ func allowed(name string) bool {
 	folder, file := path.Split(name)
 	switch folder {
 	case "":
-		return strings.HasSuffix(file, ".json")
+		return slices.Contains([]string{".json", ".key", ".crt"}, path.Ext(file))
 	case JournalFolder + "/":
 		return strings.HasSuffix(file, ".seg") || strings.HasSuffix(file, ".ckpt")
 	}

@@ -41,6 +41,14 @@ func mayLack(behind string) string {
 	return "the backup may lack what other members had confirmed, because " + behind
 }
 
+// addWarning adds a warning, which may be empty.
+func (a *archived) addWarning(text string) {
+	if a.Warning != "" && text != "" {
+		a.Warning += "; "
+	}
+	a.Warning += text
+}
+
 // warn prints the warning, if there is one.
 func (a archived) warn(stderr io.Writer) {
 	if a.Warning != "" {
@@ -85,9 +93,10 @@ func otherNames(cmd *cobra.Command, names map[string]string) {
 // backupOptions are the flags of the command backup.
 type backupOptions struct {
 	running
-	keep  int
-	wait  time.Duration
-	stale bool
+	keep       int
+	wait       time.Duration
+	stale      bool
+	recipients recipientFlags
 }
 
 func backupCommand(stdout, stderr io.Writer) *cobra.Command {
@@ -96,6 +105,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "backup DESTINATION", Short: "Back up the data of a running broker", Args: cobra.ExactArgs(1),
 		Long: "Back up the data of a running broker. Everything that was confirmed before is in the backup.\n" +
+			"Only a backup that is encrypted with --recipient has the broker's encryption key and generated certificates.\n" +
 			"A backup of damaged data is saved too, but replaces and deletes no other one, and the exit code is 4.\n" +
 			"DESTINATION is a file, - for standard output, or s3://BUCKET/PREFIX. In a bucket the backup gets a name with its time.\n" + s3Help,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -108,8 +118,8 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 			if err = writeResult(result, done, err); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(stderr, "%s has the backup: %d bytes\n", done.Name, done.Bytes)
 			done.warn(stderr)
+			_, err = fmt.Fprintf(stderr, "%s has the backup: %d bytes\n", done.Name, done.Bytes)
 			return err
 		},
 	}
@@ -118,8 +128,9 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 	cmd.Flags().IntVar(&o.keep, "keep", 0, "delete all backups of the same data under PREFIX but the newest `N` (default: keep all)")
 	cmd.Flags().DurationVar(&o.wait, "wait", 0, "try again for `DURATION` while the broker is unreachable or unavailable, such as 1m")
 	cmd.Flags().BoolVar(&o.stale, "stale", false, "accept the data of a member that cannot catch up with its cluster, such as without a quorum")
+	o.recipients.add(cmd)
 	resultFlag(cmd, &result)
-	cmd.AddCommand(listBackups(stdout))
+	cmd.AddCommand(listBackups(stdout), keygenCommand(stdout))
 	return cmd
 }
 
@@ -155,7 +166,10 @@ func listBackups(stdout io.Writer) *cobra.Command {
 // backup takes a backup and brings it to its destination.
 func (o *backupOptions) backup(ctx context.Context, destination string, stdout, stderr io.Writer) (archived, error) {
 	var place *s3.Place
-	var err error
+	recipients, err := o.recipients.parse()
+	if err != nil {
+		return archived{}, err
+	}
 	switch inBucket := strings.HasPrefix(destination, s3.Scheme); {
 	case o.keep < 0, o.keep > 0 && !inBucket:
 		return archived{}, manage.Usagef("--keep %d: want a number of backups to keep in a bucket", o.keep)
@@ -171,7 +185,7 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 		return archived{}, err
 	}
 	defer c.Close()
-	how := client.BackupOptions{Stale: o.stale}
+	how := client.BackupOptions{Stale: o.stale, Keys: len(recipients) > 0}
 	if place != nil {
 		how.Pause = uploadPause
 	}
@@ -180,8 +194,12 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 	if err != nil {
 		return done, fmt.Errorf("backup: %w", err)
 	}
-	done.Warning = mayLack(from.Behind)
-	archive := backup.NewNoteReader(watchReader(ctx, "the broker", from))
+	done.addWarning(mayLack(from.Behind))
+	done.addWarning(secretsWarning(from, how.Keys))
+	archive, err := newOutgoing(watchReader(ctx, "the broker", from), recipients)
+	if err != nil {
+		return done, err
+	}
 	switch {
 	case place != nil:
 		if from.Incarnation == "" {
@@ -238,8 +256,8 @@ func temporary(err error) bool {
 }
 
 // upload stores a backup in a bucket, and then deletes those of the same data that are too many.
-func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archived, b *client.Backup, archive *backup.NoteReader) (archived, error) {
-	stored, err := place.Put(ctx, backup.NameAt(done.Time, b.Incarnation), archive, backup.MaxSize(b.Bytes))
+func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archived, b *client.Backup, archive outgoing) (archived, error) {
+	stored, err := place.Put(ctx, backup.NameAt(done.Time, b.Incarnation)+archive.suffix, archive, backup.MaxSize(b.Bytes))
 	if err != nil {
 		return done, err
 	}
@@ -248,7 +266,7 @@ func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archiv
 		return done, nil
 	}
 	if b.Behind != "" { // an earlier backup of another member may have more
-		done.Warning += "; no backup was deleted"
+		done.addWarning("no backup was deleted")
 		return done, nil
 	}
 	if err := place.Trim(ctx, b.Incarnation, o.keep); err != nil {
@@ -256,14 +274,14 @@ func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archiv
 	}
 	all, err := place.List(ctx)
 	if n := len(all); n > 0 && !all[n-1].Damaged && all[n-1].Name > stored.Name {
-		done.Warning = all[n-1].Name + " has a later time, so a restore of the newest backup takes that one: check the clocks, and delete it"
+		done.addWarning(all[n-1].Name + " has a later time, so a restore of the newest backup takes that one: check the clocks, and delete it")
 	}
 	return done, err
 }
 
 // saveBackup writes a file, which has its name only when it is whole and durable. Anything but a regular file is written in
 // place. A backup of damaged data gets another name, so that it replaces no good one.
-func saveBackup(ctx context.Context, name string, from *backup.NoteReader) (saved string, n int64, err error) {
+func saveBackup(ctx context.Context, name string, from outgoing) (saved string, n int64, err error) {
 	part, flags := name+".part", os.O_WRONLY|os.O_CREATE|os.O_TRUNC
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		part, flags = name, os.O_WRONLY

@@ -103,7 +103,7 @@ func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
 		return manage.Usagef("name a command, such as serve, status or queues (see %s --help)", cmd.CommandPath())
 	}
 	root.AddCommand(serve(b, stderr), checkConfig(stdout, stderr), userCommand(stdout), definitionsCommand(stdout), importCommand(b, stdout), migrateCommand(stdout), backupCommand(stdout, stderr), restoreCommand(stdout, stderr), addShardsCommand(stdout),
-		checkDataCommand(stdout, stderr), peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
+		checkDataCommand(stdout, stderr), initialPasswordCommand(stdout), peerCertsCommand(stdout), forceNewClusterCommand(stdout), showVersion(b, stdout))
 	root.AddGroup(&cobra.Group{ID: "broker", Title: "Run and maintain a broker:"}, &cobra.Group{ID: "manage", Title: "Manage a running broker:"})
 	for _, c := range root.Commands() {
 		c.GroupID = "broker"
@@ -196,7 +196,7 @@ func (f *flags) define(cmd *cobra.Command) {
 	set.StringVar(&f.dialect, "dialect", "", "`NAME` of the system to stand in for: activemq, servicebus (the emulator of Azure Service Bus), aws-iot, watson-iot, adafruit-io or emqx")
 	set.StringVar(&f.emulatorKey, "emulator-key", "", "from `WHERE` the emulator's well-known key is accepted: never, loopback or always (default loopback with the dialect)")
 	set.StringVar(&f.emulatorConfig, "emulator-config", "", "the emulator's Config.json `FILE` (default $"+variableEmulatorConfig+" with the dialect)")
-	set.StringVar(&f.encryptionKeyFile, "encryption-key-file", "", "`FILE` with the secret that encrypts shared access keys; the same on all members of a cluster")
+	set.StringVar(&f.encryptionKeyFile, "encryption-key-file", "", "`FILE` with the secret that encrypts the secrets of links and rules, and shared access keys (default: generated)")
 	set.StringVar(&f.name, "name", "", "`NAME` of the node in its cluster (default the host name)")
 	set.StringVar(&f.peerAddress, "peer-address", "", "`HOST:PORT` at which other members reach the peer listener (default its own address)")
 	set.StringVar(&f.peerCerts, "peer-certs", "", "`DIR` with the certificates of the peer listener; see peer-certs")

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -56,16 +58,20 @@ func startWith(t *testing.T, variables ...string) *process {
 	return startCommand(t, cmd)
 }
 
-func TestGeneratedPasswordIsLoggedOnce(t *testing.T) {
-	variables := []string{"TURNSTONE_DATA=" + t.TempDir(), "TURNSTONE_LISTEN=" + anyHTTP + ", amqp://127.0.0.1:0", "TURNSTONE_GENERATED_USER=admin", "TURNSTONE_LOG_LEVEL=info"}
-	const line = "first user is created with a generated password, which is shown only once"
+func TestGeneratedPasswordIsInAPrivateFile(t *testing.T) {
+	dir := t.TempDir()
+	variables := []string{"TURNSTONE_DATA=" + dir, "TURNSTONE_LISTEN=" + anyHTTP + ", amqp://127.0.0.1:0", "TURNSTONE_GENERATED_USER=admin", "TURNSTONE_LOG_LEVEL=info"}
+	const line = "first user is created with a generated password"
 	p := startWith(t, variables...)
 	at := slices.IndexFunc(p.past, func(l map[string]any) bool { return l["msg"] == line })
 	if at < 0 {
 		t.Fatalf("the log has no generated password: %v", p.past)
 	}
-	password, _ := p.past[at]["password"].(string)
+	password := strings.TrimSpace(runCommand(t, "initial-password", "--data", dir))
 	p.address("amqp")
+	if info, err := os.Stat(filepath.Join(dir, "initial-password")); err != nil || info.Mode() != 0o600 || strings.Contains(fmt.Sprint(p.past), password) {
+		t.Errorf("the password is not private: %v, %v", err, p.past)
+	}
 	if _, err := p.api("admin", password).Objects(context.Background(), "", object.KindUser); err != nil {
 		t.Errorf("the generated password is not valid: %v", err)
 	}

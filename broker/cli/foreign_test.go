@@ -99,18 +99,13 @@ func TestUsersFollowMosquittosFiles(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()
 	t.Setenv(variableMosquitto, filepath.Join(dir, "mosquitto.conf"))
 	t.Setenv(variableGenerated, "admin")
-	password := ""
 	for _, c := range []struct{ passwords, want string }{
 		{"admin" + hash + "pump" + hash, "[admin pump turnstone-admin]"},
 		{"admin" + hash, "[admin turnstone-admin]"},
 	} {
 		writeFiles(t, dir, map[string]string{"mosquitto.conf": "password_file DIR/passwd\nremote_password hidden\n", "passwd": c.passwords})
 		p := start(t, "--data", data, "--listen", anyHTTP)
-		for _, line := range p.past {
-			if generated, ok := line["password"].(string); ok {
-				password = generated
-			}
-		}
+		password := strings.TrimSpace(runCommand(t, "initial-password", "--data", data))
 		list, err := p.api("turnstone-admin", password).Objects(t.Context(), "", object.KindUser)
 		var names []string
 		for _, o := range list.Objects {

@@ -80,8 +80,10 @@ func TestLinkSecretsAreHidden(t *testing.T) {
 	} {
 		shown += b.expect("root", "GET", path, "", 200, "away")
 	}
-	for _, user := range []string{"maker", "eye"} {
+	for _, user := range []string{"root", "maker", "eye"} {
 		shown += b.expect(user, "GET", "/api/parameters/shovel/%2F/away", "", 200, "far:"+object.HiddenSecret+"@")
+	}
+	for _, user := range []string{"maker", "eye"} {
 		shown += b.expect(user, "GET", "/v1/definitions", "", 403, "") + b.expect(user, "GET", "/api/definitions/%2F", "", 401, "")
 	}
 	for events := bufio.NewScanner(watch.Body); events.Scan(); {
@@ -89,8 +91,7 @@ func TestLinkSecretsAreHidden(t *testing.T) {
 			break
 		}
 	}
-	b.expect("root", "GET", "/api/parameters/shovel/%2F/away", "", 200, "far:s3cret@")
-	b.expect("root", "GET", "/api/definitions", "", 200, "far:s3cret@")
+	shown += b.expect("root", "GET", "/api/definitions", "", 200, "turnstone_sealed")
 	b.stop()
 	files, err := filepath.Glob(filepath.Join(b.dir, "audit", "*"))
 	b.check(err)

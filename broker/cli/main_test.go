@@ -74,11 +74,12 @@ const waitTimeout = 20 * time.Second
 
 // process is a broker that runs as a process of its own.
 type process struct {
-	t     *testing.T
-	cmd   *exec.Cmd
-	lines chan map[string]any // of its log; closed when it ends
-	past  []map[string]any
-	ready map[string]any
+	t        *testing.T
+	cmd      *exec.Cmd
+	lines    chan map[string]any // of its log; closed when it ends
+	past     []map[string]any
+	ready    map[string]any
+	wholeLog []byte // with the lines of level debug; it can be read when the process has ended
 }
 
 func command(args ...string) *exec.Cmd {
@@ -121,6 +122,7 @@ func launch(t *testing.T, cmd *exec.Cmd) *process {
 	go func() { // ends with the process
 		defer close(p.lines)
 		for s := bufio.NewScanner(stderr); s.Scan(); {
+			p.wholeLog = append(p.wholeLog, s.Bytes()...)
 			var line map[string]any
 			if json.Unmarshal(s.Bytes(), &line) != nil {
 				line = map[string]any{"msg": s.Text()}

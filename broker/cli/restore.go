@@ -23,9 +23,10 @@ import (
 
 // restoreOptions are the flags of the command restore.
 type restoreOptions struct {
-	dir    string
-	result string
-	verify bool
+	dir        string
+	result     string
+	verify     bool
+	identities []string
 }
 
 func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
@@ -47,14 +48,15 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 			if err = writeResult(o.result, done, err); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintln(stdout, said)
 			done.warn(stderr)
+			_, err = fmt.Fprintln(stdout, said)
 			return err
 		},
 	}
 	otherNames(cmd, map[string]string{"data-dir": "data"})
 	cmd.Flags().StringVar(&o.dir, "data", "", "data `DIR` (same default as serve)")
 	cmd.Flags().BoolVar(&o.verify, "verify", false, "restore into a temporary directory under --data, read all data, print a summary, and remove the directory")
+	cmd.Flags().StringArrayVar(&o.identities, "identity", nil, "`FILE` with the private key of an encrypted backup; can be repeated")
 	resultFlag(cmd, &o.result)
 	return cmd
 }
@@ -75,7 +77,7 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 	if to.Source, err = from.name(); err != nil {
 		return done, "", err
 	}
-	to.Open = from.open
+	to.Open = func() (io.ReadCloser, error) { return from.openPlain(o.identities) }
 	var r server.Restored
 	var contents server.Contents
 	if o.verify {
@@ -91,8 +93,11 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 	}
 	done = archived{Name: cmp.Or(from.object, source), Bytes: from.read, Time: r.Time, Warning: mayLack(r.Behind)}
 	if r.Damage != "" {
-		warning := fmt.Sprintf("%s; turnstone check-data %s lists what is lost", wasDamaged(r.Damage), o.dir)
-		done.Warning = strings.TrimPrefix(done.Warning+"; "+warning, "; ")
+		done.addWarning(fmt.Sprintf("%s; turnstone check-data %s lists what is lost", wasDamaged(r.Damage), o.dir))
+	}
+	if r.Lacks != "" {
+		done.addWarning("the backup has no keys: " + console.Visible(server.LossWithout(strings.Fields(r.Lacks))) +
+			"; copy those files from the original broker into the restored directory before its first start")
 	}
 	switch taken := r.Time.Format(time.RFC3339); {
 	case o.verify:
@@ -132,6 +137,26 @@ func (r *archiveReader) name() (string, error) {
 		return r.source, nil
 	}
 	return filepath.Abs(r.source)
+}
+
+// openPlain is open for an archive that may be encrypted to the private keys in some files.
+func (r *archiveReader) openPlain(identityFiles []string) (io.ReadCloser, error) {
+	identities, err := readIdentities(identityFiles)
+	if err != nil {
+		return nil, err
+	}
+	from, err := r.open()
+	if err != nil {
+		return nil, err
+	}
+	plain, err := backup.Decrypt(from, identities)
+	if err != nil {
+		return nil, errors.Join(err, from.Close())
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{plain, from}, nil
 }
 
 // open is called only when the archive is needed: a directory that has the backup needs no access to the bucket.

@@ -144,8 +144,8 @@ type Auth struct {
 	CertificateUsers string    `json:"certificateUsers,omitempty" live:"true"`
 	Flapping         Flapping  `json:"flapping,omitzero" live:"true"`
 	PageLogin        PageLogin `json:"pageLogin,omitzero" live:"true"`
-	// EncryptionKeyFile has the secret, of 32 bytes or more, under which shared access keys are stored. All members of a cluster need the
-	// same one. A single node generates encryption.key in its data directory by default.
+	// EncryptionKeyFile has the key, of 32 bytes or more, under which shared access keys and the secrets of links and rules are stored.
+	// All members of a cluster need the same one. By default the broker generates encryption.key in its data directory.
 	EncryptionKeyFile string `json:"encryptionKeyFile,omitempty" hash:"set"`
 	// BootstrapUsers are created in a new data directory: a list of name, passwordFile, tags and virtualHosts. They end guest and
 	// anonymous access. Administrators among them get the new password when their file changes.

@@ -143,6 +143,8 @@ type parameter struct {
 	User string `json:"turnstone_user,omitempty"`
 	// KeepsKeys marks the shovel of a link without object.LinkSpec.AsClient.
 	KeepsKeys bool `json:"turnstone_keeps_keys,omitempty"`
+	// Sealed is object.LinkSpec.Sealed.
+	Sealed string `json:"turnstone_sealed,omitempty"`
 }
 
 type policy struct {

@@ -38,6 +38,7 @@ func (i *importer) link(at string, p parameter, origin string) {
 	}
 	spec.User = cmp.Or(spec.User, p.User)
 	spec.AsClient = spec.AsClient && !p.KeepsKeys
+	spec.Sealed = p.Sealed
 	i.out.links[k] = parameterLink{component: p.Component, userless: spec.User == ""}
 	i.add(at, k.Kind, k.VirtualHost, k.Name, spec)
 }
@@ -222,8 +223,8 @@ func (d *document) putLinks(objects []object.Object, vhost string) error {
 		if err != nil {
 			return err
 		}
-		in, user := o.VirtualHost, spec.User
-		if spec.User = ""; vhost != "" {
+		in, user, sealed := o.VirtualHost, spec.User, spec.Sealed
+		if spec.User, spec.Sealed = "", ""; vhost != "" {
 			in = ""
 		}
 		value, exact := ParameterOf(o.VirtualHost, spec)
@@ -233,6 +234,7 @@ func (d *document) putLinks(objects []object.Object, vhost string) error {
 		}
 		d.putParameter(ComponentOf(spec), in, o.Name, value)
 		d.Parameters[len(d.Parameters)-1].User = user
+		d.Parameters[len(d.Parameters)-1].Sealed = sealed
 		d.Parameters[len(d.Parameters)-1].KeepsKeys = ComponentOf(spec) == Shovel && !spec.AsClient
 		if upstreams[in] == nil {
 			upstreams[in] = make(map[string]object.LinkSpec)

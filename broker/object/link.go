@@ -48,6 +48,9 @@ type LinkSpec struct {
 
 	Set        LinkChanges    `json:"set,omitzero"`
 	Federation LinkFederation `json:"federation,omitzero"`
+
+	// Sealed has the hidden secrets in encrypted form. The broker writes it, and only exports show it.
+	Sealed string `json:"sealed,omitempty"`
 }
 
 // LinkOwner owns the queues in which messages wait for links. The broker makes them, and deletes them with their links.

@@ -1,6 +1,7 @@
 package object
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -69,5 +70,40 @@ func TestSetURLsMovesTheLogin(t *testing.T) {
 	}
 	if err := e.SetURLs("amqp://a:1@h", "amqp://a:2@i"); err == nil {
 		t.Error("two passwords are accepted")
+	}
+}
+
+func TestHiddenURLsAndHeadersStayWithTheirService(t *testing.T) {
+	stored := linkOf(t, `"target": {"urls": ["https://h/a?b"], "username": "token", "http": {"headers": {"X-Key": "k", "Content-Type": "text/plain"}}}`)
+	for url, isKept := range map[string]bool{"https://h/********": true, "https://h/a?b": true, "https://i/********": false, "https://h/c": false, "https://h/********/c": false} {
+		shown := stored
+		shown.HideSecrets()
+		if e := shown.Target; e.URLs[0] != "https://h/********" || e.Username != HiddenSecret || e.HTTP.Headers["X-Key"] != HiddenSecret {
+			t.Fatalf("the end is shown as %+v", e)
+		}
+		shown.Target.URLs[0] = url
+		if err := shown.RestoreSecrets(stored); (err == nil) != isKept || isKept && !reflect.DeepEqual(shown, stored) {
+			t.Errorf("%s: got %+v, %v", url, shown.Target, err)
+		}
+	}
+}
+
+func TestWebhooksOfOneHostKeepTheirOwnSecrets(t *testing.T) {
+	hook := func(name, path string) RuleAction {
+		return RuleAction{Name: name, Webhook: &RuleWebhook{URL: "https://h/" + path}}
+	}
+	const hidden = HiddenSecret
+	for _, c := range []struct{ stored, wanted, result []RuleAction }{
+		{[]RuleAction{hook("", "a"), hook("", "b")}, []RuleAction{hook("", hidden), hook("", hidden)}, []RuleAction{hook("", "a"), hook("", "b")}},
+		{[]RuleAction{hook("a", "a"), hook("b", "b")}, []RuleAction{hook("b", hidden), hook("a", hidden)}, []RuleAction{hook("b", "b"), hook("a", "a")}},
+		{[]RuleAction{hook("a", "a"), hook("b", "b")}, []RuleAction{hook("b", hidden)}, []RuleAction{hook("b", "b")}},
+		{[]RuleAction{hook("a", "a")}, []RuleAction{hook("", "new"), hook("renamed", hidden)}, []RuleAction{hook("", "new"), hook("renamed", "a")}},
+		{[]RuleAction{hook("", "a"), hook("", "b")}, []RuleAction{hook("", hidden)}, nil},
+	} {
+		s := RuleSpec{Actions: c.wanted}
+		if err := s.RestoreSecrets(RuleSpec{Actions: c.stored}); (err != nil) != (c.result == nil) || err == nil && !reflect.DeepEqual(s.Actions, c.result) {
+			got, _ := New(KindRule, "/", "r", s)
+			t.Errorf("got %s, %v", got.Spec, err)
+		}
 	}
 }

@@ -44,6 +44,9 @@ type RuleSpec struct {
 	Concurrency int `json:"concurrency,omitempty"`
 	// Annotations are kept for tools, and have no effect.
 	Annotations map[string]string `json:"annotations,omitempty"`
+
+	// Sealed is LinkSpec.Sealed.
+	Sealed string `json:"sealed,omitempty"`
 }
 
 // The defaults and the limits of a rule.

@@ -1,6 +1,8 @@
 package object
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -38,25 +40,64 @@ func (s *RuleSpec) ChangeWebhooks(change func(action int, e *LinkEnd) error) err
 	return nil
 }
 
-// HideSecrets replaces the secrets of the rule's webhooks by HiddenSecret.
+// HideSecrets replaces the secrets of the rule's webhooks by HiddenSecret, and removes their sealed form.
 func (s *RuleSpec) HideSecrets() {
 	s.ChangeWebhooks(func(_ int, e *LinkEnd) error { //nolint:errcheck // the change has no error
 		e.hideSecrets()
 		return nil
 	})
+	s.Sealed = ""
 }
 
-// RestoreSecrets is LinkSpec.RestoreSecrets. A webhook gets the secrets of the stored one with the same URL: the first of the first, and so on.
+// RestoreSecrets is LinkSpec.RestoreSecrets. Each webhook gets the secrets of the stored webhook that it continues.
 func (s *RuleSpec) RestoreSecrets(stored RuleSpec) error {
-	unused := stored.AllActions()
+	before := s.formerWebhooks(stored)
 	return s.ChangeWebhooks(func(action int, e *LinkEnd) error {
-		before := new(LinkEnd)
-		if i := slices.IndexFunc(unused, func(a *RuleAction) bool { return a.Webhook != nil && a.Webhook.URL == e.URLs[0] }); i >= 0 {
-			before, unused = unused[i].Webhook.End(), slices.Delete(unused, i, i+1)
-		}
-		if err := e.restoreSecrets(before, s.User == stored.User); err != nil {
+		if err := e.restoreSecrets(cmp.Or(before[action], new(LinkEnd)), s.User == stored.User); err != nil {
 			return fmt.Errorf("%s.%w", s.FieldOf(action), AsWebhookError(err))
 		}
 		return nil
 	})
+}
+
+// formerWebhooks returns the stored webhook that each action continues, by its index in AllActions. It pairs the webhooks that look the
+// same, then those with the same name and URL, and then those with the same URL, each in their order. If some of a group were removed, the
+// request does not tell which, and the others get no secrets.
+func (s *RuleSpec) formerWebhooks(stored RuleSpec) map[int]*LinkEnd {
+	shown := stored
+	shown.HideSecrets()
+	wanted, plain, hidden := s.AllActions(), stored.AllActions(), shown.AllActions()
+	whole := func(a *RuleAction) string {
+		text, _ := json.Marshal(a) // it is plain data
+		return string(text)
+	}
+	named := func(a *RuleAction) string { return a.Webhook.URL + " " + a.Name }
+	located := func(a *RuleAction) string { return a.Webhook.URL }
+	former, taken := make(map[int]*LinkEnd), make(map[int]bool)
+	for _, pass := range []struct {
+		key   func(*RuleAction) string
+		among []*RuleAction
+	}{{whole, hidden}, {named, plain}, {named, hidden}, {located, plain}, {located, hidden}} {
+		now := groupWebhooks(wanted, pass.key, func(i int) bool { return former[i] != nil })
+		for key, group := range groupWebhooks(pass.among, pass.key, func(i int) bool { return taken[i] }) {
+			if len(group) > len(now[key]) {
+				continue
+			}
+			for n, i := range group {
+				former[now[key][n]], taken[i] = plain[i].Webhook.End(), true
+			}
+		}
+	}
+	return former
+}
+
+// groupWebhooks returns the indexes of the webhooks that are not paired yet, by a key.
+func groupWebhooks(actions []*RuleAction, key func(*RuleAction) string, isPaired func(int) bool) map[string][]int {
+	groups := make(map[string][]int)
+	for i, a := range actions {
+		if a.Webhook != nil && !isPaired(i) {
+			groups[key(a)] = append(groups[key(a)], i)
+		}
+	}
+	return groups
 }

@@ -23,14 +23,13 @@ func TestEncryptionKeyFile(t *testing.T) {
 	c := config.Config{DataDir: t.TempDir()}
 	fails := func(c config.Config, create bool, part string) {
 		t.Helper()
-		if _, err := newEncryptionKey(c).read(create); err == nil || !strings.Contains(err.Error(), part) {
+		if _, err := newEncryptionKeys(c).Read(create); err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("got %v, want %q", err, part)
 		}
 	}
 	fails(c, false, "is missing")
 	member := c
 	member.Cluster.Listen = "127.0.0.1:0"
-	fails(member, true, "every member")
 	named := c
 	named.Auth.EncryptionKeyFile = filepath.Join(c.DataDir, "named")
 	fails(named, true, "no such file")
@@ -39,10 +38,10 @@ func TestEncryptionKeyFile(t *testing.T) {
 	}
 	fails(named, true, "fewer than 32")
 
-	made, err1 := newEncryptionKey(c).read(true)
-	read, err2 := newEncryptionKey(member).read(true)
+	made, err1 := newEncryptionKeys(c).Read(true)
+	read, err2 := newEncryptionKeys(member).Read(true)
 	info, err3 := os.Stat(filepath.Join(c.DataDir, encryptionKeyFile))
-	if err := errors.Join(err1, err2, err3); err != nil || !bytes.Equal(made, read) || info.Mode() != privateFile {
+	if err := errors.Join(err1, err2, err3); err != nil || !bytes.Equal(made[0], read[0]) || info.Mode() != privateFile {
 		t.Errorf("the generated file is not private, or does not last: %v", err)
 	}
 }
@@ -59,7 +58,7 @@ func TestKeysOutliveARestart(t *testing.T) {
 		}
 	}
 	open := func() (err error) {
-		h, err = hub.Open(hub.Options{Config: c, FS: disk, Dir: "journal", Logger: slog.New(slog.DiscardHandler), EncryptionKey: newEncryptionKey(c).read})
+		h, err = hub.Open(hub.Options{Config: c, FS: disk, Dir: "journal", Logger: slog.New(slog.DiscardHandler), EncryptionKeys: newEncryptionKeys(c)})
 		return err
 	}
 	put := func(want object.Outcome, kind object.Kind, vhost, name string, spec any) {

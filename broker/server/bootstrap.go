@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
+
+// InitialPasswordFile is the file of the data directory with the password of Options.GeneratedUser.
+const InitialPasswordFile = "initial-password"
 
 // A provisioner creates the objects that the start of a server asks for: its first users, its definitions and its declared objects.
 type provisioner struct{ server *Server }
@@ -60,7 +64,7 @@ func (p *provisioner) administrators() int {
 	return n
 }
 
-// generateUser makes the administrator whose password the broker chooses. The log has the password before the user exists: a start that
+// generateUser makes the administrator whose password the broker chooses. The file has the password before the user exists: a start that
 // fails in between chooses another one.
 func (p *provisioner) generateUser(ctx context.Context) error {
 	u := p.server.options.GeneratedUser
@@ -71,7 +75,12 @@ func (p *provisioner) generateUser(ctx context.Context) error {
 		u.Name = "turnstone-" + u.Name // the imported client keeps its password
 	}
 	u.Password = rand.Text()
-	p.server.logger.Log(ctx, max(slog.LevelWarn, p.server.level.Level()), "first user is created with a generated password, which is shown only once", "user", u.Name, "password", u.Password)
+	dir := p.server.options.Config.DataDir
+	if err := writeFile(dir, InitialPasswordFile, []byte(u.Password+"\n"), privateFile); err != nil {
+		return fmt.Errorf("write the password of the first user: %w", err)
+	}
+	p.server.logger.Log(ctx, max(slog.LevelWarn, p.server.level.Level()), "first user is created with a generated password", "user", u.Name,
+		"file", filepath.Join(dir, InitialPasswordFile), "read", "docker exec CONTAINER /turnstone initial-password")
 	return p.createUsers(ctx, []config.BootstrapUser{u})
 }
 

@@ -180,7 +180,7 @@ func salvage(o CheckOptions, survey *journal.Survey, source hub.Options) (x offl
 	if r, unusable := readRestoreRecord(o.Dir); unusable == nil && r.Finished {
 		err = errors.Join(err, r.write(o.Salvage))
 	}
-	if err = errors.Join(err, rewind{To: time.Now()}.write(o.Salvage)); err != nil {
+	if err = errors.Join(err, copyKeyFiles(o.Dir, o.Salvage), rewind{To: time.Now()}.write(o.Salvage)); err != nil {
 		return x, err
 	}
 	return x, node{Format: nodeFormat, ID: newID(), HasJournal: true}.write(o.Salvage)

@@ -31,6 +31,7 @@ const (
 	passwordsFile = "passwords.json"
 	restoreFile   = "restore.json"
 	rewindFile    = "rewind.json"
+	erasureFile   = "erasure.json"
 
 	encryptionKeyFile = "encryption.key"
 	clientEnvFile     = "client.env"

@@ -27,7 +27,7 @@ func (s *Server) startManagement(ctx context.Context) error {
 	s.management = management.New(management.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.Node().NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
 		Connections: s.frontEnds.live, Links: s.links.Status, Rules: s.links.Rules, AllowDiscard: s.links.AllowDiscard,
-		Fleets: s.fleets, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
+		MergeKeys: s.encryption.merge, Fleets: s.fleets, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
 	})
 	s.runServices(ctx, s.management.Run, s.management.ServePeers)

@@ -50,6 +50,8 @@ type restoreRecord struct {
 	Backup   time.Time `json:"backup,omitzero"` // when it was taken
 	// Unnamed is set until the first start of a member that the restore has left with the name or the address of the backup.
 	Unnamed bool `json:"unnamed,omitempty"`
+	// Lacks is backup.Manifest.Lacks.
+	Lacks []string `json:"lacks,omitempty"`
 }
 
 // unnamedSource stands for a backup without a name in restoreFile.
@@ -143,6 +145,10 @@ func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
 	if err != nil {
 		return m, err
 	}
+	if err := publishCertificates(o.Dir); err != nil {
+		return m, err
+	}
+	record.Lacks = strings.Fields(m.Lacks)
 	passwords, err := readPasswordRecord(o.Dir)
 	if err != nil {
 		return m, err
@@ -216,7 +222,7 @@ func removeRestored(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if name != journalFolder && !strings.HasPrefix(name, identityFile) && !strings.HasPrefix(name, passwordsFile) && !strings.HasPrefix(name, rewindFile) {
+		if name != journalFolder && !isKeyFile(name) && !strings.HasPrefix(name, identityFile) && !strings.HasPrefix(name, passwordsFile) && !strings.HasPrefix(name, rewindFile) {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
@@ -230,16 +236,4 @@ func removeRestored(dir string) error {
 		return fmt.Errorf("remove a part of a backup: %w", err)
 	}
 	return nil
-}
-
-// backupFiles returns the files beside the journal that a restored directory needs.
-func (s *Server) backupFiles() (map[string]string, error) {
-	b, err := os.ReadFile(filepath.Join(s.options.Config.DataDir, passwordsFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read record of password files: %w", err)
-	}
-	return map[string]string{passwordsFile: string(b)}, nil
 }

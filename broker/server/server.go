@@ -46,8 +46,8 @@ type Options struct {
 	ConfigFile string
 	Override   func(config.Config) config.Config
 	Reload     <-chan os.Signal
-	// GeneratedUser is made with a password that the broker generates and logs, unless there is an administrator. Without a name
-	// there is none.
+	// GeneratedUser is made with a password that the broker generates into InitialPasswordFile, unless there is an administrator.
+	// Without a name there is none.
 	GeneratedUser config.BootstrapUser
 	Version       string
 	Commit        string
@@ -79,7 +79,8 @@ type Server struct {
 	level       *slog.LevelVar
 	settings    *settings
 	passwords   passwordFiles
-	encryption  *encryptionKey
+	encryption  *encryptionKeys
+	eraser      eraser
 	provisioner provisioner
 	peers       *peers                  // nil for a single node
 	expelled    *expulsion              // which ended the previous server of this process; nil for the first
@@ -189,9 +190,10 @@ func (s *Server) notify(ready bool) {
 }
 
 func newServer(o Options) *Server {
-	s := &Server{options: o, level: new(slog.LevelVar), encryption: newEncryptionKey(o.Config)}
+	s := &Server{options: o, level: new(slog.LevelVar), encryption: newEncryptionKeys(o.Config)}
 	s.logger = newLogger(o.LogTo, o.Config.Log, s.level)
 	s.settings, s.passwords.server, s.provisioner.server = &settings{server: s}, s, s
+	s.eraser.server = s
 	s.sockets = listener.New(listener.Options{
 		Config: o.Config, Logger: s.logger, MaxFiles: func() int64 { return shareFiles().connections },
 		AcceptPause: s.acceptPause, HeaderTimeout: httpapi.HeaderTimeout, HeaderBytes: httpapi.HeaderBytes,
@@ -234,6 +236,7 @@ func levelOf(name string) slog.Level {
 func (s *Server) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		s.takeDirectory,
+		s.warnOfLacks,
 		s.loadCertificates,
 		s.encryption.check,
 		s.listenControl,
@@ -258,6 +261,8 @@ func (s *Server) start(ctx context.Context) error {
 		s.startFrontEnds,
 		s.watchOutages,
 		s.startManagement,
+		s.shareKeys,
+		s.eraser.start,
 		s.serveAdmin,
 		s.listenClients,
 		s.listenServiceBus,
@@ -323,12 +328,13 @@ func (s *Server) openHub(ctx context.Context) error {
 	h, err := hub.Open(hub.Options{
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
 		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, Formats: formats, Selector: filter.Compiler(formats),
-		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version, EncryptionKey: s.encryption.read,
+		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version, EncryptionKeys: s.encryption,
 	})
 	if err != nil {
 		return s.refusal(err)
 	}
 	s.hub, s.directoryID = h, incarnation
+	s.encryption.hub.Store(h)
 	s.watchdog = s.newWatchdog()
 	s.logger.Debug("data directory is open", "node", incarnation, "took", time.Since(began))
 	endGuard, err := s.guardData()

@@ -705,6 +705,9 @@ spec:
               backup:
                 description: Backup stores backups of the broker, made while it runs.
                 properties:
+                  identitySecretName:
+                    description: IdentitySecretName is the Secret with a private key of age in "identity", for verify.
+                    type: string
                   keep:
                     default: 7
                     description: Keep is the number of backups that are kept. The oldest ones are deleted after a new one has succeeded.
@@ -712,6 +715,15 @@ spec:
                     maximum: 10000
                     minimum: 1
                     type: integer
+                  recipients:
+                    description: Recipients are public keys of age. Backups are encrypted to them, and then include the encryption key.
+                    items:
+                      pattern: ^age1[a-z0-9]+$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   s3:
                     description: S3 is the bucket for the backups.
                     properties:
@@ -761,6 +773,9 @@ spec:
                 - s3
                 - schedule
                 type: object
+                x-kubernetes-validations:
+                - message: verify needs identitySecretName with recipients
+                  rule: '!has(self.recipients) || !has(self.verify) || !self.verify || has(self.identitySecretName)'
               configuration:
                 description: Configuration of the broker; unset keys have the broker's defaults.
                 properties:
@@ -2263,6 +2278,9 @@ spec:
               restore:
                 description: Restore fills a new broker with the data of a backup, which may come from another broker.
                 properties:
+                  identitySecretName:
+                    description: IdentitySecretName is the Secret with a private key of age in "identity", for an encrypted backup.
+                    type: string
                   name:
                     description: Name of the backup, as status.backup.lastName has it; unset, the newest.
                     maxLength: 255

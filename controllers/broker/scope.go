@@ -43,10 +43,11 @@ type scope struct {
 
 	// The rendered configuration.
 
-	config     config.Config // by acceptSpec
-	restarting []string      // keys of it that restart the pod
-	text       string        // the configuration file
-	content    string        // hash of text
+	config          config.Config // by acceptSpec
+	keepsEncryption bool          // the Secret of resource.Encryption exists, although the spec does not ask for it
+	restarting      []string      // keys of it that restart the pod
+	text            string        // the configuration file
+	content         string        // hash of text
 
 	// Volumes, StatefulSet and Services.
 

@@ -5,16 +5,19 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
-// encryptionKey maintains the Secret under whose key the broker stores shared access keys. The key is generated once. It outlasts
-// spec.serviceBus and spec.fleets, since the data may have keys that need it.
+// encryptionKey maintains the Secret under whose key a broker with spec.serviceBus or spec.fleets seals secrets. The key is generated once.
+// It stays in use without those fields, since the data may have secrets that need it. Other brokers generate a key in their data directories.
 func encryptionKey(ctx context.Context, s *scope) (wait, error) {
 	if !resource.StoresKeys(s.broker) {
-		return wait{}, nil
+		err := s.Client.Get(ctx, client.ObjectKeyFromObject(resource.Encryption(s.broker, nil)), &corev1.Secret{})
+		s.keepsEncryption = err == nil
+		return wait{}, client.IgnoreNotFound(err)
 	}
 	old, err := s.secret(ctx, resource.Encryption(s.broker, nil))
 	if err != nil {

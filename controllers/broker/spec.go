@@ -118,6 +118,9 @@ func (s *scope) render(ctx context.Context, before *corev1.ConfigMap, sources []
 	if s.config, err = resource.Config(s.broker, sources...); err != nil {
 		return &refusal{condition.InvalidConfiguration, err.Error()}
 	}
+	if s.keepsEncryption {
+		resource.UseEncryption(&s.config)
+	}
 	s.restarting = restartKeys(before, s.config)
 	if was, ok := configIn(before); ok {
 		if live, restart := config.Changed(was, s.config); len(live)+len(restart) == 0 {

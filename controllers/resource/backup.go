@@ -36,6 +36,10 @@ const (
 	storeDir      = "/etc/turnstone/store" // has ca.crt, if the store's authority is not a public one
 	brokerTLSDir  = "/etc/turnstone/broker"
 	terminationAt = "/dev/termination-log"
+
+	identityVolume = "backup-identity"
+	identityDir    = "/etc/turnstone/backup-identity"
+	keyIdentity    = "identity"
 )
 
 // Limits of jobs. A backup ends by itself when it makes no progress; the deadline is for failures that the broker's
@@ -85,6 +89,9 @@ func Backup(b *v1alpha1.MessageBroker, image, serverName, clusterIP string) *bat
 	c := jobContainer(b, image, "backup",
 		"backup", "--url", fmt.Sprintf("https://%s:%d", host, PortAdmin), "--ca", brokerTLSDir+"/"+known,
 		"--keep", strconv.Itoa(int(s.Keep)), "--wait", backupWait, "--result", terminationAt, storeURL(b, s.S3))
+	for _, key := range s.Recipients {
+		c.Args = append(c.Args, "--recipient", key)
+	}
 	c.Resources = within(b.Spec.Resources)
 	c.Env = append([]corev1.EnvVar{
 		secretVariable("TURNSTONE_PASSWORD", AdminSecret(b.Name), KeyPassword, false),
@@ -107,7 +114,21 @@ func Verification(b *v1alpha1.MessageBroker, image string) *batchv1.CronJob {
 	c.Resources = resources(b.Spec.Resources) // it opens the data like a broker
 	c.Env = storeVariables(s.S3, false)
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: claim, MountPath: volumeDir})
-	return cronJob(b, VerificationName(b.Name), nightly(b), c, storeAuthority(s.S3), scratchVolume(b))
+	volumes := append([]corev1.Volume{storeAuthority(s.S3), scratchVolume(b)}, withIdentity(&c, s.IdentitySecretName)...)
+	return cronJob(b, VerificationName(b.Name), nightly(b), c, volumes...)
+}
+
+// withIdentity gives a container that restores the private key in a Secret, if there is one, and returns its volume. The Secret is optional,
+// so that it can be deleted after the restore.
+func withIdentity(c *corev1.Container, secret string) []corev1.Volume {
+	if secret == "" {
+		return nil
+	}
+	c.Args = append(c.Args, "--identity", identityDir+"/"+keyIdentity)
+	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: identityVolume, MountPath: identityDir, ReadOnly: true})
+	v := secretVolume(identityVolume, secret, keyIdentity)
+	v.Secret.Optional = new(true)
+	return []corev1.Volume{v}
 }
 
 // scratchVolume returns a volume like that of the broker, which is deleted with its pod.
@@ -184,6 +205,7 @@ func restoreBackup(p *corev1.PodSpec, b *v1alpha1.MessageBroker, image string) {
 	c.Resources = resources(b.Spec.Resources)
 	c.Env = storeVariables(s, true)
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: claim, MountPath: volumeDir})
+	p.Volumes = append(p.Volumes, withIdentity(&c, b.Spec.Restore.IdentitySecretName)...)
 	p.InitContainers = append(p.InitContainers, c)
 	p.Volumes = append(p.Volumes, storeAuthority(s))
 }

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,5 +84,24 @@ func TestInherit(t *testing.T) {
 	Inherit(o, nil)
 	if len(o.Labels) != 1 || len(o.Annotations) != 0 {
 		t.Errorf("%v %v stay", o.Labels, o.Annotations)
+	}
+}
+
+func TestEncryptedBackupsGetTheirKeys(t *testing.T) {
+	b := asked()
+	b.Spec.Backup = &v1alpha1.Backup{Recipients: []string{"age1a", "age1b"}, IdentitySecretName: "key"}
+	b.Spec.Restore = &v1alpha1.Restore{IdentitySecretName: "key"}
+	if args := strings.Join(Backup(b, "", "", "").Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args, " "); !strings.HasSuffix(args, "--recipient age1a --recipient age1b") {
+		t.Errorf("the backup runs with %s", args)
+	}
+	var restoring corev1.PodSpec
+	restoreBackup(&restoring, b, "")
+	for _, p := range []corev1.PodSpec{restoring, Verification(b, "").Spec.JobTemplate.Spec.Template.Spec} {
+		c := slices.Concat(p.InitContainers, p.Containers)[0]
+		hasSecret := slices.ContainsFunc(p.Volumes, func(v corev1.Volume) bool { return v.Name == identityVolume && v.Secret.SecretName == "key" })
+		isMounted := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == identityVolume })
+		if !hasSecret || !isMounted || !slices.Contains(c.Args, identityDir+"/identity") {
+			t.Errorf("container %s lacks the private key", c.Name)
+		}
 	}
 }

@@ -63,7 +63,7 @@ func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Co
 	}
 	c.Fleets, c.ActiveMQ = fleetsOf(b), activeMQOf(b)
 	if StoresKeys(b) {
-		c.Auth.EncryptionKeyFile = encryptionDir + "/" + KeyEncryption
+		UseEncryption(&c)
 	}
 	unlimited := c.Limits.MemoryBytes
 	c.Limits.MemoryBytes = 0 // the broker reads the memory limit of its container

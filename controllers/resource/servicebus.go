@@ -32,6 +32,7 @@ const KeyEncryption = "encryption.key"
 const (
 	encryptionVolume = "encryption"
 	encryptionDir    = "/etc/turnstone/encryption"
+	encryptionFile   = encryptionDir + "/" + KeyEncryption
 	serviceBusPort   = config.ServiceBusScheme // the name of PortServiceBus
 )
 
@@ -41,13 +42,16 @@ func StoresKeys(b *v1alpha1.MessageBroker) bool { return b.Spec.ServiceBus != ni
 // EncryptionSecret returns the name of the Secret that Encryption returns.
 func EncryptionSecret(broker string) string { return broker + "-encryption" }
 
-// Encryption returns the Secret with the key under which all pods of a broker store shared access keys.
+// Encryption returns the Secret with the key under which all pods of a broker seal shared access keys and the secrets of links and rules.
 func Encryption(b *v1alpha1.MessageBroker, key []byte) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(b, EncryptionSecret(b.Name)), Type: corev1.SecretTypeOpaque,
 		Data: map[string][]byte{KeyEncryption: key},
 	}
 }
+
+// UseEncryption has a configuration, and the pods that run with it, use the Secret that Encryption returns.
+func UseEncryption(c *config.Config) { c.Auth.EncryptionKeyFile = encryptionFile }
 
 // schemeOf returns the scheme that a listener of the spec has in the broker's configuration.
 func schemeOf(b *v1alpha1.MessageBroker, listener string) string {

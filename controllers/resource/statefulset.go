@@ -185,7 +185,7 @@ func pod(b *v1alpha1.MessageBroker, image string, c config.Config) corev1.PodSpe
 	if b.Spec.Restore != nil {
 		restoreBackup(&p, b, image)
 	}
-	if StoresKeys(b) {
+	if c.Auth.EncryptionKeyFile == encryptionFile {
 		mountEncryption(&p, b)
 	}
 	if isMember(b) {

@@ -22,8 +22,9 @@ import (
 // A Rule is handled like a Link, whose ends are its webhooks.
 //
 // The translation of a Link has object.HiddenSecret for every value that comes from a Secret, so whatever prints it prints no secret.
-// Only entry.link has the values, for one reconcile. Some of them, such as URLs, are part of the broker's digests, so only a reconcile
-// knows the sum of a Link. The others are not, so status.secretsVersion records which versions the broker has.
+// Only entry.link has the values, for one reconcile. Some of them, such as hosts, are part of the broker's digests, so only a reconcile
+// knows the sum of a Link. The others are not, nor are the headers and the paths of URLs in the Link itself. So status.secretsVersion records
+// which versions the broker has.
 
 // linkKind and ruleKind are indexes in kinds.
 var linkKind, ruleKind = kindIndex(object.KindLink), kindIndex(object.KindRule)
@@ -165,6 +166,11 @@ func Conceal(o v1alpha1.Topology, there object.Object) object.Object {
 	return hidden
 }
 
+// ShowsURLs reports whether the URLs in a broker are the given ones, as far as it shows them.
+func ShowsURLs(shown, given []string) bool {
+	return slices.EqualFunc(shown, given, func(a, b string) bool { return object.HideURL(a) == object.HideURL(b) })
+}
+
 func conceal(given v1alpha1.LinkEnd, e *object.LinkEnd) {
 	for _, text := range []*string{&e.TLS.CA, &e.TLS.Certificate} {
 		if *text != "" {
@@ -172,7 +178,7 @@ func conceal(given v1alpha1.LinkEnd, e *object.LinkEnd) {
 		}
 	}
 	if len(e.URLs) == 0 || given.URLSecretRef == nil {
-		if !slices.Equal(e.URLs, given.URLs) && len(e.URLs) > 0 {
+		if !ShowsURLs(e.URLs, given.URLs) && len(e.URLs) > 0 {
 			e.URLs = []string{e.Location()} // a former spec may have taken them from a Secret
 		}
 		return
@@ -246,6 +252,7 @@ func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1alpha1.Runner, r
 	}
 	ends := l.Ends()
 	resolved, err := ChangeEnds(e.wanted, func(name string, end *object.LinkEnd) error {
+		versions = append(versions, inlineSecrets(name, end)...)
 		for _, f := range secretFieldsOf(ends[name], end) {
 			f.set(values[f.ref])
 		}
@@ -260,6 +267,17 @@ func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1alpha1.Runner, r
 	}
 	e.sum, err = resolved.Sum()
 	return err
+}
+
+// inlineSecrets returns the values that the broker hides, and that an end has in its own spec.
+func inlineSecrets(name string, e *object.LinkEnd) (values []string) {
+	secrets := e.Secrets()
+	for _, field := range slices.Sorted(maps.Keys(secrets)) {
+		if secrets[field] != object.HiddenSecret {
+			values = append(values, name, field, secrets[field])
+		}
+	}
+	return values
 }
 
 // unusable returns why a link cannot have a key of a Secret; nil if it can. A link sends the value to an address of its author's

@@ -121,7 +121,7 @@ func TestSampleIsWhole(t *testing.T) {
 	secret := []string{ // of a user: nothing that export writes
 		"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous", "primaryKey", "secondaryKey", "noKeys", "sealedKeys",
 	}
-	ownTests := []string{"noAccess", "standbyFor", "typeIsDefault"}
+	ownTests := []string{"noAccess", "sealed", "standbyFor", "typeIsDefault"}
 	had := make(map[object.Kind]map[string]any)
 	for _, kind := range object.Kinds {
 		if specs[kind] == nil {

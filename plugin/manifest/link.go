@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -93,7 +94,13 @@ func (e secretEnd) refer(out *v1alpha1.LinkEnd) {
 		if out.Username = declared.Username; declared.PasswordSecretRef == nil {
 			out.PasswordSecretRef = nil
 		}
-	case !slices.Equal(has.URLs, declared.URLs) && slices.ContainsFunc(has.URLs, mayHaveToken):
+	case topology.ShowsURLs(has.URLs, declared.URLs):
+		if out.URLs = declared.URLs; has.Username == object.HiddenSecret {
+			out.Username = declared.Username
+		}
+	case has.Username == object.HiddenSecret: // the URL in the Secret must have it
+		out.URLs, out.URLSecretRef, out.Username = nil, e.ref(has.URLs[0], "url", nil), ""
+	case slices.ContainsFunc(has.URLs, mayHaveToken):
 		out.URLs, out.URLSecretRef = nil, e.ref(has.URLs[0], "url", nil)
 	}
 	if t, was := out.TLS, cmp.Or(declared.TLS, &v1alpha1.LinkTLS{}); t != nil {
@@ -107,8 +114,28 @@ func (e secretEnd) refer(out *v1alpha1.LinkEnd) {
 		for name := range has.HTTP.Secrets {
 			h.SecretRefs[name] = cmp.Or(was.SecretRefs[name], *e.ref(object.HiddenSecret, "secret-"+name, nil))
 		}
+		e.referToHeaders(h, was)
 	}
 }
+
+// referToHeaders replaces the value of each header that the broker hides: by the declared one, or else by a secret.
+func (e secretEnd) referToHeaders(h, declared *v1alpha1.LinkWebhook) {
+	secrets := e.has.Secrets()
+	for name := range h.Headers {
+		if _, isSecret := secrets["http.headers."+strings.ToLower(name)]; !isSecret {
+			continue
+		}
+		if value, ok := declared.Headers[name]; ok {
+			h.Headers[name] = value
+			continue
+		}
+		secret := "header-" + notInKey.ReplaceAllString(strings.ToLower(name), "-")
+		h.Headers[name], h.SecretRefs[secret] = "${secret."+secret+"}", *e.ref(object.HiddenSecret, secret, nil)
+	}
+}
+
+// notInKey matches the characters of a header's name that the name of a secret cannot have.
+var notInKey = regexp.MustCompile(`[^a-z0-9_-]`)
 
 // mayHaveToken reports whether a URL has a query, or is a web service's URL with a path.
 func mayHaveToken(text string) bool {

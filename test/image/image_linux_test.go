@@ -204,14 +204,17 @@ func (c *container) stop() {
 	}
 }
 
-// generated is the password in the log; empty when there is none.
+// generated is the password that this start has generated, and that its log does not have; empty when there is none.
 func (c *container) generated() string {
-	for _, line := range c.log {
-		if password, ok := line["password"].(string); ok {
-			return password
-		}
+	if !c.logged("/turnstone initial-password") {
+		return ""
 	}
-	return ""
+	output, code := c.exec(nil, "/turnstone", "initial-password")
+	password := strings.TrimSpace(output)
+	if code != 0 || c.logged(password) {
+		c.t.Fatalf("initial-password ends with %d and prints %q; the log is %v", code, output, c.log)
+	}
+	return password
 }
 
 // logIn connects from another address than loopback.
@@ -232,7 +235,7 @@ func TestImageServes(t *testing.T) {
 	c := i.start(t, volumes)
 	password := c.generated()
 	if password == "" {
-		t.Fatalf("the log has no generated password: %v", c.log)
+		t.Fatalf("the log does not say how to read the password: %v", c.log)
 	}
 	hello(t, "admin", password)
 	if err := logIn("guest", "guest"); err == nil {
@@ -271,11 +274,12 @@ func TestImageServesAsAnyUser(t *testing.T) {
 	i.User = "1000680000:0"
 	volumes := i.volumes(t)
 	c := i.start(t, volumes)
-	hello(t, "admin", c.generated())
+	password := c.generated()
+	hello(t, "admin", password)
 	c.stop()
 
 	i.start(t, volumes)
-	if err := logIn("admin", c.generated()); err != nil {
+	if err := logIn("admin", password); err != nil {
 		t.Errorf("the password is not valid after a restart: %v", err)
 	}
 }

@@ -18,6 +18,9 @@ const BackupBytes = "Turnstone-Backup-Bytes"
 const (
 	BackupIncarnation = "Turnstone-Backup-Incarnation"   // of the response: Backup.Incarnation
 	BackupBehind      = "Turnstone-Backup-Behind"        // of the response: Backup.Behind
+	BackupKeys        = "Turnstone-Backup-Keys"          // of the response: Backup.HasKeys
+	BackupLacks       = "Turnstone-Backup-Lacks"         // of the response: Backup.Lacks
+	BackupPlain       = "Turnstone-Backup-Plain-Secrets" // of the response: Backup.HasPlainSecrets
 	BackupPause       = "Turnstone-Backup-Pause-Seconds" // of the request: BackupOptions.Pause
 )
 
@@ -28,7 +31,13 @@ type Backup struct {
 	Incarnation string
 	// Behind is why the archive may lack what other members of the cluster had confirmed; empty if it lacks nothing.
 	Behind string
-	body   io.ReadCloser
+	// HasKeys means that the broker has followed BackupOptions.Keys.
+	HasKeys bool
+	// Lacks is backup.Manifest.Lacks.
+	Lacks string
+	// HasPlainSecrets means that the archive has secrets that an older version has stored without encryption.
+	HasPlainSecrets bool
+	body            io.ReadCloser
 }
 
 // ErrBrokenOff is the error of a backup that the broker did not finish.
@@ -56,13 +65,18 @@ type BackupOptions struct {
 	Pause time.Duration
 	// Stale accepts the backup of a member that cannot catch up with its cluster. Otherwise such a member refuses.
 	Stale bool
+	// Keys asks for the encryption keys and the generated certificates too. The caller must encrypt such an archive.
+	Keys bool
 }
 
 // BackupWith is Backup with options.
 func (c *Client) BackupWith(ctx context.Context, o BackupOptions) (*Backup, error) {
-	var query url.Values
+	query := url.Values{}
 	if o.Stale {
-		query = url.Values{"stale": {"true"}}
+		query.Set("stale", "true")
+	}
+	if o.Keys {
+		query.Set("keys", "true")
 	}
 	resp, err := c.send(ctx, http.MethodGet, "/v1/backup", query, nil, http.Header{BackupPause: {strconv.Itoa(int(o.Pause.Seconds()))}})
 	if err != nil {
@@ -73,5 +87,8 @@ func (c *Client) BackupWith(ctx context.Context, o BackupOptions) (*Backup, erro
 		resp.Body.Close()
 		return nil, fmt.Errorf("GET /v1/backup: header %s is %q: this is not a Turnstone admin API", BackupBytes, resp.Header.Get(BackupBytes))
 	}
-	return &Backup{Bytes: n, Incarnation: resp.Header.Get(BackupIncarnation), Behind: resp.Header.Get(BackupBehind), body: resp.Body}, nil
+	return &Backup{
+		Bytes: n, Incarnation: resp.Header.Get(BackupIncarnation), Behind: resp.Header.Get(BackupBehind), body: resp.Body,
+		HasKeys: resp.Header.Get(BackupKeys) == "true", Lacks: resp.Header.Get(BackupLacks), HasPlainSecrets: resp.Header.Get(BackupPlain) == "true",
+	}, nil
 }

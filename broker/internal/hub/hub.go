@@ -37,6 +37,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/sealing"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
@@ -80,8 +81,8 @@ type Options struct {
 	Peers *Peers
 	// Version is the program's version, which the other members show.
 	Version string
-	// EncryptionKey is sas.Options.Secret.
-	EncryptionKey func(create bool) ([]byte, error)
+	// EncryptionKeys seal secrets; nil is a random key that ends with the process.
+	EncryptionKeys sealing.Keys
 }
 
 func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
@@ -105,6 +106,7 @@ type Hub struct {
 	formats        Formats
 	authority      *auth.Authority
 	sharedAccess   *sas.Verifier
+	sealer         *sealing.Sealer
 	parameters     *budget.Account // of global parameters and bans; it belongs to no virtual host
 	permissions    chan struct{}   // has room for one: permissions have changed
 	closing        chan struct{}   // closed by Close
@@ -202,12 +204,13 @@ func newHub(o Options) (*Hub, error) {
 		incarnation:    o.Incarnation,
 		jsonProperties: o.JSONProperties,
 		formats:        o.Formats,
+		sealer:         sealing.New(o.EncryptionKeys),
 		hosts:          make(map[string]*VirtualHost),
 		events:         events.NewQueue[eventSource](),
 		permissions:    make(chan struct{}, 1),
 		closing:        make(chan struct{}),
 	}
-	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Logger: o.Logger}
+	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Sealer: h.sealer, Logger: o.Logger}
 	h.transport = local{h.editor()}
 	if o.Peers != nil {
 		h.transport = forwarded{h.editor()}
@@ -233,7 +236,7 @@ func newHub(o Options) (*Hub, error) {
 	h.running = h.store.Running()
 	h.authority = auth.New(h.Configuration)
 	h.sharedAccess = sas.New(sas.Options{
-		Authority: h.authority, Config: h.Configuration, Logger: o.Logger, Secret: o.EncryptionKey, Lookup: keyring{h}.lookUp, IsQueue: keyring{h}.isQueue,
+		Authority: h.authority, Config: h.Configuration, Logger: o.Logger, Sealer: h.sealer, Lookup: keyring{h}.lookUp, IsQueue: keyring{h}.isQueue,
 	})
 	h.parameters = h.Budget().Open(budget.Objects, "")
 	h.node = member.New(member.Options{Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})

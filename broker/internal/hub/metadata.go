@@ -26,15 +26,17 @@ var ErrCompacted = metadata.ErrCompacted
 // Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
 // durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
+	changes, err := h.Secrets().prepare(changes)
+	if err != nil {
+		return nil, err
+	}
 	if slices.ContainsFunc(changes, isUser) {
-		var err error
 		if changes, err = (keyring{h}).seal(changes); err != nil {
 			return nil, err
 		}
 	}
 	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun, IfEmpty: o.IfEmpty}
 	var results []object.Result
-	var err error
 	if !o.DryRun && (slices.ContainsFunc(changes, isUser) || changesOnlyGuest(changes)) {
 		results, err = h.editor().applyToUsers(ctx, r, o.KeepGuest)
 	} else {
@@ -58,6 +60,7 @@ type Catalog interface {
 	Users() (all, administrators int)
 	Revision() uint64
 	Skipped() uint64
+	HadPlainSecrets() bool
 	FeatureLevel() feature.Level
 	RaiseFeatureLevel(ctx context.Context, level feature.Level) error
 }

@@ -45,6 +45,12 @@ func (s Storage) RecordEnd(owner string) error { return s.store.Journal().Record
 // Checkpoint makes a checkpoint of every group.
 func (s Storage) Checkpoint() { s.store.Checkpoint() }
 
+// Erase is lifecycle.Store.Erase.
+func (s Storage) Erase(through uint64) (uint64, error) { return s.store.Erase(through) }
+
+// IsErased reports whether the work of Erase has ended.
+func (s Storage) IsErased(through uint64) bool { return !s.store.Journal().HasAny(1, through) }
+
 // NewScrubber returns a scrubber for the hub's data. Its Run must end before Close.
 func (s Storage) NewScrubber(totals *scrub.Totals) *scrub.Scrubber {
 	return s.store.NewScrubber(totals)

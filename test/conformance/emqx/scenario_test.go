@@ -211,7 +211,7 @@ func webhooks(b broker) {
 	const action = `"connector": "site", "parameters": {"method": "put", "path": "/tanks/${clientid}", "headers": {"X-Tank": "${clientid}"}`
 	b.call("POST /actions", `{"type": "http", "name": "store", `+action+`}}`, 400, "there is no connector")
 	b.call("POST /connectors", `{"type": "http", "name": "site", "url": "`+site.URL+`/v1", "headers": {"Authorization": "Bearer t0ken"}}`, 201, `{"name": "site"}`)
-	b.call("POST /actions", `{"type": "http", "name": "store", `+action+`}}`, 201, `{"parameters": {"path": "/tanks/${clientid}"}}`)
+	b.call("POST /actions", `{"type": "http", "name": "store", `+action+`}}`, 201, `{"parameters": {"path": "/********"}}`)
 	b.call("POST /rules", `{"id": "forward", "sql": "SELECT payload, clientid FROM \"tank/+\"", "actions": ["http:store"]}`, 201, "")
 	expect("low", `PUT /v1/tanks/tank Bearer t0ken tank {"payload":"low","clientid":"tank"}`)
 

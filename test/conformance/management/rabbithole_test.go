@@ -237,6 +237,7 @@ func TestRabbitHoleLinks(t *testing.T) {
 	equal(t, "status", process.Must(c.ListShovelStatus("/"))[0].Name, "s")
 	upstream := rabbithole.FederationDefinition{Uri: rabbithole.URISet{"amqp://far:secret@" + b.Address("amqp")}, MaxHops: 2, Expires: 1000, AckMode: "on-confirm", ReconnectDelay: 1}
 	b.status(201)(c.PutFederationUpstream("/", "u", upstream))
+	upstream.Uri = rabbithole.URISet{"amqp://far:********@" + b.Address("amqp")}
 	equal(t, "upstream", fmt.Sprint(process.Must(c.GetFederationUpstream("/", "u")).Definition), fmt.Sprint(upstream))
 	b.status(204)(c.DeleteShovel("/", "s"))
 	b.status(204)(c.DeleteFederationUpstream("/", "u"))

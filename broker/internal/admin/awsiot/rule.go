@@ -118,11 +118,27 @@ func switchRule(disabled bool) func(*call) (any, error) {
 		return nil, r.changeRule(r.args[0], func(s *object.RuleSpec) error {
 			s.Disabled = disabled
 			if _, exists := r.fleets.Hub().Catalog().Get(object.Key{Kind: object.KindUser, Name: s.User}); !exists { // a rule outlasts its key
-				s.User = r.Access.User()
+				return r.takeOver(r.args[0], s)
 			}
 			return nil
 		})
 	}
+}
+
+// takeOver has a rule act as the caller. Its webhooks stay as they are, with their secrets.
+func (r *call) takeOver(name string, s *object.RuleSpec) error {
+	h := r.fleets.Hub()
+	o, _ := h.Catalog().Get(r.ruleKey(name))
+	opened, err := h.Secrets().Open(o)
+	if err != nil {
+		return err
+	}
+	stored, err := object.Decode[object.RuleSpec](opened)
+	if err != nil {
+		return err
+	}
+	s.User, s.Actions, s.ErrorAction = r.Access.User(), stored.Actions, stored.ErrorAction
+	return nil
 }
 
 func deleteRule(r *call) (any, error) {

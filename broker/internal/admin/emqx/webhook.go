@@ -18,7 +18,7 @@ import (
 // gives it the catalogue's checks and the hiding of secrets. A rule that names an action has a copy of both webhooks, joined into one. A
 // change of either part replaces these copies in the same atomic request.
 //
-// Only administrators read secrets, so only they can make the copies.
+// The copies take secrets to another rule, so only administrators can make them.
 
 // A part is one of the two kinds of settings.
 type part string
@@ -41,6 +41,15 @@ func (p part) load(r *request, id string) (rule, error) {
 		err = missing(string(p), id)
 	}
 	return e, err
+}
+
+// withSecrets returns a stored rule with its secrets.
+func (r *request) withSecrets(e rule) (rule, error) {
+	o, err := r.service.WithSecrets(r.caller, e.Key)
+	if err != nil {
+		return e, err
+	}
+	return entryOf[object.RuleSpec](o), nil
 }
 
 func (p part) isKeptBy(e rule) bool {
@@ -71,7 +80,10 @@ func (r *request) webhookOf(id string, changed rule) (*object.RuleWebhook, error
 		} else if err == nil && r.isOfLesserUser(e) {
 			err = invalid("%s %q was written by %q, who is no administrator: check it, and store it again", p, id, e.spec.User)
 		}
-		return e, err
+		if err != nil {
+			return e, err
+		}
+		return r.withSecrets(e)
 	}
 	action, err := current(actions, id)
 	if err = cmp.Or(r.caller.Require(management.Administrator), err); err != nil {
@@ -89,20 +101,19 @@ func (r *request) webhookOf(id string, changed rule) (*object.RuleWebhook, error
 	maps.Copy(headers, headersOf(&w))
 	maps.Copy(headers, headersOf(own))
 	w.Method, w.Body = own.Method, own.Body
-	return &w, setHeaders(&w, headers, nil)
+	setHeaders(&w, headers)
+	return &w, nil
 }
 
-// setHeaders keeps each constant value as a secret, since any header may have a token. A hidden value is taken from the headers before.
-func setHeaders(w *object.RuleWebhook, headers, before map[string]string) error {
+// setHeaders keeps each constant value in a secret, where it is no template.
+func setHeaders(w *object.RuleWebhook, headers map[string]string) {
 	w.Headers, w.Secrets = map[string]string{}, map[string]string{}
 	for name, value := range headers {
-		if name = strings.ToLower(name); len(value) >= len("******") && strings.Trim(value, "*") == "" {
-			if value = before[name]; value == "" {
-				return invalid("the value of header %.100q is hidden: write it", name)
-			}
-		}
+		name = strings.ToLower(name)
 		switch {
 		case name == "connection" || name == "keep-alive": // the broker keeps connections open by itself
+		case len(value) >= len("******") && strings.Trim(value, "*") == "":
+			w.Headers[name] = object.HiddenSecret
 		case name == "content-type" || name == "accept" || value == "" || strings.Contains(value, "${"):
 			w.Headers[name] = value
 		default:
@@ -112,6 +123,28 @@ func setHeaders(w *object.RuleWebhook, headers, before map[string]string) error 
 			w.Headers[name], w.Secrets[secret] = "${secret."+secret+"}", value
 		}
 	}
+}
+
+// restoreSecrets replaces the hidden values of a part by those of the stored one, unless they would go to another web service.
+func (r *request) restoreSecrets(s *object.RuleSpec, stored rule, exists bool) error {
+	var before object.RuleSpec
+	var unopened error
+	if exists && stored.spec.Annotations[connectorNote] == s.Annotations[connectorNote] {
+		stored, unopened = r.withSecrets(stored)
+		if unopened == nil {
+			before = stored.spec
+			w := before.Actions[0].Webhook
+			w.Headers, before.User = headersOf(w), s.User
+			if now := s.Actions[0].Webhook; now.End().Location() == w.End().Location() && !object.IsHidden(now.URL) {
+				w.URL = now.URL // the tools of EMQX change a path without the headers' values
+			}
+		}
+	}
+	if err := s.RestoreSecrets(before); err != nil {
+		return cmp.Or(unopened, invalid("%s", strings.TrimPrefix(err.Error(), "actions[0].webhook.")))
+	}
+	w := s.Actions[0].Webhook
+	setHeaders(w, headersOf(w))
 	return nil
 }
 
@@ -166,6 +199,7 @@ type actionSettings struct {
 }
 
 func (p part) show(e rule) any {
+	e.spec.HideSecrets()
 	w := e.spec.Actions[0].Webhook
 	common := partSettings{"http", strings.TrimPrefix(idOf(e), httpPrefix), e.spec.Description, true}
 	if p == actions {
@@ -187,7 +221,7 @@ func (p part) show(e rule) any {
 }
 
 // parse returns the spec of the rule that keeps the settings of a body.
-func (p part) parse(body []byte, before map[string]string) (s object.RuleSpec, err error) {
+func (p part) parse(body []byte) (s object.RuleSpec, err error) {
 	w := new(object.RuleWebhook)
 	s = object.RuleSpec{SQL: "SELECT *", Queue: "(none)", Disabled: true, Actions: []object.RuleAction{{Webhook: w}}} // so it gets no queue of its own
 	if p == actions {
@@ -199,7 +233,8 @@ func (p part) parse(body []byte, before map[string]string) (s object.RuleSpec, e
 		}
 		w.URL, w.Method, w.Body = anyConnector+strings.TrimPrefix(with.Path, "/"), strings.ToUpper(with.Method), with.Body
 		s.Annotations = map[string]string{connectorNote: in.Connector}
-		return s, cmp.Or(err, setHeaders(w, with.Headers, before))
+		setHeaders(w, with.Headers)
+		return s, err
 	}
 	var in connectorSettings
 	err = decode("body", body, &in)
@@ -212,7 +247,8 @@ func (p part) parse(body []byte, before map[string]string) (s object.RuleSpec, e
 	if !slices.Contains([]string{"", "verify_none", "verify_peer"}, t.Verify) {
 		err = unsupported("the verify", t.Verify)
 	}
-	return s, cmp.Or(err, setHeaders(w, in.Headers, before))
+	setHeaders(w, in.Headers)
+	return s, err
 }
 
 // put creates a part, or replaces the one that the path names.
@@ -226,7 +262,7 @@ func (p part) put(r *request) (any, error) {
 	r.editing.Lock()
 	defer r.editing.Unlock()
 	e, err := p.load(r, cmp.Or(cmp.Or(r.args...), in.Type+":"+in.Name))
-	var before map[string]string
+	stored := e
 	switch {
 	case !in.Enable:
 		return nil, invalid("Turnstone does not support a %s whose enable is false: disable its rules", p)
@@ -234,11 +270,12 @@ func (p part) put(r *request) (any, error) {
 		return nil, exists(string(p), idOf(e))
 	case isNew && e.Name != "":
 		err = checkName(string(p), in.Name)
-	case err == nil:
-		before = headersOf(e.spec.Actions[0].Webhook)
 	}
 	if err == nil {
-		e.spec, err = p.parse(body, before)
+		e.spec, err = p.parse(body)
+	}
+	if err == nil {
+		err = r.restoreSecrets(&e.spec, stored, !isNew)
 	}
 	if err == nil && p == actions {
 		_, err = r.webhookOf(idOf(e), e)

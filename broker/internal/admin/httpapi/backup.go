@@ -41,14 +41,24 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 		s.Logger.Warn("backup may lack what other members have confirmed", "reason", err)
 		w.Header().Set(client.BackupBehind, m.Behind)
 	}
+	if s.IsSealed != nil && !s.IsSealed(r.Context()) {
+		w.Header().Set(client.BackupPlain, "true")
+	}
+	m.HasKeys = r.URL.Query().Get("keys") == "true"
 	var files map[string]string
 	if s.Files != nil {
+		var lacks []string
 		var err error
-		if files, err = s.Files(); err != nil {
+		if files, lacks, err = s.Files(m.HasKeys); err != nil {
 			return err
 		}
+		m.Lacks = strings.Join(lacks, " ")
 	}
-	callerOf(r).Audit().Change("backup begun")
+	if m.HasKeys {
+		callerOf(r).Audit().Change("backup begun", "keys", true)
+	} else {
+		callerOf(r).Audit().Change("backup begun")
+	}
 	image, err := s.Hub.Storage().Image()
 	if err != nil {
 		return err
@@ -63,6 +73,8 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", backup.NameAt(m.Time, m.Incarnation)))
 	h.Set(client.BackupBytes, strconv.FormatInt(m.Bytes, 10))
 	h.Set(client.BackupIncarnation, m.Incarnation)
+	h.Set(client.BackupKeys, strconv.FormatBool(m.HasKeys))
+	h.Set(client.BackupLacks, m.Lacks)
 	if r.Method == http.MethodHead {
 		return nil
 	}

@@ -10,7 +10,9 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -30,6 +32,11 @@ func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error
 	all, _ := s.Hub.Catalog().List("", "")
 	if err := callerOf(r).Reserve(exportSize(all, vhost), "an export"); err != nil {
 		return err
+	}
+	for i := range all {
+		if catalog.HasPlainSecrets(&all[i]) { // the cluster has yet to seal them
+			all[i] = management.WithoutPasswords(all[i])
+		}
 	}
 	file, err := definitions.Export(all, vhost, s.Version)
 	if err != nil {

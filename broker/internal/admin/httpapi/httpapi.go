@@ -57,8 +57,11 @@ type Options struct {
 	Storage func() (used, size int64)
 	// Free returns how many bytes the data directory's file system has left; negative when that is unknown.
 	Free func() int64
-	// Files returns the files of the data directory beside the journal that belong into a backup, by name; nil: there are none.
-	Files func() (map[string]string, error)
+	// IsSealed reports whether the journal is free of plain secrets, and may wait for that; nil: it is.
+	IsSealed func(context.Context) bool
+	// Files returns the files of the data directory beside the journal that belong into a backup, by name, and the names of those that
+	// it leaves out without withKeys; nil: there are none.
+	Files func(withKeys bool) (files map[string]string, lacks []string, err error)
 	// Problems returns why the broker does not serve now; none when it does.
 	Problems func() []string
 	// Dead returns why the process needs a restart; none while it does not. Neither it nor Problems may block.
@@ -191,7 +194,7 @@ func (s *Server) table() []route {
 		{http.MethodPost, "/api/definitions", administrator, nil, s.importDefinitions},
 		{http.MethodGet, definitionsOf + "{vhost}", administrator, nil, s.exportDefinitions},
 		{http.MethodPost, definitionsOf + "{vhost}", administrator, nil, s.importDefinitions},
-		{http.MethodGet, "/v1/backup", administrator, []string{"stale"}, s.backup},
+		{http.MethodGet, "/v1/backup", administrator, []string{"stale", "keys"}, s.backup},
 		{http.MethodGet, "/v1/overview", monitoring, nil, s.overview},
 		{http.MethodGet, "/v1/config", monitoring, nil, s.config},
 		{http.MethodPut, "/v1/config", administrator, nil, s.takeConfig},

@@ -44,14 +44,11 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 	}
 }
 
-// shown returns an object as the caller may have it: only administrators get the hashes and keys of passwords, and the secrets of links.
-// No caller gets the shared access keys of a user.
+// shown returns an object as the caller may have it: only administrators get the hashes and keys of passwords. No caller gets the shared
+// access keys of a user, or the secrets of a link or a rule.
 func (c *Caller) shown(o object.Object) object.Object {
-	if !c.Has(Administrator) {
+	if !c.Has(Administrator) || o.Kind != object.KindUser {
 		return WithoutPasswords(o)
-	}
-	if o.Kind != object.KindUser {
-		return o
 	}
 	u := catalog.Stored[object.UserSpec](&o)
 	if u.SealedKeys == (object.SealedKeys{}) {
@@ -128,6 +125,18 @@ func (s *Service) Object(c *Caller, k object.Key) (object.Object, error) {
 		return object.Object{}, errcode.Errorf(errcode.NotFound, "no %s", k)
 	}
 	return c.shown(o), nil
+}
+
+// WithSecrets returns a link or a rule with its secrets, for an administrator's request that copies them. They must reach no response.
+func (s *Service) WithSecrets(c *Caller, k object.Key) (object.Object, error) {
+	if err := c.Require(Administrator); err != nil {
+		return object.Object{}, err
+	}
+	o, ok := s.hub.Catalog().Get(k)
+	if !ok {
+		return o, errcode.Errorf(errcode.NotFound, "no %s", k)
+	}
+	return s.hub.Secrets().Open(o)
 }
 
 // Apply is hub.Hub.Apply for a caller. An administrator may make every change. A policymaker may change the policies, links and rules of

@@ -172,6 +172,8 @@ type peerRequest struct {
 	Presence *presenceRequest `json:"presence,omitempty"`
 	// Describe asks for the connections with some IDs.
 	Describe []uint64 `json:"describe,omitempty"`
+	// Keys brings encryption keys, and asks for the peer's.
+	Keys *keyTrade `json:"keys,omitempty"`
 }
 
 // ServePeers responds to the management services of the other nodes, until ctx ends. A single node returns at once.
@@ -186,6 +188,8 @@ func (s *Service) ServePeers(ctx context.Context) {
 			response, _ = json.Marshal(s.Cluster.presenceHere(r.Presence))
 		case r.Describe != nil:
 			response, _ = json.Marshal(s.Cluster.describeHere(r.Describe))
+		case r.Keys != nil:
+			response, _ = json.Marshal(s.Cluster.tradeKeysHere(r.Keys))
 		case r.Links:
 			response, _ = json.Marshal(s.options.Links())
 		case r.Discard != nil:

@@ -19,6 +19,9 @@ import (
 
 // Options configure New. Hub and Logger are needed.
 type Options struct {
+	// MergeKeys stores the encryption keys of a peer, and returns the keys that the node gives to its peers; nil is allowed.
+	MergeKeys func([][]byte) ([][]byte, error)
+
 	Hub     *hub.Hub
 	Logger  *slog.Logger
 	Version string

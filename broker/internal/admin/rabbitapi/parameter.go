@@ -45,7 +45,6 @@ func (c *catalogue) parameters(r *request) (all []fields, err error) {
 	links, err := entries[object.LinkSpec](c, r, object.KindLink)
 	byHost := make(map[string]map[string]object.LinkSpec)
 	for _, l := range links {
-		l.spec.HideSecrets()
 		if definitions.ComponentOf(l.spec) != "" {
 			all = append(all, linkParameterOf(r, l))
 		}
@@ -70,7 +69,7 @@ type linkParameters struct {
 	component string
 }
 
-// find returns the path's link, with its secrets for an administrator.
+// find returns the path's link.
 func (p linkParameters) find(r *request) (link, error) {
 	l, err := lookup[object.LinkSpec](p.catalogue, r, linkKey(r))
 	if err == nil && definitions.ComponentOf(l.spec) != p.component {

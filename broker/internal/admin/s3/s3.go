@@ -16,8 +16,10 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/roots"
@@ -74,23 +76,25 @@ func Open(address string, env func(string) string) (*Place, error) {
 
 // options reads the environment.
 func options(env func(string) string) (endpoint string, o *minio.Options, err error) {
-	o = &minio.Options{Secure: true, Region: cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION"), "us-east-1")}
-	if o.Creds, err = credentialsOf(env, o.Region); err != nil {
-		return "", nil, err
-	}
-	endpoint = "s3.amazonaws.com" // the client changes it to that of the region
+	o = &minio.Options{Secure: true, Region: cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION"))}
+	endpoint = globalEndpoint
 	if own := cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL")); own != "" {
 		u, err := url.Parse(own)
 		if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || strings.Trim(u.Path, "/") != "" {
 			return "", nil, fmt.Errorf("AWS_ENDPOINT_URL: %q: want https://HOST:PORT", own)
 		}
 		endpoint, o.Secure, o.BucketLookup = u.Host, u.Scheme == "https", minio.BucketLookupPath
+		o.Region = cmp.Or(o.Region, s3utils.GetRegionFromURL(*u))
+	}
+	o.Region = cmp.Or(o.Region, defaultRegion)
+	if o.Creds, err = credentialsOf(env, o.Region); err != nil {
+		return "", nil, err
 	}
 	t, err := transport(o.Secure, env("AWS_CA_BUNDLE"))
 	if err != nil {
 		return "", nil, err
 	}
-	o.Transport = watch(t)
+	o.Transport = inRegion(watch(t), endpoint, o)
 	return endpoint, o, nil
 }
 
@@ -131,24 +135,42 @@ func partSize(atMost int64) uint64 {
 }
 
 // Put stores a backup of at most atMost bytes. The object exists only when it is complete, and not at all after an error.
-// If from is a backup.NoteReader that finds damage, the backup is marked as damaged.
+// If from has the method Damage of a backup.NoteReader, and that finds damage, the backup is marked as damaged.
 func (p *Place) Put(ctx context.Context, name string, from io.Reader, atMost int64) (Object, error) {
 	if p.name != "" {
 		return Object{}, fmt.Errorf("%s is the name of one backup: leave it out, each gets a name of its own", p)
 	}
 	// Every store checks Content-MD5, and buckets with Object Lock refuse parts without a checksum.
 	o := minio.PutObjectOptions{PartSize: partSize(atMost), ContentType: "application/zstd", SendContentMd5: true}
-	if archive, ok := from.(*backup.NoteReader); ok {
-		from = io.MultiReader(archive, atEnd(func() error { return p.mark(ctx, name, archive.Damage()) }))
+	if s3utils.IsGoogleEndpoint(*p.client.EndpointURL()) {
+		o.SendContentMd5 = false // the client sends one request there, whose headers precede the content
 	}
+	if backup.IsEncryptedName(name) {
+		o.ContentType = "application/octet-stream"
+	}
+	if archive, ok := from.(interface{ Damage() string }); ok {
+		from = io.MultiReader(from, atEnd(func() error { return p.mark(ctx, name, archive.Damage()) }))
+	}
+	counted := &counter{Reader: from}
 	// An io.ErrUnexpectedEOF of the reader would count as the end of the object.
-	from = rewording{io.NopCloser(from), func(err error) error { return sourceError{fmt.Errorf("read the backup: %w", err)} }}
-	info, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name, from, -1, o)
-	if err != nil {
+	from = rewording{io.NopCloser(counted), func(err error) error { return sourceError{fmt.Errorf("read the backup: %w", err)} }}
+	if _, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name, from, -1, o); err != nil {
 		return Object{}, p.explain("upload to", err)
 	}
 	p.stored = name
-	return Object{Name: name, Bytes: info.Size}, nil
+	return Object{Name: name, Bytes: counted.bytes.Load()}, nil
+}
+
+// A counter counts the bytes of an upload. The client does not count those of a single request.
+type counter struct {
+	io.Reader
+	bytes atomic.Int64
+}
+
+func (c *counter) Read(b []byte) (int, error) {
+	n, err := c.Reader.Read(b)
+	c.bytes.Add(int64(n))
+	return n, err
 }
 
 // mark stores the mark of a backup with a note of damage.

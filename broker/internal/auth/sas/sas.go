@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/sealing"
 )
 
 // A Lookup finds the queue or topic at a path, which has the client's spelling. It returns the entity's own name, and its argument
@@ -30,9 +31,8 @@ type Options struct {
 	Authority *auth.Authority
 	Config    func() *config.Config // in force
 	Logger    *slog.Logger
-	// Secret returns the secret with which keys are encrypted. With create, it may generate a missing one. Nil stands for a random
-	// secret that ends with the process.
-	Secret func(create bool) ([]byte, error)
+	// Sealer encrypts the keys. Nil stands for one whose key ends with the process.
+	Sealer *sealing.Sealer
 	Lookup Lookup
 	// IsQueue reports whether an entity that Lookup has found is a queue.
 	IsQueue func(vhost, name string) bool
@@ -45,14 +45,13 @@ type Verifier struct {
 
 	o      Options
 	audit  atomic.Pointer[audit.Log] // nil without one
-	sealer atomic.Pointer[sealer]    // nil until the secret was read
 	logged atomic.Int64              // the minute since 1970 in which the log last had a key that does not open
 }
 
 // New returns a verifier.
 func New(o Options) *Verifier {
-	if o.Secret == nil {
-		o.Secret = func(bool) ([]byte, error) { return processSecret(), nil }
+	if o.Sealer == nil {
+		o.Sealer = sealing.New(nil)
 	}
 	return &Verifier{o: o}
 }

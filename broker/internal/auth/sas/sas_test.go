@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/sealing"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -375,7 +376,7 @@ func TestSealedKeyOpensOnlyForItsOwner(t *testing.T) {
 	}
 	ofUser, err := w.SealForUser("a", key)
 	w.check(err)
-	for _, c := range [][3]string{{"/", "A", sealed}, {"shop", "a", sealed}, {"/", "a", ofUser}, {"/", "a", sealed[:len(sealed)-4]}, {"/", "a", sealedPrefix}, {"/", "a", key}} {
+	for _, c := range [][3]string{{"/", "A", sealed}, {"shop", "a", sealed}, {"/", "a", ofUser}, {"/", "a", sealed[:len(sealed)-4]}, {"/", "a", sealing.Prefix}, {"/", "a", key}} {
 		if _, err := w.Open(c[0], c[1], c[2]); err == nil {
 			t.Errorf("%v opens", c)
 		}
@@ -385,7 +386,7 @@ func TestSealedKeyOpensOnlyForItsOwner(t *testing.T) {
 			t.Errorf("%q is sealed", bad)
 		}
 	}
-	other := New(Options{Secret: func(bool) ([]byte, error) { return []byte(strings.Repeat("s", MinSecretBytes)), nil }})
+	other := New(Options{Sealer: sealing.New(sealing.FixedKey(strings.Repeat("s", sealing.MinKeyBytes)))})
 	if _, err := other.Open("/", "a", sealed); err == nil {
 		t.Error("another secret opens the key")
 	}

@@ -50,3 +50,18 @@ func (st *Store) expireRetained() {
 		}
 	}
 }
+
+// Erase replaces the segments up to a sequence number, and with them the checkpoints and spare files of their time. Zero stands for the
+// newest segment, whose number it returns. The work has ended when the journal has none of those segments.
+func (st *Store) Erase(through uint64) (uint64, error) {
+	through, err := st.Journal().StopReuse(through)
+	if err != nil {
+		return through, err
+	}
+	for _, s := range st.Journal().Segments() {
+		if s.Sequence <= through {
+			st.compactor.Evacuate(s.Sequence)
+		}
+	}
+	return through, nil
+}

@@ -242,6 +242,7 @@ func (s writer) planTogether(all []*applyRequest, kept [][]object.Change) (p pla
 		Verify: func(hash, password string) bool { return step().verify(hash, password) },
 	})
 	d.Allow(max(s.FeatureLevel(), feature.Oldest))
+	d.SealWith(s.o.Sealer)
 	d.Strict(s.o.Strictness())
 	d.Admit(s.runtime.Admission())
 	d.Reserve(func(k object.Key) bool {

@@ -77,6 +77,8 @@ type Options struct {
 	ScramIterations func() int
 	// Strictness returns how to treat arguments that the broker does not know.
 	Strictness func() catalog.Strictness
+	// Sealer encrypts the secrets of links and rules.
+	Sealer catalog.Sealer
 	// The owner of the group calls OnReceipt for each receipt in an entry, and OnSnapshot when a snapshot replaces entries; both before
 	// the change is installed. They must not block or call the store, and are nil on a single node.
 	OnReceipt  func(Receipt)

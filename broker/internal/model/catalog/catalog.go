@@ -33,7 +33,8 @@ type State struct {
 	admins   map[string]struct{}
 	aliases  map[object.Key][]*object.Object // sorted; see alias.go
 
-	digests *digests
+	digests         *digests
+	hadPlainSecrets bool
 }
 
 // New returns the metadata of a new broker: nothing, at revision zero.
@@ -111,6 +112,7 @@ func (s *State) link(o *object.Object, life *Lifetime) {
 	}
 	s.objects[o.Key], s.byKind[o.Kind][o] = o, life
 	s.linkAlias(o)
+	s.hadPlainSecrets = s.hadPlainSecrets || HasPlainSecrets(o)
 	for _, p := range parents(o) {
 		if s.children[p] == nil {
 			s.children[p] = make(map[object.Key]struct{})

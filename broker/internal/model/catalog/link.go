@@ -69,21 +69,18 @@ func (d *Draft) admitLink(o *object.Object) error {
 	if o.Kind != object.KindLink {
 		return nil
 	}
-	var stored object.LinkSpec
-	if before := d.get(o.Key); before != nil {
-		stored = Stored[object.LinkSpec](before)
-	} else if d.links >= maxLinks {
+	before := d.get(o.Key)
+	if before == nil && d.links >= maxLinks {
 		return fmt.Errorf("the broker has %d links, which is the maximum: delete one", maxLinks)
 	}
-	s := Stored[object.LinkSpec](o)
-	if err := s.RestoreSecrets(stored); err != nil {
+	if err := RestoreSecrets(o, before, d.sealer); err != nil {
 		return err
 	}
+	s := Stored[object.LinkSpec](o)
 	if way := d.wayBack(o.VirtualHost, &s); way != "" && !s.Paused {
 		return fmt.Errorf("the link would feed its own source, since %s: name another target, such as a target.queue", way)
 	}
-	o.Spec = encode(s)
-	return s.Check() // a new certificate may not fit the stored key
+	return nil
 }
 
 // wayBack describes how the messages of a link in a virtual host would return to its source; empty if they would not.

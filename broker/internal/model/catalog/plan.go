@@ -34,6 +34,7 @@ type Draft struct {
 	owner     string
 	client    *Client // see For
 	with      Passwords
+	sealer    Sealer                        // see SealWith
 	changed   map[object.Key]*object.Object // nil: deleted
 	lifetimes map[object.Key]*Lifetime      // of the transient ones among changed
 	created   map[object.Key][]object.Key   // the children among changed that are new, by parent
@@ -200,7 +201,7 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 	if err := cmp.Or(d.checkWeight(&wanted), d.admitBan(&wanted), d.admitLink(&wanted), d.admitRule(&wanted), d.admitTrace(&wanted)); err != nil {
 		return refused(o.Key, object.ReasonInvalid, "%v", err), nil
 	}
-	if err := d.checkLevel(&wanted); err != nil {
+	if err := cmp.Or(d.checkLevel(&wanted), d.seal(&wanted)); err != nil {
 		return refused(o.Key, object.ReasonUnavailable, "%v", err), nil
 	}
 	before := d.get(o.Key)

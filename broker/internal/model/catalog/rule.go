@@ -29,20 +29,15 @@ func (d *Draft) admitRule(o *object.Object) error {
 	if o.Kind != object.KindRule {
 		return nil
 	}
-	var stored object.RuleSpec
-	if before := d.get(o.Key); before != nil {
-		stored = Stored[object.RuleSpec](before)
-	} else if d.rules >= maxRules {
+	before := d.get(o.Key)
+	switch most := longestName - len(object.RuleQueuePrefix); {
+	case before != nil:
+	case d.rules >= maxRules:
 		return fmt.Errorf("the broker has %d rules, which is the maximum: delete one", maxRules)
-	} else if most := longestName - len(object.RuleQueuePrefix); len(o.Name) > most {
+	case len(o.Name) > most:
 		return fmt.Errorf("the name of a rule can have at most %d bytes", most)
 	}
-	s := Stored[object.RuleSpec](o)
-	if err := s.RestoreSecrets(stored); err != nil {
-		return err
-	}
-	o.Spec = encode(s)
-	return s.Check() // a new certificate may not fit the stored key
+	return RestoreSecrets(o, before, d.sealer)
 }
 
 // isQueueOfRule reports whether a key names an existing rule's own queue.

@@ -42,6 +42,7 @@ type run struct {
 	Options
 	object    *object.Object
 	spec      object.LinkSpec
+	unopened  error // why the secrets of the spec are still hidden
 	host      *hub.VirtualHost
 	stop      context.CancelCauseFunc
 	ended     chan struct{}
@@ -70,7 +71,9 @@ type run struct {
 
 func newRun(options Options, o *object.Object) *run {
 	r := &run{Options: options, object: o, ended: make(chan struct{}), flows: make(map[flowKey]*flow)}
-	if r.spec, r.rule = specOf(o); r.rule != nil {
+	opened, err := options.Hub.Secrets().Open(*o)
+	r.unopened = err
+	if r.spec, r.rule = specOf(&opened); r.rule != nil {
 		r.counts = rule.NewCounts(r.rule)
 	}
 	r.Logger = r.Logger.With(slog.String("vhost", o.VirtualHost), slog.String(nounOf(o.Key), o.Name))
@@ -121,6 +124,9 @@ func (r *run) hold(ctx context.Context) {
 		if !syncs.Sleep(pause.Next(), ctx.Done()) {
 			break
 		}
+		if r.hasKeyNow() {
+			return // the next run has the secrets
+		}
 	}
 	if c, ok := errors.AsType[change](context.Cause(ctx)); ok {
 		if c.next == nil && r.access == nil && len(r.spec.Source.URLs)+len(r.spec.Target.URLs) > 0 {
@@ -129,6 +135,15 @@ func (r *run) hold(ctx context.Context) {
 		r.tidy(r.ends, c.next, r.isDone || r.discards(r.object, c.next))
 		r.removed = c.next == nil && r.ends != nil
 	}
+}
+
+// hasKeyNow reports whether the secrets that the run could not open can be opened now.
+func (r *run) hasKeyNow() bool {
+	if r.unopened == nil {
+		return false
+	}
+	_, err := r.Hub.Secrets().Open(*r.object)
+	return err == nil
 }
 
 // mayAct reports whether no other node can have the link, and else stops the run. A process that was frozen learns of its lost
@@ -171,6 +186,9 @@ func (r *run) serve(ctx context.Context) error {
 
 // login returns the rights of the link's user.
 func (r *run) login() (*auth.Access, error) {
+	if r.unopened != nil {
+		return nil, r.unopened
+	}
 	inquiry := r.Hub.Authority().Inquire(r.spec.User, r.object.VirtualHost, "")
 	if inquiry.Refused != nil {
 		return nil, fmt.Errorf("the %s cannot act as user %q: %w", r.own.noun, r.spec.User, inquiry.Refused)
@@ -250,7 +268,7 @@ func (r *run) tidy(ends []end.End, next *object.Object, discard bool) {
 		if remover, ok := e.(end.Remover); ok && next == nil {
 			err = remover.Remove(ctx, discard)
 		} else if reviser, ok := e.(end.Reviser); ok && next != nil {
-			err = reviser.Revise(ctx, new(catalog.Stored[object.LinkSpec](next)), discard)
+			err = reviser.Revise(ctx, &newRun(r.Options, next).spec, discard)
 		}
 		cancel()
 		e.Close()

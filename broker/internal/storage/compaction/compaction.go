@@ -58,7 +58,7 @@ func (c *Compactor) Run() {
 	}
 }
 
-// Evacuate has the next runs free a damaged segment, however much of it is alive. It stays as long as it has a live entry that
+// Evacuate has the next runs free a segment that is damaged or must be erased, however much of it is alive. It stays as long as it has a live entry that
 // neither this node nor a peer can read; recovery does not need it even then.
 func (c *Compactor) Evacuate(segment uint64) { c.damaged.Store(segment, nil) }
 

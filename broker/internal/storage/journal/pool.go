@@ -40,9 +40,11 @@ type pool struct {
 	closed bool       // guarded by mu
 	lent   bool       // the space of a file is lent by FreeSpare, and no file is made; guarded by mu
 	unused int        // seconds since a file was taken or released; guarded by mu
-	wake   chan struct{}
-	stop   chan struct{}
-	ended  chan struct{}
+	// unwanted is the newest segment whose file is not used again; guarded by mu
+	unwanted uint64
+	wake     chan struct{}
+	stop     chan struct{}
+	ended    chan struct{}
 }
 
 const (
@@ -227,10 +229,10 @@ func (j *Journal) FreeSpare() (done func(), ok bool) {
 	}, true
 }
 
-// recycle takes a released segment's file, unless that has another size.
+// recycle takes a released segment's file, unless that has another size or content that must not stay.
 func (p *pool) recycle(s *segment) {
 	p.mu.Lock()
-	keep := !p.closed && s.size == p.size
+	keep := !p.closed && s.size == p.size && (p.unwanted == 0 || s.sequence > p.unwanted)
 	p.unused = 0
 	p.mu.Unlock()
 	if keep {
