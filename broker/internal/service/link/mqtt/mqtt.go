@@ -103,15 +103,14 @@ func (c *client) Revise(ctx context.Context, next *object.LinkSpec, discard bool
 	return c.Remove(ctx, discard)
 }
 
-// Remove ends the session at the peer.
+// Remove ends the session at the peer. Without discard, a session that has collected messages only loses its subscriptions, since MQTT
+// cannot tell whether it is empty.
 func (c *client) Remove(ctx context.Context, discard bool) error {
 	if c.End.MQTT.CleanSession {
 		return nil
 	}
 	if !discard && len(c.Filters) > 0 {
-		if err := c.unsubscribe(ctx); err != nil {
-			return err
-		}
+		return c.unsubscribe(ctx)
 	}
 	p := c.connectPacket()
 	p.CleanStart, p.Bridge, p.Will, p.Properties = true, false, nil, nil
@@ -124,10 +123,10 @@ func (c *client) Remove(ctx context.Context, discard bool) error {
 	return nil
 }
 
-// emptyTimeout is how long a session without subscriptions must deliver nothing to count as empty. MQTT has no count of its messages.
+// emptyTimeout is how long unsubscribe waits for a message that the session still has.
 const emptyTimeout = 500 * time.Millisecond
 
-// unsubscribe ends the subscriptions of the session, and fails with end.ErrNotEmpty if it still has messages. It acknowledges none.
+// unsubscribe ends the subscriptions of the session, and fails with end.ErrNotEmpty if it delivers a message. It acknowledges none.
 func (c *client) unsubscribe(ctx context.Context) error {
 	p := c.connectPacket()
 	p.Bridge, p.Will = false, nil
