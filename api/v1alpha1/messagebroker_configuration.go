@@ -153,6 +153,10 @@ type MQTTConfiguration struct {
 	// +kubebuilder:validation:Enum=refuse;filter
 	// +optional
 	Subscribe string `json:"subscribe,omitempty"`
+	// Takeover is who may connect with a session's client id: its owner (the default), or anyone.
+	// +kubebuilder:validation:Enum=owner;anyone
+	// +optional
+	Takeover string `json:"takeover,omitempty"`
 	// Publish handles unauthorised messages before MQTT 5, which has reason codes: refuse (the default) closes the connection; drop
 	// acknowledges and drops the message, as Mosquitto does.
 	// +kubebuilder:validation:Enum=refuse;drop

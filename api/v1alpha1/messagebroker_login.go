@@ -35,6 +35,8 @@ type LoginSource struct {
 	Grants []Grant `json:"grants,omitempty"`
 	// UserPrefix is put in front of its users' names.
 	UserPrefix string `json:"userPrefix,omitempty"`
+	// SharedNames makes a name the same user as in other sources.
+	SharedNames bool `json:"sharedNames,omitempty"`
 	// InternalUsers only verifies who a client is; the rights are those of the User with that name.
 	InternalUsers bool `json:"internalUsers,omitempty"`
 	// MaxLoginSeconds ends a login before its credential expires.

@@ -228,6 +228,9 @@ type MQTT struct {
 	// Publish is how a message is answered that its client may not publish, or whose payload is too large, before MQTT 5, which has reason
 	// codes: "refuse" (the default), which closes the connection, or "drop", which acknowledges the message and drops it.
 	Publish string `json:"publish,omitempty" live:"true"`
+	// Takeover is who may connect with the client id of an existing session: "owner" (the default) for the session's user, or "anyone",
+	// which lets another user end the session.
+	Takeover string `json:"takeover,omitempty" live:"true"`
 	// DynamicSecurity lets MQTT clients manage users and roles with the commands of Mosquitto's dynamic security.
 	DynamicSecurity bool `json:"dynamicSecurity,omitempty" live:"true"`
 	// DynamicSecurityFile is a dynamic-security.json of Mosquitto. The broker imports it once, and never writes it.
@@ -243,6 +246,12 @@ type MQTT struct {
 const (
 	SubscribeRefuse = "refuse"
 	SubscribeFilter = "filter"
+)
+
+// The values of MQTT.Takeover.
+const (
+	TakeoverByOwner  = "owner"
+	TakeoverByAnyone = "anyone"
 )
 
 // The values of MQTT.Publish.

@@ -38,6 +38,9 @@ type LoginSource struct {
 	RoleUsersPrefix string `json:"roleUsersPrefix,omitempty"`
 	// UserPrefix is put in front of the names of the source's users.
 	UserPrefix string `json:"userPrefix,omitempty"`
+	// SharedNames means that a name stands for the same user as in the other sources. Otherwise, of the sources without a UserPrefix, all
+	// but the first put their own name and a colon in front of their users' names.
+	SharedNames bool `json:"sharedNames,omitempty"`
 	// InternalUsers has the source only verify who a client is: the name must be a user of the broker, whose rights apply.
 	InternalUsers bool `json:"internalUsers,omitempty"`
 	// MaxLoginSeconds ends a login after this time, also if its credential lasts longer. 0 is no limit.

@@ -117,6 +117,7 @@ func (c Config) Validate() error {
 	within(&errs, "mqtt.maxSessionExpirySeconds", c.MQTT.MaxSessionExpirySeconds, 1, math.MaxUint32)
 	oneOf("mqtt.sharedSubscriptions", c.MQTT.SharedSubscriptions, ShareRoundRobin, ShareSticky, ShareHashTopic, ShareHashClient)
 	oneOf("mqtt.subscribe", c.MQTT.Subscribe, "", SubscribeRefuse, SubscribeFilter)
+	oneOf("mqtt.takeover", c.MQTT.Takeover, "", TakeoverByOwner, TakeoverByAnyone)
 	oneOf("mqtt.publish", c.MQTT.Publish, "", PublishRefuse, PublishDrop)
 	within(&errs, "mqtt.sysIntervalSeconds", c.MQTT.SysIntervalSeconds, -1, 86400)
 	errs.check("mqtt.serverReference: ", checkReference(c.MQTT.ServerReference))

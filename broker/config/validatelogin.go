@@ -57,6 +57,7 @@ func (s *LoginSource) validate(errs *problems) {
 	errs.addIf(s.InternalUsers && len(s.Grants) > 0, "grants: with internalUsers, users have the roles and tags that the broker has for them")
 	errs.addIf(s.RoleUsersPrefix != "" && (s.InternalUsers || s.Internal != nil || s.Anonymous != nil), "roleUsersPrefix: roles name the broker's own users without it")
 	errs.addIf(strings.Contains(s.RoleUsersPrefix, "*"), "roleUsersPrefix: must be plain text, without *")
+	errs.addIf(s.SharedNames && !s.hasUsers(), "sharedNames: is for a source with users of its own")
 	s.validateGrants(errs)
 
 	switch {

@@ -99,6 +99,8 @@ type Object struct {
 	// Ref names the owner's resource for which the object stands, such as "namespace/name".
 	Ref  string          `json:"ref,omitempty"`
 	Spec json.RawMessage `json:"spec"`
+	// Authors identify the clients whose rights a binding or a policy rests on. The broker sets them, and an administrator's object has none.
+	Authors []string `json:"authors,omitempty"`
 	// Revision is the revision of the broker's metadata that wrote the object last; zero in a request.
 	Revision uint64 `json:"revision,omitempty"`
 	// ID is given at creation and never reused: an object that was deleted and made again has another. Zero in a request.

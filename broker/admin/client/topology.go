@@ -84,6 +84,7 @@ type Binding struct {
 	VirtualHost string `json:"vhost"`
 	object.BindingSpec
 	Subscription bool `json:"subscription,omitempty"` // of MQTT: routingKey is its topic filter
+	Suspended    bool `json:"suspended,omitempty"`    // it routes nothing, because the user who has made it lacks a permission
 }
 
 // Declared is the answer to a declaration.

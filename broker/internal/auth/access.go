@@ -94,6 +94,8 @@ func (a *Access) enter() error {
 		return a.denied(verbConnect, "", "its credential or its policies have changed")
 	case s.disabled:
 		return a.denied(verbConnect, "", "the user is disabled")
+	case s.regranted || a.authority.isRenamed(a.principal, s):
+		return a.denied(verbConnect, "", "the settings of its login source have changed: log in again")
 	case !s.admitted:
 		return a.denied(verbConnect, "", "the user is gone")
 	case a.host == "":

@@ -111,7 +111,7 @@ func New(config func() *config.Config) *Authority {
 		roles:         make(map[string]*roles),
 		policies:      make(map[string]*policyList),
 	}
-	a.SetLoginSources(nil)
+	a.chain.Store(new([]*LoginSource))
 	a.secret.Store(newSecret())
 	a.verifier = newVerifier(&a.secret)
 	return a

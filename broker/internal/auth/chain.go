@@ -22,7 +22,19 @@ import (
 // but not for the password of an administrator.
 
 // SetLoginSources replaces the chain. Logins that have begun may still use the former sources.
-func (a *Authority) SetLoginSources(sources []*LoginSource) { a.chain.Store(&sources) }
+func (a *Authority) SetLoginSources(sources []*LoginSource) {
+	changed := false
+	for _, s := range sources {
+		if former := a.loginSource(s.Name()); former != nil && former != s {
+			s.succeed(former)
+			changed = true
+		}
+	}
+	a.chain.Store(&sources)
+	if changed {
+		a.Refresh()
+	}
+}
 
 // LoginSources returns the chain, which must not be changed.
 func (a *Authority) LoginSources() []*LoginSource { return *a.chain.Load() }

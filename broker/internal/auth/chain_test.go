@@ -123,7 +123,7 @@ func TestYesAndNoEndTheChain(t *testing.T) {
 		if second.asked.Load() != 0 {
 			t.Error("the second source was asked after an answer of the first")
 		}
-		w.expectFrom(as("bob", "right"), "second/bob")
+		w.expectFrom(as("bob", "right"), "second/second:bob")
 		w.expectFrom(as("bob", "wrong"), `source "first": no such entry; source "second": wrong password`)
 		if w.Failures() != 2 || w.Verifications() != 0 {
 			t.Errorf("%d failures and %d hashes", w.Failures(), w.Verifications())
@@ -209,7 +209,7 @@ func TestFailureGrantsNothing(t *testing.T) {
 		if _, err := w.login(as("amy", "any")); !errors.Is(err, ErrBusy) || errcode.CodeOf(err) != errcode.Unavailable || w.Failures() != before {
 			t.Errorf("while the source is down: %v", err)
 		}
-		w.expectFrom(as("ned", "right"), "next/ned")
+		w.expectFrom(as("ned", "right"), "next/next:ned")
 	})
 }
 

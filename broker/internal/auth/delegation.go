@@ -92,6 +92,9 @@ func (a *Access) Presuming() *Access {
 	return &c
 }
 
+// Presumes reports whether the access asks no server.
+func (a *Access) Presumes() bool { return a.presumes }
+
 // AskUntil has a delegated peer give up its lookups when ended is closed. It is called before another goroutine has the access.
 func (a *Access) AskUntil(ended <-chan struct{}) { a.principal.login.ended = ended }
 

@@ -184,8 +184,25 @@ func (a *Authority) AccessOf(i Identity, host, clientID string) *Access {
 	case p.kind == external || p.kind == device:
 		p.login = newLogin(home, terms{rights: noRights})
 	}
-	if s := a.standing(p); !s.admitted && !s.expired && !s.disabled {
+	if s := a.standing(p); !s.admitted && !s.expired && !s.disabled || a.isRenamed(p, s) {
 		return nil
 	}
 	return &Access{authority: a, principal: p, host: host, clientID: clientID, away: true, presumes: true}
+}
+
+// IsJudgedAway reports whether AccessOf has all rights of an identity without the terms of a login. The rights of other peers come with
+// each login, and are known only while they are connected.
+func (i Identity) IsJudgedAway() bool {
+	p, _ := i.principal()
+	return p.kind != external && p.kind != device && p.kind != entityKey
+}
+
+// Protects reports whether other users must leave alone what an identity owns in a virtual host: its user exists, and the broker tells
+// users apart.
+func (a *Authority) Protects(owner Identity, host string) bool {
+	_, alone := a.find("")
+	if alone && (owner == guestIdentity || owner == anonymousIdentity) {
+		return false
+	}
+	return a.AccessOf(owner, host, "") != nil
 }

@@ -28,10 +28,10 @@ type login struct {
 
 // terms are the rights of a login, and its end. They are immutable.
 type terms struct {
-	rights  *rights // nil for a user of the catalogue, and for an anonymous client
-	client  *Client // nil unless the rights are delegated, and the peer is here
-	expires int64   // seconds since 1970; zero for never
-	final   bool    // no renewal moves expires; see Access.Renew
+	rights  *rights  // nil for a user of the catalogue, and for an anonymous client
+	client  *Client  // nil unless the rights are delegated, and the peer is here
+	expires int64    // seconds since 1970; zero for never
+	grants  *edition // nil for a peer that is away, and where no source has given rights
 }
 
 func newLogin(source string, t terms) *login {
@@ -104,8 +104,9 @@ func (a *Access) MemoryBytes() int {
 func (a *Authority) Reauthenticate(ctx context.Context, peer *Access, where Credentials, token string) (*Access, error) {
 	where.Password, where.Token, where.VirtualHost, where.ClientID = token, true, peer.host, peer.clientID
 	where.Connected = true
-	if source := a.config().Auth.Source(peer.LoginSource()); source != nil {
-		where.User = strings.TrimPrefix(peer.User(), source.UserPrefix) // for %u in the source's settings
+	settings := &a.config().Auth
+	if source := settings.Source(peer.LoginSource()); source != nil {
+		where.User = strings.TrimPrefix(peer.User(), settings.UserPrefixOf(source)) // for %u in the source's settings
 	}
 	return a.Authenticate(ctx, where)
 }
@@ -115,10 +116,7 @@ var ErrOtherUser = OpenRefusal("the new credentials belong to another user")
 
 // Renew gives the peer the rights and the expiry of a later login of the same user. One goroutine calls it at a time.
 //
-// Consumers and bindings are checked only when they begin. So if the later login may lack a right, the expiry stays as it is for good:
-// nothing that the earlier credential has allowed outlasts that credential.
-//
-// Delegated rights cannot be compared. The caller has instead checked all that the peer has with the later access, which asks the server.
+// The caller then has the peer's consumers reviewed.
 func (a *Access) Renew(later *Access) error {
 	if !a.Same(later) {
 		return ErrOtherUser
@@ -131,16 +129,8 @@ func (a *Access) Renew(later *Access) error {
 	if old.rights.isDelegated() != next.rights.isDelegated() {
 		return OpenRefusal("the login source decides about the user's rights in another way now: connect again")
 	}
-	if next.rights.isDelegated() {
-		l.terms.Store(&next)
-		l.revision.Add(1)
-		return nil
-	}
-	next.final = old.final || old.expires != 0 && !next.rights.includes(old.rights)
-	if next.final && (next.expires == 0 || next.expires > old.expires) {
-		next.expires = old.expires
-	}
-	if l.terms.Store(&next); next.rights != old.rights {
+	l.terms.Store(&next)
+	if next.rights != old.rights || next.rights.isDelegated() {
 		l.revision.Add(1)
 	}
 	return nil

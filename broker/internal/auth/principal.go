@@ -80,11 +80,12 @@ func (a *Authority) principalBehind(name string) Principal {
 
 // A standing is what a principal is by the catalogue and the configuration in force.
 type standing struct {
-	admitted bool     // the rule by which the principal came in still holds
-	expired  bool     // that rule would hold, but the credential has expired
-	disabled bool     // that rule would hold, but the user is disabled
-	user     *user    // whose limits and client ids apply; nil for none
-	tags     []string // must not be changed
+	admitted  bool     // the rule by which the principal came in still holds
+	expired   bool     // that rule would hold, but the credential has expired
+	disabled  bool     // that rule would hold, but the user is disabled
+	regranted bool     // the login source has other grants now
+	user      *user    // whose limits and client ids apply; nil for none
+	tags      []string // must not be changed
 	// grantee is the name whose permissions and roles apply, unless the principal is unrestricted.
 	grantee      string
 	unrestricted bool
@@ -102,8 +103,9 @@ func (a *Authority) standingLocked(p Principal) standing {
 	if p.login == nil || p.kind == device {
 		return s
 	}
-	if s.source = a.config().Auth.Source(p.login.source); s.source == nil {
-		s.admitted = false
+	s.source = a.config().Auth.Source(p.login.source)
+	if s.source == nil || p.login.isSuperseded() {
+		s.admitted, s.regranted = false, s.source != nil
 	}
 	if t := p.login.terms.Load(); s.admitted && t.expires != 0 && t.hasExpired(time.Now()) {
 		s.admitted, s.expired = false, true
@@ -182,7 +184,25 @@ func (a *Authority) limiterOf(p Principal) (_ *rate.Limiter, hasName bool) {
 	case p.kind == theGuest:
 		return a.guest, true
 	case p.kind == bearer || p.kind == external || p.kind == emulator || p.kind == entityKey || p.kind == device:
-		return a.clients.account(clientKey{user: p.name}), true
+		return a.clients.account(clientKey{user: a.accountOf(p, p.login.sourceName())}), true
 	}
 	return a.anonymousRate, false
+}
+
+// accountOf returns the name under which the limits of a principal are counted. Sources for different virtual hosts may give the same
+// name to different users.
+func (a *Authority) accountOf(p Principal, source string) string {
+	if p.kind != external {
+		return p.name
+	}
+	settings := &a.config().Auth
+	if s := settings.Source(source); s != nil && len(s.VirtualHosts) > 0 && !s.SharedNames && settings.UserPrefixOf(s) == "" {
+		return source + config.SourceSeparator + p.name
+	}
+	return p.name
+}
+
+// isRenamed reports whether the source of an external user no longer gives that name to its users.
+func (a *Authority) isRenamed(p Principal, s standing) bool {
+	return p.kind == external && s.source != nil && !a.config().Auth.HasUserName(s.source, p.name)
 }

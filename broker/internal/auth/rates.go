@@ -61,8 +61,11 @@ func (a *Access) Account() string {
 	case a.principal.kind == anonymous:
 		return anonymousName
 	}
-	return a.principal.name
+	return a.authority.accountOf(a.principal, a.LoginSource())
 }
+
+// AccountOf is Access.Account for the owner of something that outlives a connection. It is empty for anonymous clients.
+func (a *Authority) AccountOf(i Identity) string { return a.accountOf(i.principal()) }
 
 // ClientLimiter returns the limiter of the peer alone. An MQTT client finds its account again when it connects again.
 func (a *Access) ClientLimiter() *rate.Limiter {

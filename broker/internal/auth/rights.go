@@ -69,23 +69,6 @@ func (r *rights) memory() int {
 	return rightsMemoryFactor * len(r.text)
 }
 
-// includes reports whether rights have everything that other rights have. It may return false too often: topic rules depend on their
-// order, and a role may deny, so both must be equal.
-func (r *rights) includes(other *rights) bool {
-	if r == other {
-		return true
-	}
-	if r.MemberPrefix != other.MemberPrefix {
-		return false
-	}
-	lacks := func(s Scope) bool { return !slices.ContainsFunc(r.Scopes, s.equal) }
-	return slices.Equal(r.Roles, other.Roles) && slices.Equal(r.Topics, other.Topics) && !slices.ContainsFunc(other.Scopes, lacks)
-}
-
-func (s Scope) equal(o Scope) bool {
-	return s.Action == o.Action && slices.Equal(s.VirtualHost, o.VirtualHost) && slices.Equal(s.Name, o.Name) && slices.Equal(s.Key, o.Key)
-}
-
 // A rightsTable finds the rights that are in use, by their text. The zero value is ready for use.
 type rightsTable struct {
 	mu     sync.Mutex

@@ -143,8 +143,7 @@ func TestRenewal(t *testing.T) {
 		}{
 			{token(2, "a"), 2, 0, false},
 			{token(3, "a", "b"), 3, 1, true},
-			{token(4, "a"), 3, 2, false}, // a consumer of b may still be there
-			{token(5, "a"), 3, 2, false},
+			{token(4, "a"), 4, 2, false},
 			{token(1, "a"), 1, 2, false},
 		} {
 			err := a.Renew(step.later)

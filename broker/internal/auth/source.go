@@ -25,6 +25,7 @@ type LoginSource struct {
 	pageLogins    turns         // of the authenticator, if it is an Issuer
 	byMode        bool          // the authorizer's questions have the mode
 	counts        *SourceCounts
+	edition       *edition
 }
 
 // SourceCounts count the answers of a login source, cached ones included.
@@ -38,7 +39,7 @@ type SourceCounts struct {
 
 // NewLoginSource returns the source of a valid configuration. The counts may have been used by a former source of the same name.
 func NewLoginSource(c config.LoginSource, authenticator Authenticator, counts *SourceCounts) *LoginSource {
-	s := &LoginSource{config: c, authenticator: authenticator, counts: counts, checks: lookups{cacheTime: c.CacheTime()}}
+	s := &LoginSource{config: c, authenticator: authenticator, counts: counts, edition: new(edition), checks: lookups{cacheTime: c.CacheTime()}}
 	s.byMode = c.HTTP != nil && c.HTTP.AsksAboutQoSOrRetain()
 	s.authorizer, _ = authenticator.(Authorizer)
 	if d, ok := authenticator.(Directory); ok {
@@ -234,7 +235,7 @@ func (c *Claims) valuesOf(attribute string) []string {
 
 // principalOf returns the principal for a yes.
 func (s *LoginSource) principalOf(t *attempt, found answer) (Principal, error) {
-	now, given := time.Now(), terms{rights: found.rights}
+	now, given := time.Now(), terms{rights: found.rights, grants: s.edition}
 	if limit := now.Add(time.Duration(s.config.MaxLoginSeconds) * time.Second); s.config.MaxLoginSeconds > 0 && (found.expires.IsZero() || limit.Before(found.expires)) {
 		found.expires = limit
 	}
@@ -245,7 +246,12 @@ func (s *LoginSource) principalOf(t *attempt, found answer) (Principal, error) {
 		given.client = ClientOf(t.Credentials)
 		given.client.Memo = found.memo
 	}
+	settings := &t.authority.config().Auth
 	u, _ := t.authority.find(found.user)
+	if u == nil {
+		found.user = settings.UserName(&s.config, found.user)
+		u, _ = t.authority.find(found.user)
+	}
 	switch {
 	case given.hasExpired(now):
 		return Principal{}, OpenRefusal("the credential has expired at %s", found.expires.UTC().Format(time.RFC3339))
@@ -257,6 +263,10 @@ func (s *LoginSource) principalOf(t *attempt, found answer) (Principal, error) {
 		return Principal{kind: named, name: u.name, id: u.id, login: newLogin(s.config.Name, given)}, nil
 	case u != nil:
 		return Principal{}, UnknownUser("%q is the name of an internal user: delete that user, or set userPrefix or internalUsers", found.user)
+	case catalog.CheckName(found.user) != nil:
+		return Principal{}, Refusal("the user's name is too long with the prefix of its source: %.*q", maxLogged, found.user)
+	case !settings.HasUserName(&s.config, found.user):
+		return Principal{}, Refusal("%q begins with the prefix of another login source: give this source a userPrefix", found.user)
 	}
 	return Principal{kind: external, name: found.user, login: newLogin(s.config.Name, given)}, nil
 }

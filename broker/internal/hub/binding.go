@@ -19,6 +19,30 @@ type Binding struct {
 	Origin      uint64
 	// ImplicitDestination and ImplicitSource mean that the front end has chosen that end, so that the client needs no permission on it.
 	ImplicitDestination, ImplicitSource bool
+	// Authors are only in lists; see author.go.
+	Authors []string
+}
+
+// bindingOf describes a binding of the router.
+func bindingOf(b routerBinding) Binding {
+	described := Binding{Source: b.Source, Destination: b.Exchange, ToExchange: b.ToExchange, Key: b.Key, Arguments: b.Arguments, Authors: b.Authors.Names()}
+	if !b.ToExchange {
+		described.Destination = b.Target.Name()
+	}
+	return described
+}
+
+// routed is the reverse of bindingOf. The queue is nil for a binding between exchanges.
+func (b Binding) routed(q *Queue) routerBinding {
+	if b.ToExchange {
+		return routerBinding{Source: b.Source, ToExchange: true, Exchange: b.Destination, Key: b.Key, Arguments: b.Arguments}
+	}
+	return routerBinding{Source: b.Source, Target: q, Key: b.Key, Arguments: b.Arguments}
+}
+
+// Lacks reports whether a listed binding rests on the rights of other clients alone. A client that needs it should then make it too.
+func (b Binding) Lacks(access *auth.Access) bool {
+	return len(b.Authors) > 0 && !slices.Contains(b.Authors, string(access.Identity()))
 }
 
 // DestinationResource returns the kind of the binding's destination.
@@ -51,8 +75,17 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 	if err := xs.admitBinding(b, q); err != nil {
 		return err
 	}
+	var authors []string
+	if !b.ImplicitSource {
+		authors = authorsOf(access, q)
+	}
 	if declared {
-		if err := xs.hub.editor().declare(ctx, xs.bindingRecorder(access, b, q), object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec()); err != nil {
+		o, err := object.New(object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec())
+		if err != nil {
+			return err
+		}
+		o.Authors = xs.hub.storable(authors)
+		if err := xs.hub.editor().applyOne(ctx, xs.bindingRecorder(access, b, q), object.Change{Object: o}); err != nil {
 			return err
 		}
 		if _, there := xs.host.router.Exchange(b.Source); !there && !xs.host.router.KeepsAbandoned() { // the exchange was deleted meanwhile with its last transient binding
@@ -60,19 +93,24 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 		}
 		return nil
 	}
+	var isNew bool
 	if b.ToExchange {
-		_, err = xs.host.router.BindExchange(b.Source, b.Destination, b.Key, b.Arguments)
+		isNew, err = xs.host.router.BindExchange(b.Source, b.Destination, b.Key, b.Arguments)
 	} else {
-		_, err = xs.host.router.Bind(b.Source, q, b.Key, b.Arguments)
+		isNew, err = xs.host.router.Bind(b.Source, q, b.Key, b.Arguments)
 		if !xs.host.Queues.has(q) {
 			xs.host.router.RemoveTarget(q) // its other bindings were removed before
 			return xs.host.notFound("queue", q.Name())
 		}
-		if err == nil && q.Ephemeral() != nil {
-			return xs.bindEphemeral(ctx, q, b, revision)
-		}
 	}
-	return routerError(err)
+	if err != nil {
+		return routerError(err)
+	}
+	xs.addAuthors(b.routed(q), authors, isNew)
+	if q != nil && q.Ephemeral() != nil {
+		return xs.bindEphemeral(ctx, q, b, revision)
+	}
+	return nil
 }
 
 // MayUnbind returns the error with which Unbind would refuse, and changes nothing.
@@ -101,7 +139,7 @@ func (xs *Exchanges) Unbind(ctx context.Context, access *auth.Access, b Binding)
 		xs.host.router.Unbind(b.Source, q, b.Key, b.Arguments)
 	}
 	if xs.unbound(); q != nil && q.Ephemeral() != nil {
-		return unbindEphemeral(ctx, q, b)
+		return xs.unbindEphemeral(ctx, q, b)
 	}
 	return nil
 }
@@ -116,7 +154,7 @@ func (xs *Exchanges) BindingsOf(queue string) (all []Binding) {
 		if b.Source == "" {
 			continue // every queue has it
 		}
-		all = append(all, Binding{Source: b.Source, Destination: queue, Key: b.Key, Arguments: b.Arguments})
+		all = append(all, bindingOf(b))
 	}
 	return all
 }
@@ -124,7 +162,7 @@ func (xs *Exchanges) BindingsOf(queue string) (all []Binding) {
 // BindingsTo returns the bindings whose destination is an exchange.
 func (xs *Exchanges) BindingsTo(exchange string) (all []Binding) {
 	for _, b := range xs.host.router.BindingsTo(exchange) {
-		all = append(all, Binding{Source: b.Source, Destination: exchange, ToExchange: true, Key: b.Key, Arguments: b.Arguments})
+		all = append(all, bindingOf(b))
 	}
 	return all
 }
@@ -240,11 +278,16 @@ func (xs *Exchanges) MayRead(access *auth.Access, b Binding) error {
 	if b.ImplicitSource {
 		return nil
 	}
-	if err := access.Read(auth.OnExchange, b.Source); err != nil {
+	return xs.mayReadIn(xs.host.router, access, b.Source, b.Key)
+}
+
+// mayReadIn is MayRead for a view of the router.
+func (xs *Exchanges) mayReadIn(r *routerTable, access *auth.Access, exchange, key string) error {
+	if err := access.Read(auth.OnExchange, exchange); err != nil {
 		return err
 	}
-	if source, _ := xs.host.router.Exchange(b.Source); source.RoutesAs() == object.ExchangeTopic {
-		return access.SubscribeTo(b.Source, xs.host.TopicMapping().Topic(b.Key))
+	if source, _ := r.Exchange(exchange); source.RoutesAs() == object.ExchangeTopic {
+		return access.SubscribeTo(exchange, xs.host.TopicMapping().Topic(key))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -19,6 +20,7 @@ type Exchanges struct {
 	hub         *Hub
 	host        *VirtualHost
 	autoDeletes atomic.Bool // an auto-delete exchange was declared since the start
+	announcing  sync.Mutex  // orders the announcements of bindings
 }
 
 // ExchangeDeclaration is a request for an exchange. Passive only checks whether it exists.

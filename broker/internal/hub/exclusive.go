@@ -38,7 +38,7 @@ func (h homeQueue) Describe(send func(ephemeral.Record)) {
 	send(h.record())
 	revision := v.hub.metadata.Installed()
 	for _, b := range v.router.BindingsOf(h.queue) {
-		if b.Source != "" {
+		if b.Source != "" && !b.Suspended {
 			send(&ephemeral.Binding{Source: b.Source, Revision: revision, Key: b.Key, Arguments: encodeArguments(b.Arguments)})
 		}
 	}
@@ -128,7 +128,7 @@ func (xs *Exchanges) bindEphemeral(ctx context.Context, q *Queue, b Binding, rev
 		xs.host.router.Unbind(b.Source, q, b.Key, b.Arguments)
 		return xs.host.notFound("exchange", b.Source)
 	}
-	q.Ephemeral().Announce(&ephemeral.Binding{Source: b.Source, Revision: revision, Key: b.Key, Arguments: encodeArguments(b.Arguments)})
+	xs.announceBinding(q, b)
 	if err := q.Ephemeral().AwaitVisible(ctx); err != nil {
 		return err
 	}
@@ -145,9 +145,18 @@ func (xs *Exchanges) bindEphemeral(ctx context.Context, q *Queue, b Binding, rev
 }
 
 // unbindEphemeral removes a binding of an exclusive queue from its proxies.
-func unbindEphemeral(ctx context.Context, q *Queue, b Binding) error {
-	q.Ephemeral().Announce(&ephemeral.Binding{Source: b.Source, Key: b.Key, Arguments: encodeArguments(b.Arguments), Removed: true})
+func (xs *Exchanges) unbindEphemeral(ctx context.Context, q *Queue, b Binding) error {
+	xs.announceBinding(q, b)
 	return q.Ephemeral().AwaitVisible(ctx)
+}
+
+// announceBinding tells the proxies of an exclusive queue whether one of its bindings routes now.
+func (xs *Exchanges) announceBinding(q *Queue, b Binding) {
+	xs.announcing.Lock()
+	defer xs.announcing.Unlock()
+	revision := xs.hub.metadata.Installed()
+	routes := xs.host.router.Routes(b.routed(q))
+	q.Ephemeral().Announce(&ephemeral.Binding{Source: b.Source, Revision: revision, Key: b.Key, Arguments: encodeArguments(b.Arguments), Removed: !routes})
 }
 
 // existedAt reports whether the catalogue has an exchange, and had the same one at a revision.

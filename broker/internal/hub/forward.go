@@ -12,8 +12,7 @@ import (
 
 // Messages reach an exchange without a publisher when they die in a queue, when an exchange with an alternate cannot
 // route them, and by bindings between exchanges. The user who declares such a path is responsible for it, and needs
-// the permissions of a publisher for every topic that it can carry. They are checked once, at the declaration, as in
-// RabbitMQ: the declaration stays in force when the user is deleted, or its permissions change.
+// the permissions of a publisher for every topic that it can carry. For bindings and policies see also author.go.
 
 // everyTopic is the filter of messages whose routing keys are not known.
 const everyTopic = "#"
@@ -25,7 +24,7 @@ func (v *VirtualHost) MayForwardAll(access *auth.Access, exchange string) error 
 
 // mayForward reports whether a user may have messages forwarded to an exchange; filter, in MQTT form, matches their topics.
 func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) error {
-	if err := access.Write(auth.OnExchange, exchange); err != nil {
+	if err := access.Write(auth.OnExchange, exchange); err != nil { // its refusal comes before those for topics
 		return err
 	}
 	if err := publish.CheckReserved(v.hub.Configuration(), v.TopicMapping(), filter); err != nil {
@@ -34,8 +33,16 @@ func (v *VirtualHost) mayForward(access *auth.Access, exchange, filter string) e
 	if _, err := publish.CheckDialect(v.Dialect(), v.TopicMapping(), filter); err != nil {
 		return err
 	}
+	return mayPublishAll(v.router, access, exchange, filter)
+}
+
+// mayPublishAll reports whether a user may publish to an exchange with every topic that a filter matches.
+func mayPublishAll(r *routerTable, access *auth.Access, exchange, filter string) error {
+	if err := access.Write(auth.OnExchange, exchange); err != nil {
+		return err
+	}
 	// An exchange that does not exist yet may become a topic exchange.
-	if spec, ok := v.router.Exchange(exchange); ok && spec.RoutesAs() != object.ExchangeTopic {
+	if spec, ok := r.Exchange(exchange); ok && spec.RoutesAs() != object.ExchangeTopic {
 		return nil
 	}
 	return access.PublishAll(exchange, filter)
@@ -88,6 +95,10 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 	if err != nil {
 		return precondition(err)
 	}
+	if forwards(p) && access.IsDelegated() {
+		return errcode.Errorf(errcode.Refused, "a policy that forwards messages needs rights that the broker knows, and a server decides about the rights of user '%s': "+
+			"have an administrator write it", access.User())
+	}
 	var refused error
 	mayRead := func(r auth.Resource, name string) {
 		if refused == nil && names.Match(name) {
@@ -109,6 +120,24 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 		}
 	}
 	return refused
+}
+
+// AuthorsOfPolicy returns the authors of a policy that a user has written who is no administrator; none unless the policy forwards messages.
+func (h *Hub) AuthorsOfPolicy(access *auth.Access, o object.Object) []string {
+	p, _ := object.Decode[object.PolicySpec](o) // the catalogue refuses one that cannot be read
+	if !forwards(p) {
+		return nil
+	}
+	return h.storable([]string{string(access.Owner().WithoutExpiry())})
+}
+
+func forwards(p object.PolicySpec) bool {
+	for _, t := range queueTargets {
+		if p.Definition[t.exchange] != nil || p.Definition[t.key] != nil {
+			return true
+		}
+	}
+	return p.Definition[object.AlternateExchange] != nil
 }
 
 // mayBindExchange reports whether a user may have an exchange forward its messages to another one. The key of the binding

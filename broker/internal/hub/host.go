@@ -1,8 +1,10 @@
 package hub
 
 import (
+	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
@@ -37,6 +39,9 @@ type VirtualHost struct {
 	objects    *budget.Account // see size.go
 	directory  directory
 
+	authorRules map[string]auth.Rules // at the last reviewTopology, which owns it
+
+	configuring   sync.Mutex    // held while queues and exchanges get new settings from the policies
 	policyChanges atomic.Uint64 // see Queues.makeInMemory
 	connections   atomic.Int64  // counted by Connect
 
@@ -58,6 +63,7 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	}
 	v.Exchanges.hub, v.Exchanges.host = h, v
 	v.Queues.init(v)
+	v.policies.MayForward = v.authorMayForward
 	v.router.CountIn(v.objects)
 	if h.node.Catalogues(false) { // then the catalogue alone knows an exchange's last binding
 		v.router.KeepAbandoned()

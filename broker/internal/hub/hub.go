@@ -47,6 +47,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/member"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/migration"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/review"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -108,8 +109,9 @@ type Hub struct {
 	sharedAccess   *sas.Verifier
 	sealer         *sealing.Sealer
 	parameters     *budget.Account // of global parameters and bans; it belongs to no virtual host
-	permissions    chan struct{}   // has room for one: permissions have changed
-	closing        chan struct{}   // closed by Close
+	rightsChanged  chan struct{}   // has room for one
+	uses           *review.Set
+	closing        chan struct{} // closed by Close
 	origins        atomic.Uint64
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
 	dialects       atomic.Pointer[Dialects] // nil until SetDialects
@@ -169,8 +171,9 @@ func open(o Options) (*Hub, error) {
 	if err := h.start(); err != nil {
 		return nil, errors.Join(err, h.Close(context.Background()))
 	}
-	h.running.Go(h.metadata.Follow)   // ends when Close stops the metadata
-	h.running.Go(h.followPermissions) // ends when the store stops
+	h.running.Go(h.metadata.Follow) // ends when Close stops the metadata
+	h.running.Go(h.followRights)    // ends when the store stops
+	h.running.Go(h.followServers)   // ends when the store stops
 	if err = h.ensureDefaults(); err == nil {
 		err = h.node.Start()
 	}
@@ -207,7 +210,7 @@ func newHub(o Options) (*Hub, error) {
 		sealer:         sealing.New(o.EncryptionKeys),
 		hosts:          make(map[string]*VirtualHost),
 		events:         events.NewQueue[eventSource](),
-		permissions:    make(chan struct{}, 1),
+		rightsChanged:  make(chan struct{}, 1),
 		closing:        make(chan struct{}),
 	}
 	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Sealer: h.sealer, Logger: o.Logger}
@@ -235,6 +238,7 @@ func newHub(o Options) (*Hub, error) {
 	}, h.metadata.Ask, node.NewShutdownMarker(o.FS, o.Dir))
 	h.running = h.store.Running()
 	h.authority = auth.New(h.Configuration)
+	h.uses = review.New(h.authority, h.running)
 	h.sharedAccess = sas.New(sas.Options{
 		Authority: h.authority, Config: h.Configuration, Logger: o.Logger, Sealer: h.sealer, Lookup: keyring{h}.lookUp, IsQueue: keyring{h}.isQueue,
 	})
@@ -355,7 +359,7 @@ func (h *Hub) Close(context.Context) error {
 // Reconfigure applies the live keys of a configuration.
 func (h *Hub) Reconfigure(c config.Config) {
 	h.store.Reconfigure(c)
-	h.permissionsChanged() // of anonymous clients
+	h.ReviewRights() // of anonymous clients
 }
 
 func (h *Hub) stopping() bool { return h.closed.Load() }

@@ -39,10 +39,10 @@ func (r runtime) reportInstallation(c catalog.Change, err error) {
 }
 
 func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error {
-	if c.IsRenewal() {
+	o := c.Object()
+	if c.IsRenewal() && o.Kind != object.KindBinding { // a binding has got other authors
 		return nil
 	}
-	o := c.Object()
 	switch o.Kind {
 	case object.KindVirtualHost:
 		return r.installHost(c)
@@ -211,7 +211,10 @@ func (xs *Exchanges) installBinding(c catalog.Change, o *object.Object) error {
 				r.UnbindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
 				return nil
 			}
-			_, err := r.BindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
+			isNew, err := r.BindExchange(b.Source, b.Destination, b.RoutingKey, b.Arguments)
+			if !isNew || len(o.Authors) > 0 {
+				xs.setAuthors(r, routerBinding{Source: b.Source, ToExchange: true, Exchange: b.Destination, Key: b.RoutingKey, Arguments: b.Arguments}, o.Authors)
+			}
 			return err
 		})
 		return nil
@@ -228,7 +231,10 @@ func (xs *Exchanges) installBinding(c catalog.Change, o *object.Object) error {
 			r.Unbind(b.Source, q, b.RoutingKey, b.Arguments)
 			return nil
 		}
-		_, err := r.Bind(b.Source, q, b.RoutingKey, b.Arguments)
+		isNew, err := r.Bind(b.Source, q, b.RoutingKey, b.Arguments)
+		if !isNew || len(o.Authors) > 0 {
+			xs.setAuthors(r, routerBinding{Source: b.Source, Target: q, Key: b.RoutingKey, Arguments: b.Arguments}, o.Authors)
+		}
 		return err
 	})
 	return nil

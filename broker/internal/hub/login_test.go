@@ -103,8 +103,9 @@ func TestAbsentSessionCollectsWhileItsTokenIsRenewed(t *testing.T) {
 		}
 		check(f.T, leave(s))
 		time.Sleep(time.Minute)
-		if _, present := f.nodes[0].bearing("bob", "10 t").session("device", false, newSink()); present {
-			f.Error("another user has got the session of an expired token")
+		other := hub.SessionOptions{ClientID: "device", Access: f.nodes[0].bearing("bob", "10 t").access, Sink: newSink()}
+		if _, _, err := f.nodes[0].host.OpenSession(f.Context(), other); !errors.Is(err, auth.ErrClientID) {
+			f.Errorf("another user opens the session of an expired token: %v", err)
 		}
 	})
 }

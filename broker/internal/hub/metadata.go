@@ -94,7 +94,7 @@ func (r runtime) Install(_ context.Context, changes []catalog.Change) {
 	before := r.authority.Generation()
 	r.install(changes)
 	if r.authority.Generation() != before {
-		r.permissionsChanged()
+		r.ReviewRights()
 	}
 }
 

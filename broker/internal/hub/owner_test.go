@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -57,7 +58,7 @@ func (b *bench) leavesBehind(user, client, filter, topic, body string) {
 	p.settle()
 }
 
-// TestSessionBelongsToItsUser: a client id is no secret. A client that connects with another user's client id gets a
+// TestSessionBelongsToItsUser: a client id is no secret. Where another user may take it, that user gets a
 // separate session, also after a restart, whether the owner is in the log or in a checkpoint.
 func TestSessionBelongsToItsUser(t *testing.T) {
 	for _, c := range []struct {
@@ -101,7 +102,7 @@ func TestSessionBelongsToItsUser(t *testing.T) {
 				if err := b.hub.Close(context.Background()); err != nil {
 					t.Fatal(err)
 				}
-				b = begin(t, fs, small())
+				b = begin(t, fs, takenByAnyone())
 				if c.before != nil {
 					c.before(b)
 				}
@@ -124,9 +125,15 @@ func TestSessionBelongsToItsUser(t *testing.T) {
 	}
 }
 
-// TestSessionOfAnotherUserEnds: the one that was there is displaced and ended; nothing of it comes back.
+func takenByAnyone() config.Config {
+	c := small()
+	c.MQTT.Takeover = config.TakeoverByAnyone
+	return c
+}
+
+// TestSessionOfAnotherUserEnds: with mqtt.takeover: anyone, the one that was there is displaced and ended; nothing of it comes back.
 func TestSessionOfAnotherUserEnds(t *testing.T) {
-	b := open(t, vfs.NewMemory(), small())
+	b := open(t, vfs.NewMemory(), takenByAnyone())
 	b.user("ann", object.UserLimits{})
 	b.user("bob", object.UserLimits{})
 	b.leavesBehind("ann", "device", "t", "t", "for ann")

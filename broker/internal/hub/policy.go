@@ -2,6 +2,7 @@ package hub
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -20,7 +21,13 @@ func (p pendingPolicies) follow() {
 // followPolicies applies changes of policies to the queues and exchanges that they concern. It matches the patterns itself, so
 // that no shard spends time on that.
 func (v *VirtualHost) followPolicies(changes []catalog.Change) {
-	effect := v.policies.Apply(changes)
+	v.configuring.Lock()
+	defer v.configuring.Unlock()
+	v.configureLocked(v.policies.Apply(changes))
+}
+
+// configureLocked gives their present settings to the queues and exchanges that an effect concerns.
+func (v *VirtualHost) configureLocked(effect policy.Effect) {
 	v.policyChanges.Add(1) // first: a queue that the list lacks finds the number changed
 	for _, q := range v.Queues.Append(nil) {
 		if effect.Queue(q.Name(), q.Spec().Arguments) {

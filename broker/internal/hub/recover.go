@@ -22,6 +22,9 @@ func (h *Hub) recover() (err error) {
 	h.store.MakeShards(h.metadata.Slots(), revision == 0)
 	h.store.ObserveEphemerals(observer{h})
 	runtime{h}.install(h.metadata.All(""))
+	for _, v := range h.hosts {
+		v.reviewTopology() // a binding or a policy may have come before the rights of its authors
+	}
 	h.metadata.BeginWatches()
 	messages, err := h.store.Recover(h.metadata.Group(), h.adoptClients)
 	h.metadata.ForgetPolicyChanges()

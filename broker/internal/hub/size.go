@@ -3,6 +3,7 @@ package hub
 import (
 	"bytes"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -25,6 +26,8 @@ const (
 	// A rule that runs has goroutines, and the compiled form of its statement and templates.
 	ruleBytes      = 48 << 10
 	compiledFactor = 16
+
+	authorBytes = 64
 )
 
 // objectsShare is the part of the budget that the objects of a virtual host may have however full it is. Messages must not keep
@@ -37,6 +40,9 @@ func storedSize(o *object.Object) int64 {
 		return 0
 	}
 	size := int64(objectBytes + len(o.VirtualHost) + len(o.Name) + len(o.Owner) + len(o.Ref) + len(o.Spec))
+	for _, author := range o.Authors {
+		size += int64(authorBytes + len(author) + auth.Identity(author).MemoryBytes())
+	}
 	var expressions []string
 	switch o.Kind {
 	case object.KindExchange, object.KindQueue:

@@ -33,20 +33,23 @@ func (qs *Queues) VirtualTopicOf(queue string) string {
 	return ""
 }
 
-// missingVirtualBinding returns the binding of a queue to its virtual topic, unless the queue has it or needs none.
-func (qs *Queues) missingVirtualBinding(queue string) (b Binding, missing bool) {
+// missingVirtualBinding returns the binding of a queue to its virtual topic, unless the queue has it or needs none. For a client, which
+// may be nil, it is also missing if it rests on others alone.
+func (qs *Queues) missingVirtualBinding(access *auth.Access, queue string) (b Binding, missing bool) {
 	topic := qs.VirtualTopicOf(queue)
 	if topic == "" {
 		return b, false
 	}
 	b = Binding{Source: qs.hub.Configuration().MQTT.Exchange, Destination: queue, Key: wildcard.BindingKey(topic), ImplicitDestination: true}
-	same := func(has Binding) bool { return has.Source == b.Source && has.Key == b.Key }
+	same := func(has Binding) bool {
+		return has.Source == b.Source && has.Key == b.Key && (access == nil || !has.Lacks(access))
+	}
 	return b, !slices.ContainsFunc(qs.host.Exchanges.BindingsOf(queue), same)
 }
 
 // mayReadVirtualTopic returns why a client may not create a queue of a virtual topic; nil for other queues.
 func (qs *Queues) mayReadVirtualTopic(access *auth.Access, queue string) error {
-	if b, missing := qs.missingVirtualBinding(queue); missing {
+	if b, missing := qs.missingVirtualBinding(nil, queue); missing {
 		return qs.host.Exchanges.MayRead(access, b)
 	}
 	return nil
@@ -54,7 +57,7 @@ func (qs *Queues) mayReadVirtualTopic(access *auth.Access, queue string) error {
 
 // BindVirtualTopic binds a queue to its virtual topic, if it has one that the client may read.
 func (qs *Queues) BindVirtualTopic(ctx context.Context, access *auth.Access, queue string, origin uint64) error {
-	b, missing := qs.missingVirtualBinding(queue)
+	b, missing := qs.missingVirtualBinding(access, queue)
 	if !missing {
 		return nil
 	}
@@ -78,7 +81,7 @@ func (h editor) bindVirtualTopics(ctx context.Context, results []object.Result) 
 		if q == nil {
 			continue
 		}
-		if b, missing := v.Queues.missingVirtualBinding(q.Name()); missing {
+		if b, missing := v.Queues.missingVirtualBinding(nil, q.Name()); missing {
 			o, err := object.New(object.KindBinding, v.Name(), b.spec().Name(), b.spec())
 			if err != nil {
 				return err

@@ -192,7 +192,7 @@ func TestWillOfAUserWithoutPermission(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				disk := vfstest.NewCrash()
-				b := open(t, disk, small())
+				b := open(t, disk, takenByAnyone())
 				b.declareWillQueue()
 				for _, user := range []string{"ann", "other"} {
 					b.user(user, object.UserLimits{})

@@ -20,14 +20,14 @@ func TestCheckNamesSourceAndRule(t *testing.T) {
 		{"any read q", p.token("ann", time.Hour, "read:*/q"), "yes: source 'idp' admits 'ann' without a role; a read scope of the token matches 'q'"},
 		{"any read q", p.token("ann", time.Hour), "no permission there: source 'idp' admits 'ann' without a role"},
 		{"any read q", p.token("ann", time.Hour, "read:q"), "\n  ignored scopes with an unknown action, tag or claim, or without the form VHOST/NAME"},
-		{"bob read staff", "right", "yes: source 'web' admits 'bob' with the roles 'staff'; read of role 'staff' matches 'staff'"},
+		{"bob read staff", "right", "yes: source 'web' admits 'web:bob' with the roles 'staff'; read of role 'staff' matches 'staff'"},
 		{"bob read q", "right", "the source allows read for 'q'"},
 		{"bob read q", "wrong", `no: user "bob": source "web": the service answers deny`},
 		{"bob read q --listener amqp", "right", "no: "},
 		{"bob read q --listener mqtts", "right", "neither the scheme nor the URL"},
 		{"bob publish t", "right", "the service answers with status 500"},
 		{"bob read q", "", "add the user's password or token"},
-		{"here read secret", "", "source 'web': the service answers deny"},
+		{"web:here read secret", "", "source 'web': the service answers deny"},
 	} {
 		args := append([]string{"permissions", "check", "--url", "http://root:secret@" + b.Address("http")}, strings.Fields(c.question)...)
 		if c.credential != "" {

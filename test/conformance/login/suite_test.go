@@ -44,7 +44,7 @@ type broker struct{ *process.Process }
 // start runs a broker with a value of auth.sources.
 func start(t *testing.T, sources string, args ...string) broker {
 	t.Helper()
-	schemes := []string{"mqtt", "amqp", "http"}
+	schemes := []string{"mqtt", "amqp", "stomp", "http"}
 	if slices.Contains(args, "--tls-cert") {
 		schemes = append(schemes, "mqtts")
 	}

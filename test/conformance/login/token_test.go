@@ -119,7 +119,7 @@ func TestTokenInEveryProtocol(t *testing.T) {
 		check(t, c.Close())
 	}
 	for _, as := range []func(*http.Request){bearer(token), basic("", token)} {
-		if status, body := b.request(http.MethodGet, "/api/whoami", as, ""); status != http.StatusOK || !strings.Contains(body, `"is_internal_user":false,"name":"ann"`) {
+		if status, body := b.request(http.MethodGet, "/api/whoami", as, ""); status != http.StatusOK || !strings.Contains(body, `"is_internal_user":false,"name":"second:ann"`) {
 			t.Errorf("whoami: %d %s", status, body)
 		}
 		if status, _ := b.request(http.MethodDelete, "/v1/login-cache", as, ""); status != http.StatusForbidden {

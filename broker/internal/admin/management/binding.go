@@ -101,7 +101,7 @@ func describeBinding(v *hub.VirtualHost, b routerBinding) client.Binding {
 	if !b.ToExchange {
 		spec.DestinationType, spec.Destination = object.DestinationQueue, b.Target.Name()
 	}
-	return client.Binding{VirtualHost: v.Name(), BindingSpec: spec, Subscription: !b.ToExchange && b.Form == topic.MQTT}
+	return client.Binding{VirtualHost: v.Name(), BindingSpec: spec, Subscription: !b.ToExchange && b.Form == topic.MQTT, Suspended: b.Suspended}
 }
 
 // bindingOf returns the hub's form of a binding, and whether the binding exists.

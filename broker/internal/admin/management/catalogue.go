@@ -47,6 +47,7 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 // shown returns an object as the caller may have it: only administrators get the hashes and keys of passwords. No caller gets the shared
 // access keys of a user, or the secrets of a link or a rule.
 func (c *Caller) shown(o object.Object) object.Object {
+	o.Authors = nil
 	if !c.Has(Administrator) || o.Kind != object.KindUser {
 		return WithoutPasswords(o)
 	}
@@ -148,8 +149,23 @@ func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []
 	if err := c.checkLockout(changes); err != nil {
 		return nil, err
 	}
+	changes = s.withAuthors(c, changes)
 	o.KeepGuest = true
 	return applyGuarded(ctx, c.actor, &guard{hub: s.hub, owner: owner, changes: changes, options: o, cluster: s.Cluster})
+}
+
+// withAuthors returns changes with the authors that the caller gives them, whichever the request has named.
+func (s *Service) withAuthors(c *Caller, changes []object.Change) []object.Change {
+	changes = slices.Clone(changes)
+	isAdministrator := c.Has(Administrator)
+	for i := range changes {
+		change := &changes[i]
+		change.Authors = nil
+		if !isAdministrator && change.Kind == object.KindPolicy && change.Delete == "" {
+			change.Authors = s.hub.AuthorsOfPolicy(c.access, change.Object)
+		}
+	}
+	return changes
 }
 
 // ApplyAs is hub.Hub.Apply with records in the audit log, and with a guard for the messages of links and rules. It checks no caller.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -29,7 +28,7 @@ func (s *Service) readable(c *Caller, vhost, name string) (*hub.Queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := access.Read(auth.OnQueue, name); err != nil {
+	if err := v.Queues.MayRead(access, name); err != nil {
 		return nil, err
 	}
 	return v.Queues.Get(name, noConnection)

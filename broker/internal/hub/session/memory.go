@@ -17,7 +17,7 @@ const (
 // countMemory brings the account of the session up to date, and returns it; nil for a session that has ended.
 func (c *Client) countMemory() *budget.Account {
 	owner := c.Identity()
-	user, bytes := owner.User(), int64(c.MemoryBytes()+c.Dedup().Len()*exchangeBytes+owner.MemoryBytes())
+	user, bytes := c.host.o.Authority.AccountOf(owner), int64(c.MemoryBytes()+c.Dedup().Len()*exchangeBytes+owner.MemoryBytes())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if gone := c.closed || c.Ended(); gone || c.account != nil && c.account.Owner() != user {

@@ -101,11 +101,14 @@ type OpenOptions struct {
 }
 
 // Open attaches a connection to the session of its client id and displaces the connection that has it. Present
-// reports whether a session was continued; one of another user is not. Deliveries begin with Resume. [MQTT-3.1.2-4],
+// reports whether a session was continued. It fails for the session of another user. Deliveries begin with Resume. [MQTT-3.1.2-4],
 // [MQTT5-3.1.2-5], [MQTT5-3.1.2-6], [MQTT-3.1.3-2], [MQTT-3.1.4-3]
 func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present bool, err error) {
 	o.Access = o.Access.Presuming() // shards and publishers use it
 	if err := r.o.AwaitLease(ctx); err != nil {
+		return nil, false, err
+	}
+	if err := r.admitNewcomer(ctx, o); err != nil {
 		return nil, false, err
 	}
 	held, err := r.o.Host.EnterClaim(ctx, o.ClientID, client.ClaimOptions{Yield: o.Yield, Serves: true, Origin: o.Origin})
@@ -137,6 +140,9 @@ func (r *Registry) open(ctx context.Context, o OpenOptions, held *client.Claim) 
 	r.o.Host.Lock(o.ClientID)
 	defer r.o.Host.Unlock(o.ClientID)
 	old := r.session(o.ClientID)
+	if old != nil && (old.IsPersistent() || old.connection() != nil) && old.excludes(o.Access) { // it has begun since admitNewcomer
+		return nil, false, errOtherOwner
+	}
 	hadWill := old != nil && old.HasWill()
 	if old != nil {
 		if err := old.Hold(ctx, held); err != nil {
@@ -275,6 +281,9 @@ func (s *Session) Resume() {
 		s.companion().Resume()
 	}
 }
+
+// OnStop sets a function that is called when the connection's hold ends.
+func (s *Session) OnStop(f func()) { s.consumer.OnStop(f) }
 
 // SetFlow adds the session's consumer to a flow.
 func (s *Session) SetFlow(f *queue.Flow) { s.consumer.SetFlow(f) }

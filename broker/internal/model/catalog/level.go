@@ -10,6 +10,9 @@ import (
 // LevelOf returns the lowest feature level at which a version applies an object as this one does, and the part of the object that needs
 // the level. A kind or a field that the previous release lacks gets a case here, unless that release can ignore it.
 func LevelOf(o *object.Object) (_ feature.Level, part string) {
+	if len(o.Authors) > 0 {
+		return feature.Fates, "authors"
+	}
 	switch o.Kind {
 	case object.KindLink:
 		if s := Stored[object.LinkSpec](o); s.AsClient || len(s.StandbyFor.URLs) > 0 {

@@ -278,6 +278,9 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 	if d.owner == Anyone {
 		wanted.Owner, wanted.Ref = before.Owner, before.Ref
 	}
+	if d.owner == Anyone && wanted.Kind == object.KindBinding {
+		wanted.Authors = JoinAuthors(before.Authors, wanted.Authors)
+	}
 	adopted := before.Owner != wanted.Owner
 	if adopted && before.Owner != "" && how != object.AdoptAny {
 		return conflict(before), nil
@@ -309,7 +312,7 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 	if r, refuses := d.refuseLockout(before, &wanted); refuses {
 		return r, nil
 	}
-	if string(before.Spec) == string(wanted.Spec) && !adopted && before.Ref == wanted.Ref {
+	if string(before.Spec) == string(wanted.Spec) && !adopted && before.Ref == wanted.Ref && slices.Equal(before.Authors, wanted.Authors) {
 		return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil
 	}
 	if err := d.takeMemory(before, &wanted); err != nil {

@@ -7,6 +7,7 @@ package policy
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -16,6 +17,10 @@ import (
 
 // Set is the policies of one virtual host. Its methods are safe for concurrent use.
 type Set struct {
+	// MayForward reports whether the author of a policy may have the messages of a queue or an exchange forwarded. Otherwise the policy
+	// does not match that name. It is set before the first change; nil allows all.
+	MayForward func(author string, kind object.Kind, name string) bool
+
 	changing sync.Mutex
 	current  atomic.Pointer[rankings] // nil: none
 }
@@ -37,6 +42,21 @@ type policy struct {
 	pattern    *pattern.Pattern
 	applyTo    object.ApplyTo
 	definition object.Arguments
+	author     string                                   // empty for none
+	mayForward func(kind object.Kind, name string) bool // nil allows all
+}
+
+// matches reports whether a policy can apply to a name, which takes some kinds of policies.
+func (p *policy) matches(name string, kinds []object.ApplyTo) bool {
+	switch {
+	case !p.pattern.Match(name) || !slices.Contains(kinds, p.applyTo):
+		return false
+	case p.mayForward == nil:
+		return true
+	case slices.Contains(kinds, object.ApplyToExchanges):
+		return p.mayForward(object.KindExchange, name)
+	}
+	return p.mayForward(object.KindQueue, name)
 }
 
 // The policies that can apply to each kind of object.

@@ -22,8 +22,10 @@ type binding[T comparable] struct {
 
 // bound has the fields of bindings that are not subscriptions.
 type bound struct {
-	special *special // nil when there is nothing of it
-	at      [places]int32
+	special   *special // nil when there is nothing of it
+	authors   *Authors // nil for none
+	at        [places]int32
+	suspended bool
 }
 
 // special has the fields that only bindings of some exchanges need.
@@ -87,8 +89,9 @@ type list[T comparable] []*binding[T]
 type place uint8
 
 const (
-	inIndex  place = iota // of the source, unless that is a topic exchange
-	inOnward              // exchange.onward
+	inIndex    place = iota // of the source, unless that is a topic exchange; or exchange.suspended
+	inOnward                // exchange.onward
+	inAuthored              // a value of Table.authored
 	places
 )
 
@@ -215,7 +218,13 @@ func (t *Table[T]) insertBinding(b *binding[T]) {
 // removeBinding takes a binding out, and its target with its last one.
 func (t *Table[T]) removeBinding(b *binding[T]) {
 	x, e := b.source, b.to
-	x.remove(b)
+	if b.isSuspended() {
+		x.suspended.remove(b, inIndex)
+		t.suspended.Add(-1)
+	} else {
+		x.remove(b)
+	}
+	t.setAuthors(b, nil)
 	x.out--
 	if e.exchange != nil {
 		x.onward.remove(b, inOnward)
@@ -267,11 +276,16 @@ func (t *Table[T]) find(e *endpoint[T], source, key string, args object.Argument
 func (t *Table[T]) Has(b Binding[T]) bool {
 	t.rlock()
 	defer t.runlock()
+	return t.lookUp(b) != nil
+}
+
+// lookUp returns the binding that a description names; nil if there is none.
+func (t *Table[T]) lookUp(b Binding[T]) *binding[T] {
 	e := t.targets[b.Target]
 	if x := t.exchanges[b.Exchange]; b.ToExchange && x != nil {
 		e = &x.endpoint
 	}
-	return t.find(e, b.Source, b.Key, b.Arguments) != nil
+	return t.find(e, b.Source, b.Key, b.Arguments)
 }
 
 // Binding describes a binding. The ends that are not exchanges are targets.
@@ -284,6 +298,8 @@ type Binding[T comparable] struct {
 	Form       topic.Form // MQTT: a subscription, Key is its filter
 	Arguments  object.Arguments
 	Options    Options
+	Authors    *Authors // nil for none
+	Suspended  bool
 }
 
 // BindingsOf lists the bindings of a target, with that of the default exchange.
@@ -322,6 +338,9 @@ func describe[T comparable](l []*binding[T]) []Binding[T] {
 		out[i] = Binding[T]{Source: b.source.name, Target: b.to.target, Key: b.key, Form: b.form(), Options: b.options}
 		if sp := b.special(); sp != nil {
 			out[i].Arguments = sp.args
+		}
+		if b.bound != nil {
+			out[i].Authors, out[i].Suspended = b.bound.authors, b.bound.suspended
 		}
 		if x := b.to.exchange; x != nil {
 			out[i].ToExchange, out[i].Exchange = true, x.name

@@ -15,6 +15,7 @@ type exchange[T comparable] struct {
 	index     index[T]             // of the bindings that begin here
 	out       int                  // how many there are
 	onward    list[T]              // the ones that end at an exchange
+	suspended list[T]              // the ones that the index lacks; see author.go
 	rules     int                  // how many of them have a rule that depends on the message
 	sieves    map[string]*sieve[T] // by key; see rule.go
 }
@@ -59,7 +60,7 @@ func (x *exchange[T]) bindings() []*binding[T] {
 	for _, s := range x.sieves {
 		s.each(add)
 	}
-	return all
+	return append(all, x.suspended...)
 }
 
 // byKey reports whether the key alone decides which bindings match.

@@ -44,7 +44,7 @@ func (m *model) find(b Binding[string]) int {
 // put adds a binding, or gives the one that is there new options.
 func (m *model) put(b Binding[string]) (added bool) {
 	if i := m.find(b); i >= 0 {
-		m.bindings[i] = b
+		m.bindings[i].Options = b.Options
 		return false
 	}
 	m.bindings = append(m.bindings, b)
@@ -90,7 +90,7 @@ func (m *model) route(exchange, key string, form topic.Form, h Attributes) map[s
 		x := todo[i]
 		matched := false
 		for _, b := range m.bindings {
-			if b.Source != x || !m.matches(b, key, form, h) {
+			if b.Source != x || b.Suspended || !m.matches(b, key, form, h) {
 				continue
 			}
 			matched = true
@@ -198,10 +198,52 @@ func TestTableAgainstModel(t *testing.T) {
 		if !changed && table.Generation() != before {
 			t.Fatalf("step %d: %s changes nothing but the generation", step, did)
 		}
+		changeAuthors(r, table, m)
 		compareRoute(t, r, step, did, table, m)
 		if step%100 == 0 {
 			compareListing(t, step, table, m)
+			compareAuthors(t, step, table, m)
 		}
+	}
+}
+
+// changeAuthors gives other authors to a binding, and may suspend it.
+func changeAuthors(r *rand.Rand, table *Table[string], m *model) {
+	if len(m.bindings) == 0 {
+		return
+	}
+	b := &m.bindings[r.IntN(len(m.bindings))]
+	if b.Form == topic.MQTT || b.Source == "" {
+		return
+	}
+	b.Authors = pick(r, []*Authors{nil, {[]string{"ann"}}, {[]string{"ann", "bob"}}})
+	b.Suspended = b.Authors != nil && r.IntN(3) == 0
+	table.SetAuthors(*b, b.Authors.Names(), b.Suspended)
+}
+
+func compareAuthors(t *testing.T, step int, table *Table[string], m *model) {
+	t.Helper()
+	var listed, authored, suspended int
+	for _, a := range table.AllAuthors() {
+		for _, b := range table.BindingsBy(a) {
+			listed++
+			if i := m.find(b); i < 0 || !slices.Equal(m.bindings[i].Authors.Names(), a.Names()) || m.bindings[i].Suspended != b.Suspended {
+				t.Fatalf("step %d: %v have the binding %+v", step, a.Names(), b)
+			}
+		}
+	}
+	hasBob := false
+	for _, b := range m.bindings {
+		if b.Authors != nil {
+			authored++
+		}
+		if b.Suspended {
+			suspended++
+		}
+		hasBob = hasBob || slices.Contains(b.Authors.Names(), "bob")
+	}
+	if listed != authored || table.SuspendedCount() != suspended || table.IsAuthor("bob") != hasBob {
+		t.Fatalf("step %d: %d of %d bindings with authors, %d of %d suspended", step, listed, authored, table.SuspendedCount(), suspended)
 	}
 }
 
@@ -404,7 +446,9 @@ func compareListing(t *testing.T, step int, table *Table[string], m *model) {
 func texts(list []Binding[string]) []string {
 	out := make([]string, len(list))
 	for i, b := range list {
-		out[i] = fmt.Sprintf("%+v", b)
+		authors := b.Authors.Names()
+		b.Authors = nil
+		out[i] = fmt.Sprintf("%+v by %q", b, authors)
 	}
 	slices.SortFunc(out, cmp.Compare[string])
 	return out

@@ -111,6 +111,7 @@ type state[T comparable] struct {
 	ids       ids                       // guarded by mu; of all endpoints
 	deleted   []string                  // guarded by mu; see TakeAutoDeleted
 	abandoned map[*exchange[T]]struct{} // guarded by mu; nil without KeepAbandoned
+	authorship[T]
 
 	posted  posted[T]
 	scratch sync.Pool // of *routing[T]

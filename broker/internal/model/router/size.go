@@ -11,7 +11,7 @@ import (
 // The memory of the parts of a table, in bytes.
 const (
 	exchangeBytes = 384
-	bindingBytes  = 192
+	bindingBytes  = 216
 	specialBytes  = 192  // of a binding with arguments
 	termBytes     = 256  // of each of its arguments, which a headers exchange may file
 	levelBytes    = 128  // of each word of a key in a topic exchange

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/unacked"
@@ -32,7 +33,7 @@ type consumer struct {
 
 	unsettled int  // guarded by channel.mu
 	announced bool // guarded by channel.mu; the client knows of it
-	gone      bool // guarded by channel.mu; its queue is
+	gone      bool // guarded by channel.mu; its queue is, or its right to the queue
 }
 
 // outcomes is how many there are that AMQP 0-9-1 has a word for.
@@ -294,14 +295,34 @@ func (s *consumer) Cancelled(*hub.Consumer) {
 	defer crash.ContainCallback(ch.conn)
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
+	known := s.gone
 	s.gone = true
-	if !s.announced || ch.closed {
+	if known || !s.announced || ch.closed {
 		return
 	}
 	ch.gone = append(ch.gone, s)
 	if ch.conn.notify {
 		ch.send(&frame.BasicCancel{ConsumerTag: s.tag, NoWait: true})
 	}
+}
+
+// Denied implements hub.WatchedSink. A client that knows no basic.cancel can only be told by the end of its connection.
+func (s *consumer) Denied(why error) {
+	c := s.channel.conn
+	s.Cancelled(nil)
+	if s.tag == "" {
+		return // the next basic.get is refused
+	}
+	c.NoteDenial(why)
+	if !c.notify {
+		c.Stop(endpoint.ErrRevoked)
+	}
+}
+
+func (s *consumer) isGone() bool {
+	s.channel.mu.Lock()
+	defer s.channel.mu.Unlock()
+	return s.gone
 }
 
 func (ch *channel) get(m *frame.BasicGet) error {
@@ -346,7 +367,7 @@ func (ch *channel) getter(name string, noAck bool) (*consumer, error) {
 		return nil, err
 	}
 	if s := ch.getters[name]; s != nil {
-		if s.hub.Queue() == q && s.noAck == noAck && !s.hub.Revoked() {
+		if s.hub.Queue() == q && s.noAck == noAck && !s.hub.Revoked() && !s.isGone() {
 			return s, nil
 		}
 		delete(ch.getters, name)

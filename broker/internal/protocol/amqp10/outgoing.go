@@ -50,6 +50,7 @@ type outgoing struct {
 	acquires      *acquisition // guarded by session.mu, and set by the reader alone; the acquisition in a transaction; nil for none
 	attached      bool         // guarded by session.mu; the client knows of it
 	gone          bool         // guarded by session.mu; it gets nothing any more
+	denied        bool         // set with gone, if the user has lost the right to the queue
 	creditPending bool         // guarded by session.mu; there is a pendingCredit
 
 	resuming map[uint64]restart // guarded by session.mu; deliveries to resume, by their tags of the hub; nil for none
@@ -320,7 +321,22 @@ func (l *outgoing) appendTooLarge(dst []byte, size int) []byte {
 }
 
 // Cancelled detaches the link because its queue was deleted.
-func (l *outgoing) Cancelled(*hub.Consumer) {
+func (l *outgoing) Cancelled(*hub.Consumer) { l.cancel(nil) }
+
+// Denied implements hub.WatchedSink. The link's unsettled deliveries return to their queue without waiting for the peer's detach.
+func (l *outgoing) Denied(why error) {
+	c := l.session.conn
+	c.NoteDenial(why)
+	l.cancel(why)
+	c.runOnReader(func() {
+		if !l.detached && l.terminus != nil {
+			l.fail(fault.Link(frame.UnauthorizedAccess, "%v", why))
+		}
+	})
+}
+
+// cancel detaches the link from any goroutine. Denial is nil if its queue is gone.
+func (l *outgoing) cancel(denial error) {
 	s := l.session
 	defer crash.ContainCallback(s.conn)
 	s.mu.Lock()
@@ -328,13 +344,21 @@ func (l *outgoing) Cancelled(*hub.Consumer) {
 	if l.gone {
 		return
 	}
-	l.gone = true
-	if l.attached && !s.closed {
-		s.send(l.deleted())
+	l.gone, l.denied = true, denial != nil
+	if !l.attached || s.closed {
+		return
 	}
+	detach := l.deleted()
+	if l.denied {
+		detach.Error.Description = denial.Error()
+	}
+	s.send(detach)
 }
 
 func (l *outgoing) deleted() *frame.Detach {
+	if l.denied {
+		return &frame.Detach{Handle: l.handle, Closed: true, Error: &frame.Error{Condition: frame.UnauthorizedAccess, Description: "the user may not read from the source"}}
+	}
 	if l.entity != nil {
 		return &frame.Detach{Handle: l.handle, Closed: true, Error: l.entity.detachError().Wire()}
 	}

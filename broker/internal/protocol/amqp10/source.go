@@ -162,7 +162,7 @@ func (l *outgoing) selects(it *queue.Item) (matches bool, cost int) {
 }
 
 // consume joins a queue. Nothing is delivered before there is credit.
-func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err error) {
+func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) error {
 	o := l.options()
 	o.Exclusive, o.Browse = exclusive, l.browses
 	if !l.filters.MatchesAll() {
@@ -180,6 +180,23 @@ func (l *outgoing) consume(name string, a *frame.Attach, exclusive bool) (err er
 			return fault.Link(frame.InvalidField, "link property %s must be a boolean", mapping.ReleaseOnClose)
 		}
 	}
+	c := l.session.conn
+	check := c.Host.Queues.Reading(name)
+	if l.subscribes || l.durable != "" || l.shared != "" {
+		check = l.subscriber().Reading(name)
+	}
+	if err := check(c.Access); err != nil {
+		return err
+	}
+	if err := l.join(name, o); err != nil {
+		return err
+	}
+	c.Host.Queues.Watch(l.hub, l, c.Access, check)
+	return nil
+}
+
+// join gives the link the consumer that its terminus has kept, or a new one.
+func (l *outgoing) join(name string, o hub.ConsumerOptions) (err error) {
 	if took, err := l.reuseConsumer(name, o); took || err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/review"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -44,6 +45,22 @@ func (s Space) bindings(queue string, topics []Destination) (all []hub.Binding, 
 		all = append(all, b)
 	}
 	return all, nil
+}
+
+// Reading returns the check of a subscription to topics.
+func (s Space) Reading(topics []Destination) review.Check {
+	bindings := make([]hub.Binding, len(topics))
+	for i, topic := range topics {
+		bindings[i] = s.binding("", topic)
+	}
+	return func(access *auth.Access) error {
+		for _, b := range bindings {
+			if err := s.Host.Exchanges.MayRead(access, b); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 }
 
 // declareBound declares a queue and binds it. If a binding fails, it deletes an implicit queue again.
@@ -90,7 +107,7 @@ func (s Space) Abandon(q *hub.Queue) error { return s.deleteUnused(q.Name()) }
 func (s Space) SubscribeAs(d hub.QueueDeclaration, topics []Destination) (*hub.Queue, error) {
 	bindings, err := s.bindings(d.Name, topics)
 	if err == nil {
-		err = s.Access.Read(auth.OnQueue, d.Name)
+		err = s.Host.Queues.MayRead(s.Access, d.Name)
 	}
 	if err != nil {
 		return nil, err
@@ -110,9 +127,6 @@ func (d Durable) queue() string {
 	}
 	return name
 }
-
-// userArgument has the user of a durable subscription among the arguments of its queue, to which it means nothing.
-const userArgument = "user"
 
 // SubscribeDurably returns the queue of a durable subscription. One with other topics or another selector is replaced, with its
 // messages. [JMS 2.0 §8.3.3]
@@ -140,7 +154,7 @@ func (s Space) SubscribeDurably(d Durable, topics []Destination, selector string
 			return nil, err
 		}
 	}
-	spec := object.QueueSpec{Durable: true, Arguments: object.Arguments{userArgument: string(s.Access.Identity())}}
+	spec := object.QueueSpec{Durable: true, Arguments: object.Arguments{hub.SubscriberArgument: string(s.Access.Identity())}}
 	return s.declareBound(hub.QueueDeclaration{Name: d.queue(), Spec: spec, Implicit: true}, bindings)
 }
 
@@ -165,7 +179,7 @@ func (s Space) findDurable(d Durable, users *auth.Authority) (*hub.Queue, error)
 	} else if err != nil {
 		return nil, err
 	}
-	text, _, _ := q.Spec().Arguments.Text(userArgument)
+	text, _, _ := q.Spec().Arguments.Text(hub.SubscriberArgument)
 	if user := auth.Identity(text); user == s.Access.Identity() || text != "" && users.AccessOf(user, s.Host.Name(), "") == nil {
 		return q, nil
 	}

@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -44,6 +45,12 @@ func (c *Conn) AuditRefusal(err error) {
 	if c.traceRefusal(err); c.endpoint.Audit != nil && c.Access != nil && errcode.CodeOf(err) == errcode.Refused {
 		c.auditRefusal("operation refused", c.Access, err)
 	}
+}
+
+// NoteDenial records that a consumer has ended because its user has lost a right.
+func (c *Conn) NoteDenial(why error) {
+	c.AuditRefusal(why)
+	c.Log(slog.LevelWarn, "consumer is ended", "user", c.Access.User(), "error", auth.Reason(why))
 }
 
 // ErrForeignUserID is the rule for AuditRefusal about the user id in a message of AMQP.

@@ -33,8 +33,12 @@ func (c *Conn) Renew(later *auth.Access) error {
 	if err := c.Account().Check(max(more, 0), "the rights of a token"); more > 0 && err != nil {
 		return err
 	}
+	rules := c.Access.Rules()
 	if err := c.Access.Renew(later); err != nil {
 		return err
+	}
+	if c.Access.Rules() != rules {
+		c.endpoint.Hub.ReviewRights()
 	}
 	c.Account().Add(int64(c.Access.MemoryBytes() - before))
 	c.auditLogin("login renewed")

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/review"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -41,6 +42,7 @@ type source struct {
 type sourceOptions struct {
 	selector                     string
 	ofTopics, private, exclusive bool
+	check                        review.Check // which has just passed; nil for the client's own temporary queue
 }
 
 // A Delivery is a message on its way to a client.
@@ -99,6 +101,9 @@ func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	if err != nil {
 		c.Account().Add(-k.counted)
 		return err
+	}
+	if o.check != nil {
+		c.Host.Queues.Watch(k.consumer, k, c.Access, o.check)
 	}
 	c.sources++
 	c.mu.Lock()
@@ -203,18 +208,27 @@ func (k *source) append(ds []queue.Delivery) (open bool) {
 func (k *source) Cancelled(*hub.Consumer) {
 	c := k.subscription.client
 	defer crash.ContainCallback(c)
-	c.later(k.lost)
+	c.later(func() { k.lost(nil) })
+}
+
+// Denied implements hub.WatchedSink.
+func (k *source) Denied(why error) {
+	c := k.subscription.client
+	c.NoteDenial(why)
+	c.later(func() { k.lost(why) })
 }
 
 // ErrSubscriptionLost is the cause with which a subscription ends whose own queue is gone. A client can only connect again then.
 var ErrSubscriptionLost = errcode.Errorf(errcode.Unavailable, "the queue of the subscription was deleted, or this node has lost contact with its cluster")
 
-// lost handles the end of the source's queue.
-func (k *source) lost() {
+// lost handles the end of the source's queue, or with a denial the end of the right to it.
+func (k *source) lost(denial error) {
 	s, c := k.subscription, k.subscription.client
 	i := slices.Index(s.sources, k)
 	switch {
 	case i < 0 || s.state != open:
+	case denial != nil && (!s.patterns || k.destination.Kind == 0):
+		s.fail(denial)
 	case k.queue.Exclusive():
 		s.fail(ErrSubscriptionLost)
 	case !s.patterns:

@@ -154,10 +154,12 @@ func (s *Subscription) connect() error {
 func (s *Subscription) joinQueue(d destination.Destination) (err error) {
 	c, space := s.client, s.client.Space()
 	var q *hub.Queue
+	o := sourceOptions{selector: s.Selector}
 	if d.IsTemporary() {
 		q, err = space.OwnTemporary(d)
 	} else {
-		if err = c.Access.Read(auth.OnQueue, d.Name); err == nil && !d.MustExist { // before the result reveals whether the queue exists
+		o.check = c.Host.Queues.Reading(d.Name)
+		if err = o.check(c.Access); err == nil && !d.MustExist { // before the result reveals whether the queue exists
 			err = space.Ensure(d.Name, *s.Queue)
 		}
 		if err == nil {
@@ -167,7 +169,7 @@ func (s *Subscription) joinQueue(d destination.Destination) (err error) {
 	if err != nil {
 		return err
 	}
-	return s.join(q, sourceOptions{selector: s.Selector})
+	return s.join(q, o)
 }
 
 // joinMatching joins the queues that the patterns match, as far as the client may read them and has not joined them.
@@ -180,10 +182,10 @@ func (s *Subscription) joinMatching(all []*hub.Queue) error {
 	patterns := slices.DeleteFunc(slices.Clone(s.Destinations), func(d destination.Destination) bool { return !c.Space().IsPattern(d) })
 	for _, q := range all {
 		matches := func(d destination.Destination) bool { return wildcard.Matches(d.Name, q.Name()) }
-		if has[q] || !slices.ContainsFunc(patterns, matches) || c.Access.Read(auth.OnQueue, q.Name()) != nil {
+		if has[q] || !slices.ContainsFunc(patterns, matches) || c.Host.Queues.MayRead(c.Access, q.Name()) != nil {
 			continue
 		}
-		err := s.join(q, sourceOptions{selector: s.Selector})
+		err := s.join(q, sourceOptions{selector: s.Selector, check: c.Host.Queues.Reading(q.Name())})
 		if code := errcode.CodeOf(err); err != nil && code != errcode.NotFound && code != errcode.Refused && code != errcode.Precondition {
 			return err // a queue that is gone, or that takes no such consumer, does not end the subscription
 		}
@@ -193,7 +195,8 @@ func (s *Subscription) joinMatching(all []*hub.Queue) error {
 
 func (s *Subscription) joinTopics(topics []destination.Destination) error {
 	c, space := s.client, s.client.Space()
-	o := sourceOptions{selector: s.Selector, ofTopics: true}
+	readsTopics := space.Reading(topics)
+	o := sourceOptions{selector: s.Selector, ofTopics: true, check: readsTopics}
 	switch {
 	case s.Browse:
 		return errcode.Errorf(errcode.Invalid, "%v is no queue, so it cannot be browsed", topics[0])
@@ -204,6 +207,7 @@ func (s *Subscription) joinTopics(topics []destination.Destination) error {
 		if err != nil {
 			return err
 		}
+		o.check = func(a *auth.Access) error { return cmp.Or(c.Host.Queues.MayRead(a, q.Name()), readsTopics(a)) }
 		return s.join(q, o)
 	}
 	q, err := space.Subscribe(c.endpoint.name+"-subscription-", topics, s.Queue.Spec.Arguments)
@@ -228,7 +232,7 @@ func (s *Subscription) joinDurable(topics []destination.Destination) error {
 		if err != nil {
 			return err
 		}
-		if err = s.join(q, sourceOptions{ofTopics: true, private: true, exclusive: true}); errcode.CodeOf(err) == errcode.Refused {
+		if err = s.join(q, sourceOptions{ofTopics: true, private: true, exclusive: true, check: c.Space().Reading(topics)}); errcode.CodeOf(err) == errcode.Refused {
 			return d.InUse()
 		}
 		return err

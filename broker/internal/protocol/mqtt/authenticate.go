@@ -11,7 +11,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -188,9 +187,6 @@ func (l *login) renew(ctx context.Context, later *auth.Access) error {
 	if err != nil {
 		c.AuditRefusedLogin(l.exchange.Named(), err)
 		return err
-	}
-	if c.queues.lost() {
-		return endpoint.ErrRevoked
 	}
 	ctx = context.WithoutCancel(ctx) // the owner in the log must be known
 	err = c.session.Renew(ctx)

@@ -42,10 +42,11 @@ func (l *login) accept() error {
 	l.conn.Out.Cork()
 	l.conn.send(ack.Append) // [MQTT-3.1.4-4], [MQTT-3.2.2-1 to 3], [MQTT5-3.2.0-2]
 	l.conn.Open(silenceOf(l.conn.keepAlive), 0)
-	if l.conn.Access.Revoked() || l.conn.queues.lost() { // while the connection was not live, and the tick skipped it
+	if l.conn.Access.Revoked() { // while the connection was not live, and the tick skipped it
 		l.conn.Out.Uncork()
 		return endpoint.ErrRevoked
 	}
+	l.conn.watchSubscriptions()
 	subscriber{l.conn}.autoSubscribe() // in force before the client reads CONNACK
 	l.conn.session.Resume()
 	l.conn.queues.resume()

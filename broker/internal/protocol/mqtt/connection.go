@@ -97,13 +97,10 @@ func (c *connection) HandleNotify() {}
 // Shrink does nothing: the connection keeps little between two reads.
 func (c *connection) Shrink() {}
 
-// Tick ends the connection when the broker has moved, or when its user may no longer read a queue from which it consumes.
-func (c *connection) Tick(revised bool) {
-	switch {
-	case c.endpoint.moved:
+// Tick ends the connection when the broker has moved.
+func (c *connection) Tick(bool) {
+	if c.endpoint.moved {
 		c.Stop(errMoved)
-	case revised && c.queues.lost():
-		c.Stop(endpoint.ErrRevoked)
 	}
 }
 
@@ -428,12 +425,17 @@ func (c *connection) yield(lost bool) {
 // any more; and that of one whose subscription to a queue must end. Others continue with their allowed subscriptions.
 func (c *connection) Denied(why error) {
 	defer crash.ContainCallback(c)
-	switch {
-	case c.StopIfExpired(time.Now()): // the session may notice an expiry before the next tick
-	case c.version == packet.V5 || c.queues.lost():
-		c.Stop(fmt.Errorf("subscription is suspended: %w", why))
-	default:
+	if c.version == packet.V5 {
+		c.stopDenied(why)
+	} else if !c.StopIfExpired(time.Now()) {
 		c.log(slog.LevelInfo, "subscription is suspended", why)
+	}
+}
+
+// stopDenied ends the connection because of a subscription, which is the only way in which MQTT can tell a client.
+func (c *connection) stopDenied(why error) {
+	if !c.StopIfExpired(time.Now()) { // a review may notice an expiry before the next tick
+		c.Stop(fmt.Errorf("subscription is suspended: %w", why))
 	}
 }
 

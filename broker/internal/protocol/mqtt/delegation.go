@@ -9,11 +9,29 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/review"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
 // If a client's rights are delegated to a server, the hub presumes that the server allows the subscriptions of its session. So the
-// connection asks about them at each login and renewal.
+// connection asks about them at each login and renewal, and whenever the server's answers are outdated.
+
+// watchSubscriptions ends the connection of a delegated client when its server refuses one of its subscriptions. The next login ends
+// that subscription.
+func (c *connection) watchSubscriptions() {
+	if !c.Access.IsDelegated() {
+		return
+	}
+	check := func(access *auth.Access) error {
+		if access.Presumes() {
+			return nil // the session suspends what the broker's own rules refuse
+		}
+		_, why, err := c.refusedAmong(access, c.session.Subscriptions())
+		return cmp.Or(err, why)
+	}
+	release := c.endpoint.Hub.Uses().Watch(review.Use{Access: c.Access, Check: check, End: c.stopDenied})
+	c.session.OnStop(release)
+}
 
 // askAboutSession fills the cache for confirmSubscriptions before the session is opened. Opening it brings the subscriptions of an expired
 // login back into force, which a login that fails for lack of an answer must not do.

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -86,10 +85,6 @@ func (qs *queueConsumers) consumeLocked(filter, name string, qos uint8) error {
 	}
 	qs.by[filter] = q
 	qs.mu.Unlock()
-	if err := qs.conn.Access.Read(auth.OnQueue, name); err != nil { // revoked before lost could see the consumer
-		qs.leaveLocked(filter, queue.Release)
-		return err
-	}
 	return nil
 }
 
@@ -151,13 +146,6 @@ func (qs *queueConsumers) rejoinLater() {
 		if qs.conn.Live() { // otherwise accept resumes them
 			qs.resume()
 		}
-	})
-}
-
-// lost reports whether the connection consumes from a queue that its user may no longer read.
-func (qs *queueConsumers) lost() bool {
-	return slices.ContainsFunc(qs.all(), func(q *queueConsumer) bool {
-		return qs.conn.Access.Presuming().Read(auth.OnQueue, q.consumer.Queue().Name()) != nil
 	})
 }
 
@@ -269,3 +257,6 @@ func (q *queueConsumer) Cancelled(*hub.Consumer) {
 	q.cancelled.Store(true)
 	q.connection.queues.rejoinLater()
 }
+
+// Denied implements hub.WatchedSink.
+func (q *queueConsumer) Denied(why error) { q.connection.stopDenied(why) }

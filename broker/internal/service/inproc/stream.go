@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -42,7 +41,7 @@ type Stream struct {
 
 // Stream joins a queue that the user may read. Deliveries begin with Resume. The caller must close the stream.
 func (c *Client) Stream(name string, o StreamOptions) (*Stream, error) {
-	s := &streamSink{options: o, queue: name, access: c.access.Presuming(), authority: c.hub.Authority(), checked: c.hub.Authority().Generation()}
+	s := &streamSink{options: o, queue: name}
 	joining := hub.ConsumerOptions{Tag: o.Tag, Sink: s, Limit: o.Limit}
 	if o.Selector != "" {
 		var err error
@@ -98,27 +97,23 @@ func (s *Stream) Close(ctx context.Context) {
 
 // A streamSink is the hub's side of a Stream. It belongs to the owner of the queue.
 type streamSink struct {
-	options   StreamOptions
-	queue     string
-	selector  *filter.Set
-	locks     locks
-	access    *auth.Access
-	authority *auth.Authority
-	checked   uint64 // the generation of the authority in which the user could last read the queue
+	options  StreamOptions
+	queue    string
+	selector *filter.Set
+	locks    locks
 }
 
 // Deliver implements hub.Sink.
 func (s *streamSink) Deliver(_ *hub.Consumer, ds []queue.Delivery) (hasRoom bool) {
 	defer crash.ContainCallback(s)
-	if now := s.authority.Generation(); now != s.checked {
-		if err := s.access.Read(auth.OnQueue, s.queue); err != nil {
-			s.options.OnEnd(err)
-			return false
-		}
-		s.checked = now
-	}
 	s.locks.add(ds)
 	return s.options.OnDeliver(ds)
+}
+
+// Denied implements hub.WatchedSink.
+func (s *streamSink) Denied(why error) {
+	defer crash.ContainCallback(s)
+	s.options.OnEnd(why)
 }
 
 // Account implements client.CountedSink.

@@ -30,7 +30,8 @@ export function bindingTable(show: End): TableProps<Binding> {
         sort: "routingKey",
         cell: (b) => (
           <>
-            <Code value={b.routingKey} /> {b.arguments && <Pairs of={b.arguments} />}
+            <Code value={b.routingKey} /> {b.arguments && <Pairs of={b.arguments} />}{" "}
+            {b.suspended && <Badge tone="warn">Suspended: its user lacks a permission</Badge>}
           </>
         ),
       },

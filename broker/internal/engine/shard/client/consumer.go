@@ -93,6 +93,22 @@ type Consumer struct {
 	remote *shardrpc.Consumer
 
 	screened atomic.Bool
+	onStop   atomic.Pointer[func()]
+}
+
+// OnStop sets a function that the next Stop, Suspend or Close calls. An earlier function is called at once.
+func (c *Consumer) OnStop(f func()) { c.swapOnStop(&f) }
+
+func (c *Consumer) swapOnStop(next *func()) {
+	if f := c.onStop.Swap(next); f != nil {
+		(*f)()
+	}
+}
+
+// stopBy makes a request after which the consumer gets no deliveries.
+func (c *Consumer) stopBy(r queue.Request) {
+	c.swapOnStop(nil)
+	c.link().Change(r)
 }
 
 // Screen passes all further deliveries of a session's consumer through Hooks.Withhold.
@@ -200,18 +216,18 @@ func (c *Consumer) known(o queue.Outcome) (_ queue.Outcome, ok bool) {
 
 // Stop ends new deliveries (basic.cancel); the consumer keeps its unsettled deliveries until they are settled or
 // Close is called. No delivery arrives after Stop has returned.
-func (c *Consumer) Stop() { c.link().Change(queue.StopConsumer{}) }
+func (c *Consumer) Stop() { c.stopBy(queue.StopConsumer{}) }
 
 // Close ends the consumer; its unsettled deliveries return to their old places in the queue.
 func (c *Consumer) Close() { c.CloseWith(queue.Release) }
 
 // CloseWith is Close with an outcome for the unsettled deliveries. Requeue is for a consumer whose connection is
 // lost or whose channel is closed: a message that makes its consumers crash reaches its queue's delivery limit.
-func (c *Consumer) CloseWith(o queue.Outcome) { c.link().Change(queue.RemoveConsumer{Outcome: o}) }
+func (c *Consumer) CloseWith(o queue.Outcome) { c.stopBy(queue.RemoveConsumer{Outcome: o}) }
 
 // Suspend ends deliveries until Reattach, so that the consumer can outlive its connection. It keeps its unacked deliveries under
 // the same tags. No delivery arrives after Suspend has returned.
-func (c *Consumer) Suspend() { c.link().Change(queue.SuspendConsumer{}) }
+func (c *Consumer) Suspend() { c.stopBy(queue.SuspendConsumer{}) }
 
 // Claim gives the consumer ready messages of its durable queue that it held before the broker was started: see
 // queue.Delivery for their IDs. Messages that are no longer ready are skipped.

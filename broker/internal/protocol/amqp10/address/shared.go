@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
@@ -80,13 +81,19 @@ func (s Subscriber) ensureShared(name string, n Node, spec object.QueueSpec) err
 	if q == nil || errcode.CodeOf(err) == errcode.NotFound {
 		_, err = s.Host.Queues.Declare(context.Background(), s.Access, d)
 	}
-	if err == nil && len(s.Host.Exchanges.BindingsOf(name)) == 0 {
+	if err == nil && s.mustBind(name) {
 		err = s.Bind(name, n)
 	}
 	if err == nil {
 		err = s.Host.Exchanges.MayRead(s.Access, hub.Binding{Source: n.Exchange, Key: n.Key})
 	}
 	return err
+}
+
+// mustBind reports whether a shared subscription has no binding, or one that rests on other users although this user could make it.
+func (s Subscriber) mustBind(queue string) bool {
+	bindings := s.Host.Exchanges.BindingsOf(queue)
+	return len(bindings) == 0 || bindings[0].Lacks(s.Access) && s.Access.Write(auth.OnQueue, queue) == nil
 }
 
 // LeaveShared deletes the queue of a shared subscription unless another link consumes from it.

@@ -1,0 +1,139 @@
+// Package review makes rights hold for as long as they are used. A consumer, or anything else that goes on after it was permitted, is a
+// Use. The hub reviews all uses after each change of rights, and ends those that are no longer allowed.
+//
+// A review skips a use whose rules are the same as at its last check, so it costs a few lookups for each client that a change does not
+// concern. The uses of a peer whose rights a server decides are also asked about again, whenever the server's answers are outdated.
+package review
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/internal/crash"
+)
+
+// A Check returns why a peer may not have something. Any goroutine may call it.
+type Check func(*auth.Access) error
+
+// A Use is the use of a right.
+type Use struct {
+	Access *auth.Access
+	Check  Check
+	// End is called at most once, in a goroutine of its own, with the error of Check.
+	End func(why error)
+}
+
+// A watched is a use in a Set.
+type watched struct {
+	Use
+	checked auth.Rules // by Review
+	asked   answers    // by AskAgain
+}
+
+// answers identify what a server's consent rests on. The rules count, because the server is not asked about what a role allows.
+type answers struct {
+	rules               auth.Rules
+	revision, cacheDrop uint64
+}
+
+// A Set has the uses of one node. Its methods are safe for concurrent use, but only one goroutine calls Review, and one AskAgain.
+type Set struct {
+	authority *auth.Authority
+	running   *crash.Group
+	ended     atomic.Uint64
+
+	mu        sync.Mutex
+	all       map[*watched]struct{} // guarded by mu
+	delegated map[*watched]struct{} // guarded by mu; those of all whose rights a server decides
+}
+
+// New returns an empty set, whose goroutines belong to a group.
+func New(authority *auth.Authority, running *crash.Group) *Set {
+	return &Set{authority: authority, running: running, all: make(map[*watched]struct{}), delegated: make(map[*watched]struct{})}
+}
+
+// Watch adds a use that has just been permitted, until release is called. Release is idempotent.
+func (s *Set) Watch(u Use) (release func()) {
+	w := &watched{Use: u, checked: u.Access.Rules()}
+	isDelegated := u.Access.IsDelegated()
+	if isDelegated {
+		w.asked = s.answersOf(u.Access)
+	}
+	s.mu.Lock()
+	s.all[w] = struct{}{}
+	if isDelegated {
+		s.delegated[w] = struct{}{}
+	}
+	s.mu.Unlock()
+	s.endFor(w, u.Check(u.Access.Presuming())) // a review may have passed since the permission
+	return func() { s.remove(w) }
+}
+
+// remove reports whether the set had a use.
+func (s *Set) remove(w *watched) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, had := s.all[w]
+	delete(s.all, w)
+	delete(s.delegated, w)
+	return had
+}
+
+// endFor ends a use, unless the result of its check is nil.
+func (s *Set) endFor(w *watched, why error) {
+	if why != nil && s.remove(w) {
+		s.ended.Add(1)
+		s.running.Go(func() { w.End(why) }) // ends when the queue of the use has answered
+	}
+}
+
+func (s *Set) list(uses map[*watched]struct{}) []*watched {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.AppendSeq(make([]*watched, 0, len(uses)), maps.Keys(uses))
+}
+
+// Review ends the uses that the broker's own rules no longer allow. It does not wait.
+func (s *Set) Review() {
+	for _, w := range s.list(s.all) {
+		if rules := w.Access.Rules(); rules != w.checked {
+			w.checked = rules
+			s.endFor(w, w.Check(w.Access.Presuming()))
+		}
+	}
+}
+
+// maxQuestions bounds the checks of AskAgain that wait for servers at one time.
+const maxQuestions = 8
+
+// AskAgain ends the uses that their servers no longer allow. A use goes on while its server gives no answer.
+func (s *Set) AskAgain() {
+	var asking crash.Group
+	slots := make(chan struct{}, maxQuestions)
+	for _, w := range s.list(s.delegated) {
+		now := s.answersOf(w.Access)
+		if now == w.asked {
+			continue
+		}
+		slots <- struct{}{}
+		asking.Go(func() { // ends with the source's timeout, or with the peer's connection
+			defer func() { <-slots }()
+			if err := w.Check(w.Access); !errors.Is(err, auth.ErrBusy) {
+				w.asked = now
+				s.endFor(w, err)
+			}
+		})
+	}
+	asking.Wait()
+}
+
+func (s *Set) answersOf(a *auth.Access) answers {
+	return answers{a.Rules(), a.Revision(), s.authority.LastCacheDrop()}
+}
+
+// Ended counts the uses that reviews have ended.
+func (s *Set) Ended() uint64 { return s.ended.Load() }
