@@ -10,11 +10,14 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	yamlv2 "go.yaml.in/yaml/v2"
+	yamlv3 "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 )
 
@@ -114,7 +117,35 @@ func trimmed(text []byte) ([]byte, error) {
 	}
 	unwrap(definition)
 	out, err := yaml.Marshal(definition)
+	if err == nil && found {
+		out, err = withShortLists(out)
+	}
 	return append([]byte("---\n"), out...), err
+}
+
+// withShortLists returns a document in which the lists enum, required and anyOf take one line each.
+func withShortLists(text []byte) ([]byte, error) {
+	var document yamlv3.Node
+	if err := yamlv3.Unmarshal(text, &document); err != nil {
+		return nil, err
+	}
+	shortenLists(&document)
+	var out bytes.Buffer
+	encoder := yamlv3.NewEncoder(&out)
+	encoder.SetIndent(2)
+	encoder.CompactSeqIndent()
+	err := errors.Join(encoder.Encode(&document), encoder.Close())
+	return out.Bytes(), err
+}
+
+func shortenLists(n *yamlv3.Node) {
+	for i, inner := range n.Content {
+		isValue := n.Kind == yamlv3.MappingNode && i%2 == 1
+		if isValue && inner.Kind == yamlv3.SequenceNode && slices.Contains([]string{"enum", "required", "anyOf"}, n.Content[i-1].Value) {
+			inner.Style = yamlv3.FlowStyle
+		}
+		shortenLists(inner)
+	}
 }
 
 // schemaPath returns the keys that lead from a version of a definition to the schema of a field of the spec.
