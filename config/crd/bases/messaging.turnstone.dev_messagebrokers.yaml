@@ -110,9 +110,7 @@ spec:
                           maxLength: 255
                           pattern: ^[^>]+\.$
                           type: string
-                      required:
-                      - name
-                      - prefix
+                      required: [name, prefix]
                       type: object
                     maxItems: 64
                     minItems: 1
@@ -141,10 +139,7 @@ spec:
                   type:
                     default: ClusterIP
                     description: Type of the Service.
-                    enum:
-                    - ClusterIP
-                    - NodePort
-                    - LoadBalancer
+                    enum: [ClusterIP, NodePort, LoadBalancer]
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -172,9 +167,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -190,9 +183,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -201,9 +192,7 @@ spec:
                             weight:
                               format: int32
                               type: integer
-                          required:
-                          - preference
-                          - weight
+                          required: [preference, weight]
                           type: object
                         type: array
                         x-kubernetes-list-type: atomic
@@ -224,9 +213,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -242,9 +229,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -252,8 +237,7 @@ spec:
                               x-kubernetes-map-type: atomic
                             type: array
                             x-kubernetes-list-type: atomic
-                        required:
-                        - nodeSelectorTerms
+                        required: [nodeSelectorTerms]
                         type: object
                         x-kubernetes-map-type: atomic
                     type: object
@@ -278,9 +262,7 @@ spec:
                                               type: string
                                             type: array
                                             x-kubernetes-list-type: atomic
-                                        required:
-                                        - key
-                                        - operator
+                                        required: [key, operator]
                                         type: object
                                       type: array
                                       x-kubernetes-list-type: atomic
@@ -314,9 +296,7 @@ spec:
                                               type: string
                                             type: array
                                             x-kubernetes-list-type: atomic
-                                        required:
-                                        - key
-                                        - operator
+                                        required: [key, operator]
                                         type: object
                                       type: array
                                       x-kubernetes-list-type: atomic
@@ -333,15 +313,12 @@ spec:
                                   x-kubernetes-list-type: atomic
                                 topologyKey:
                                   type: string
-                              required:
-                              - topologyKey
+                              required: [topologyKey]
                               type: object
                             weight:
                               format: int32
                               type: integer
-                          required:
-                          - podAffinityTerm
-                          - weight
+                          required: [podAffinityTerm, weight]
                           type: object
                         type: array
                         x-kubernetes-list-type: atomic
@@ -362,9 +339,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -398,9 +373,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -417,8 +390,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             topologyKey:
                               type: string
-                          required:
-                          - topologyKey
+                          required: [topologyKey]
                           type: object
                         type: array
                         x-kubernetes-list-type: atomic
@@ -444,9 +416,7 @@ spec:
                                               type: string
                                             type: array
                                             x-kubernetes-list-type: atomic
-                                        required:
-                                        - key
-                                        - operator
+                                        required: [key, operator]
                                         type: object
                                       type: array
                                       x-kubernetes-list-type: atomic
@@ -480,9 +450,7 @@ spec:
                                               type: string
                                             type: array
                                             x-kubernetes-list-type: atomic
-                                        required:
-                                        - key
-                                        - operator
+                                        required: [key, operator]
                                         type: object
                                       type: array
                                       x-kubernetes-list-type: atomic
@@ -499,15 +467,12 @@ spec:
                                   x-kubernetes-list-type: atomic
                                 topologyKey:
                                   type: string
-                              required:
-                              - topologyKey
+                              required: [topologyKey]
                               type: object
                             weight:
                               format: int32
                               type: integer
-                          required:
-                          - podAffinityTerm
-                          - weight
+                          required: [podAffinityTerm, weight]
                           type: object
                         type: array
                         x-kubernetes-list-type: atomic
@@ -528,9 +493,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -564,9 +527,7 @@ spec:
                                           type: string
                                         type: array
                                         x-kubernetes-list-type: atomic
-                                    required:
-                                    - key
-                                    - operator
+                                    required: [key, operator]
                                     type: object
                                   type: array
                                   x-kubernetes-list-type: atomic
@@ -583,8 +544,7 @@ spec:
                               x-kubernetes-list-type: atomic
                             topologyKey:
                               type: string
-                          required:
-                          - topologyKey
+                          required: [topologyKey]
                           type: object
                         type: array
                         x-kubernetes-list-type: atomic
@@ -634,9 +594,7 @@ spec:
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
-                                required:
-                                - key
-                                - operator
+                                required: [key, operator]
                                 type: object
                               type: array
                               x-kubernetes-list-type: atomic
@@ -656,8 +614,7 @@ spec:
                           minItems: 1
                           type: array
                           x-kubernetes-list-type: set
-                      required:
-                      - virtualHosts
+                      required: [virtualHosts]
                       type: object
                       x-kubernetes-validations:
                       - message: an entry of restricted needs names or a selector; an empty selector {} chooses every namespace
@@ -680,9 +637,7 @@ spec:
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
-                          required:
-                          - key
-                          - operator
+                          required: [key, operator]
                           type: object
                         type: array
                         x-kubernetes-list-type: atomic
@@ -698,9 +653,7 @@ spec:
                   rule: has(self.names) || has(self.selector) || has(self.restricted)
               antiAffinity:
                 description: AntiAffinity keeps the pods on different nodes. If none is free, a pod shares one with Preferred, the default, and waits with Required. Changing it restarts the pods.
-                enum:
-                - Preferred
-                - Required
+                enum: [Preferred, Required]
                 type: string
               backup:
                 description: Backup stores backups of the broker, made while it runs.
@@ -752,8 +705,7 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
-                    required:
-                    - bucket
+                    required: [bucket]
                     type: object
                   schedule:
                     description: Schedule as in a CronJob, in UTC, such as "0 3 * * *".
@@ -769,9 +721,7 @@ spec:
                   verify:
                     description: Verify restores the newest backup every night, into a volume that is deleted afterwards.
                     type: boolean
-                required:
-                - s3
-                - schedule
+                required: [s3, schedule]
                 type: object
                 x-kubernetes-validations:
                 - message: verify needs identitySecretName with recipients
@@ -816,11 +766,7 @@ spec:
                       categories:
                         description: Categories to record; unset, all.
                         items:
-                          enum:
-                          - logins
-                          - refusals
-                          - changes
-                          - topology
+                          enum: [logins, refusals, changes, topology]
                           type: string
                         type: array
                       stdout:
@@ -837,9 +783,7 @@ spec:
                     type: array
                   defaultPasswords:
                     description: DefaultPasswords, such as guest/guest, are accepted from loopback addresses only, or always.
-                    enum:
-                    - loopback
-                    - always
+                    enum: [loopback, always]
                     type: string
                   drainSeconds:
                     description: DrainSeconds bounds a graceful stop.
@@ -852,10 +796,7 @@ spec:
                       rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''600s''))'
                   durability:
                     description: 'Durability is when stored messages are confirmed, unless the queue overrides it: after the fsync, or, with interval and none, after the write, so that a crash of the machine may lose the newest. Changing it restarts the pod.'
-                    enum:
-                    - always
-                    - interval
-                    - none
+                    enum: [always, interval, none]
                     type: string
                   flapping:
                     description: Flapping bans MQTT clients that reconnect too often.
@@ -883,8 +824,7 @@ spec:
                         x-kubernetes-validations:
                         - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at most 86400s
                           rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''86400s''))'
-                    required:
-                    - maxDisconnects
+                    required: [maxDisconnects]
                     type: object
                   limits:
                     description: Limits bound the resources that clients can use.
@@ -1021,10 +961,7 @@ spec:
                             type: object
                           onExcess:
                             description: 'OnExcess is the treatment of clients that exceed a rate: slow-down (the broker reads from them more slowly), drop (messages over the rate are dropped or refused), disconnect.'
-                            enum:
-                            - slow-down
-                            - drop
-                            - disconnect
+                            enum: [slow-down, drop, disconnect]
                             type: string
                           user:
                             description: User is the rate of all connections of a user together.
@@ -1118,17 +1055,11 @@ spec:
                     type: object
                   logLevel:
                     description: LogLevel of the broker.
-                    enum:
-                    - debug
-                    - info
-                    - warn
-                    - error
+                    enum: [debug, info, warn, error]
                     type: string
                   minTLSVersion:
                     description: MinTLSVersion that clients may speak. Changing it restarts the pod.
-                    enum:
-                    - "1.2"
-                    - "1.3"
+                    enum: ["1.2", "1.3"]
                     type: string
                   mqtt:
                     description: MQTT holds the MQTT settings.
@@ -1161,9 +1092,7 @@ spec:
                           rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''1s'') && v <= duration(''4294967295s''))'
                       publish:
                         description: 'Publish handles unauthorised messages before MQTT 5, which has reason codes: refuse (the default) closes the connection; drop acknowledges and drops the message, as Mosquitto does.'
-                        enum:
-                        - refuse
-                        - drop
+                        enum: [refuse, drop]
                         type: string
                       serverMoved:
                         description: ServerMoved permanently redirects all clients, connected and new, to serverReference.
@@ -1175,17 +1104,11 @@ spec:
                         type: string
                       sharedSubscriptions:
                         description: 'SharedSubscriptions selects the member of a shared subscription for a message: round robin among those with capacity, one until it is full, or by a hash of topic or publisher.'
-                        enum:
-                        - round-robin
-                        - sticky
-                        - hash-topic
-                        - hash-client
+                        enum: [round-robin, sticky, hash-topic, hash-client]
                         type: string
                       subscribe:
                         description: 'Subscribe handles wildcard subscriptions that exceed the client''s permissions: refuse (the default), or filter, which grants them and delivers only permitted topics.'
-                        enum:
-                        - refuse
-                        - filter
+                        enum: [refuse, filter]
                         type: string
                       sysIntervalSeconds:
                         description: SysIntervalSeconds is how often the topics $SYS/broker/… of the virtual host "/" are brought up to date; -1 is never.
@@ -1196,6 +1119,10 @@ spec:
                         x-kubernetes-validations:
                         - message: must be whole seconds, written like 90, 90s, 1h30m or 7d, at most 86400s
                           rule: 'type(self) == int || !self.matches(''[.]|ms'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''0s'') && v <= duration(''86400s''))'
+                      takeover:
+                        description: 'Takeover is who may connect with a session''s client id: its owner (the default), or anyone.'
+                        enum: [owner, anyone]
+                        type: string
                     type: object
                     x-kubernetes-validations:
                     - message: serverMoved needs serverReference
@@ -1216,9 +1143,7 @@ spec:
                             type: string
                           name:
                             type: string
-                        required:
-                        - key
-                        - name
+                        required: [key, name]
                         type: object
                       idToken:
                         description: IDToken uses the ID token, not the access token.
@@ -1231,9 +1156,7 @@ spec:
                       source:
                         description: Source names a login source of the kind token.
                         type: string
-                    required:
-                    - clientID
-                    - source
+                    required: [clientID, source]
                     type: object
                   proxyProtocol:
                     description: ProxyProtocol lists which load balancers and proxies pass client addresses by the PROXY protocol. Changing it restarts the pod.
@@ -1250,8 +1173,7 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
-                    required:
-                    - trustedNetworks
+                    required: [trustedNetworks]
                     type: object
                   scramIterations:
                     description: ScramIterations is the SCRAM iteration count for passwords set from now on; -1 creates no SCRAM keys.
@@ -1287,8 +1209,7 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
-                    required:
-                    - name
+                    required: [name]
                     type: object
                   defaultUser:
                     description: DefaultUser is the user of the binding.
@@ -1302,8 +1223,7 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
-                    required:
-                    - name
+                    required: [name]
                     type: object
                 type: object
               deviceService:
@@ -1314,9 +1234,7 @@ spec:
                       type: string
                     type: object
                   externalTrafficPolicy:
-                    enum:
-                    - Cluster
-                    - Local
+                    enum: [Cluster, Local]
                     type: string
                   loadBalancerSourceRanges:
                     items:
@@ -1330,10 +1248,7 @@ spec:
                     x-kubernetes-list-type: set
                   type:
                     default: ClusterIP
-                    enum:
-                    - ClusterIP
-                    - NodePort
-                    - LoadBalancer
+                    enum: [ClusterIP, NodePort, LoadBalancer]
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -1349,11 +1264,7 @@ spec:
                       type: string
                     dialect:
                       description: 'Dialect is the system whose clients the fleet serves: AWS IoT Core, the Watson IoT Platform, Adafruit IO or EMQX 5; unset, Turnstone''s own. The API of EMQX is at the admin port.'
-                      enum:
-                      - aws-iot
-                      - watson-iot
-                      - adafruit-io
-                      - emqx
+                      enum: [aws-iot, watson-iot, adafruit-io, emqx]
                       type: string
                     endpoint:
                       description: Endpoint that clients are told; unset, the address that they used.
@@ -1388,10 +1299,7 @@ spec:
                 type: string
               imagePullPolicy:
                 description: ImagePullPolicy as in a container.
-                enum:
-                - Always
-                - IfNotPresent
-                - Never
+                enum: [Always, IfNotPresent, Never]
                 type: string
               imagePullSecrets:
                 description: ImagePullSecrets are Secrets in the namespace to pull the image with.
@@ -1403,8 +1311,7 @@ spec:
                       maxLength: 253
                       minLength: 1
                       type: string
-                  required:
-                  - name
+                  required: [name]
                   type: object
                 maxItems: 16
                 type: array
@@ -1429,19 +1336,7 @@ spec:
               listeners:
                 description: Listeners beside that of the admin API; unset, all. Changing them restarts the pod.
                 items:
-                  enum:
-                  - mqtt
-                  - mqtts
-                  - amqp
-                  - amqps
-                  - ws
-                  - wss
-                  - stomp
-                  - stomps
-                  - stompws
-                  - stompwss
-                  - openwire
-                  - openwires
+                  enum: [mqtt, mqtts, amqp, amqps, ws, wss, stomp, stomps, stompws, stompwss, openwire, openwires]
                   type: string
                 maxItems: 12
                 minItems: 1
@@ -1511,8 +1406,7 @@ spec:
                                 url:
                                   description: URL, with placeholders such as ${username}.
                                   type: string
-                              required:
-                              - url
+                              required: [url]
                               type: object
                             authorization:
                               description: Authorization is the request about a topic, with the same fields.
@@ -1527,11 +1421,9 @@ spec:
                                   type: string
                                 url:
                                   type: string
-                              required:
-                              - url
+                              required: [url]
                               type: object
-                          required:
-                          - authentication
+                          required: [authentication]
                           type: object
                         headers:
                           description: Headers of every request, each with value or valueSecretRef.
@@ -1549,12 +1441,9 @@ spec:
                                     type: string
                                   name:
                                     type: string
-                                required:
-                                - key
-                                - name
+                                required: [key, name]
                                 type: object
-                            required:
-                            - name
+                            required: [name]
                             type: object
                           type: array
                         rabbitmq:
@@ -1575,8 +1464,7 @@ spec:
                             virtualHostURL:
                               description: VirtualHostURL is asked about virtual hosts.
                               type: string
-                          required:
-                          - userURL
+                          required: [userURL]
                           type: object
                         tls:
                           description: TLS as in token.
@@ -1587,9 +1475,7 @@ spec:
                                   type: string
                                 name:
                                   type: string
-                              required:
-                              - key
-                              - name
+                              required: [key, name]
                               type: object
                             certificateSecretName:
                               type: string
@@ -1616,9 +1502,7 @@ spec:
                               type: string
                             name:
                               type: string
-                          required:
-                          - key
-                          - name
+                          required: [key, name]
                           type: object
                         groupBase:
                           description: GroupBase is where groups are searched; unset, memberOf has them.
@@ -1646,9 +1530,7 @@ spec:
                                   type: string
                                 name:
                                   type: string
-                              required:
-                              - key
-                              - name
+                              required: [key, name]
                               type: object
                             certificateSecretName:
                               type: string
@@ -1667,8 +1549,7 @@ spec:
                         userFilter:
                           description: UserFilter finds a user; unset, (uid=%u).
                           type: string
-                      required:
-                      - servers
+                      required: [servers]
                       type: object
                     listeners:
                       description: Listeners that ask the source, such as mqtts, or https for the admin API; unset, all.
@@ -1700,6 +1581,9 @@ spec:
                           description: KeysURL is where the broker fetches the cluster's keys; unset, the operator copies them from the API server.
                           type: string
                       type: object
+                    sharedNames:
+                      description: SharedNames makes a name the same user as in other sources.
+                      type: boolean
                     timeoutMillis:
                       description: TimeoutMillis is how long a server may take; unset, 4000.
                       format: int32
@@ -1747,9 +1631,7 @@ spec:
                                     type: string
                                   name:
                                     type: string
-                                required:
-                                - key
-                                - name
+                                required: [key, name]
                                 type: object
                               sharedSecretRef:
                                 description: SharedSecretRef has an HMAC secret of at least 32 bytes.
@@ -1758,9 +1640,7 @@ spec:
                                     type: string
                                   name:
                                     type: string
-                                required:
-                                - key
-                                - name
+                                required: [key, name]
                                 type: object
                             type: object
                           type: array
@@ -1792,9 +1672,7 @@ spec:
                                   type: string
                                 name:
                                   type: string
-                              required:
-                              - key
-                              - name
+                              required: [key, name]
                               type: object
                             certificateSecretName:
                               description: CertificateSecretName names a Secret with the broker's tls.crt and tls.key.
@@ -1820,8 +1698,7 @@ spec:
                       items:
                         type: string
                       type: array
-                  required:
-                  - name
+                  required: [name]
                   type: object
                   x-kubernetes-validations:
                   - message: a login source needs exactly one of serviceAccounts, token, ldap, http, certificate, internal and anonymous
@@ -1839,14 +1716,7 @@ spec:
                     days:
                       description: Days on which the window opens; unset, every day.
                       items:
-                        enum:
-                        - Monday
-                        - Tuesday
-                        - Wednesday
-                        - Thursday
-                        - Friday
-                        - Saturday
-                        - Sunday
+                        enum: [Monday, Tuesday, Wednesday, Thursday, Friday, Saturday, Sunday]
                         type: string
                       maxItems: 7
                       type: array
@@ -1864,9 +1734,7 @@ spec:
                       description: TimeZone of days and start, such as Europe/Berlin; unset, UTC.
                       maxLength: 64
                       type: string
-                  required:
-                  - duration
-                  - start
+                  required: [duration, start]
                   type: object
                 maxItems: 16
                 type: array
@@ -1895,11 +1763,9 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
-                        required:
-                        - name
+                        required: [name]
                         type: object
-                    required:
-                    - host
+                    required: [host]
                     type: object
                 type: object
               networkPolicy:
@@ -1918,8 +1784,7 @@ spec:
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
-                          required:
-                          - cidr
+                          required: [cidr]
                           type: object
                         namespaceSelector:
                           properties:
@@ -1935,9 +1800,7 @@ spec:
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
-                                required:
-                                - key
-                                - operator
+                                required: [key, operator]
                                 type: object
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1961,9 +1824,7 @@ spec:
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
-                                required:
-                                - key
-                                - operator
+                                required: [key, operator]
                                 type: object
                               type: array
                               x-kubernetes-list-type: atomic
@@ -1994,8 +1855,7 @@ spec:
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
-                          required:
-                          - cidr
+                          required: [cidr]
                           type: object
                         namespaceSelector:
                           properties:
@@ -2011,9 +1871,7 @@ spec:
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
-                                required:
-                                - key
-                                - operator
+                                required: [key, operator]
                                 type: object
                               type: array
                               x-kubernetes-list-type: atomic
@@ -2037,9 +1895,7 @@ spec:
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
-                                required:
-                                - key
-                                - operator
+                                required: [key, operator]
                                 type: object
                               type: array
                               x-kubernetes-list-type: atomic
@@ -2066,8 +1922,7 @@ spec:
                                 type: string
                               type: array
                               x-kubernetes-list-type: atomic
-                          required:
-                          - cidr
+                          required: [cidr]
                           type: object
                         namespaceSelector:
                           properties:
@@ -2083,9 +1938,7 @@ spec:
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
-                                required:
-                                - key
-                                - operator
+                                required: [key, operator]
                                 type: object
                               type: array
                               x-kubernetes-list-type: atomic
@@ -2109,9 +1962,7 @@ spec:
                                       type: string
                                     type: array
                                     x-kubernetes-list-type: atomic
-                                required:
-                                - key
-                                - operator
+                                required: [key, operator]
                                 type: object
                               type: array
                               x-kubernetes-list-type: atomic
@@ -2250,9 +2101,7 @@ spec:
                 properties:
                   limits:
                     additionalProperties:
-                      anyOf:
-                      - type: integer
-                      - type: string
+                      anyOf: [{type: integer}, {type: string}]
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                       x-kubernetes-int-or-string: true
                     description: ResourceList is a set of (resource name, quantity) pairs.
@@ -2263,9 +2112,7 @@ spec:
                       rule: '!(''memory'' in self) || type(self[''memory'']) == int || !self[''memory''].endsWith(''m'') || !quantity(self[''memory'']).isLessThan(quantity(''1Mi'')) || oldSelf.hasValue() && ''memory'' in oldSelf.value() && self[''memory''] == oldSelf.value()[''memory'']'
                   requests:
                     additionalProperties:
-                      anyOf:
-                      - type: integer
-                      - type: string
+                      anyOf: [{type: integer}, {type: string}]
                       pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                       x-kubernetes-int-or-string: true
                     description: ResourceList is a set of (resource name, quantity) pairs.
@@ -2309,11 +2156,9 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
-                    required:
-                    - bucket
+                    required: [bucket]
                     type: object
-                required:
-                - s3
+                required: [s3]
                 type: object
               routes:
                 description: Routes lead from Gateways to listeners of MQTT, AMQP, STOMP, OpenWire and devices.
@@ -2331,16 +2176,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     listener:
-                      enum:
-                      - mqtt
-                      - mqtts
-                      - amqp
-                      - amqps
-                      - stomp
-                      - stomps
-                      - openwire
-                      - openwires
-                      - iots
+                      enum: [mqtt, mqtts, amqp, amqps, stomp, stomps, openwire, openwires, iots]
                       type: string
                     parentRefs:
                       description: ParentRefs are the Gateways to attach to.
@@ -2356,16 +2192,13 @@ spec:
                           sectionName:
                             maxLength: 253
                             type: string
-                        required:
-                        - name
+                        required: [name]
                         type: object
                       maxItems: 16
                       minItems: 1
                       type: array
                       x-kubernetes-list-type: atomic
-                  required:
-                  - listener
-                  - parentRefs
+                  required: [listener, parentRefs]
                   type: object
                   x-kubernetes-validations:
                   - message: 'hostnames require TLS: only mqtts, amqps, stomps, openwires and iots have them'
@@ -2386,16 +2219,12 @@ spec:
                     type: object
                   externalTrafficPolicy:
                     description: ExternalTrafficPolicy Local keeps the addresses of clients, which then reach only the node of the pod.
-                    enum:
-                    - Cluster
-                    - Local
+                    enum: [Cluster, Local]
                     type: string
                   ipFamilies:
                     description: IPFamilies of the Services, the first one primary. The broker itself listens on all.
                     items:
-                      enum:
-                      - IPv4
-                      - IPv6
+                      enum: [IPv4, IPv6]
                       type: string
                     maxItems: 2
                     minItems: 1
@@ -2403,10 +2232,7 @@ spec:
                     x-kubernetes-list-type: set
                   ipFamilyPolicy:
                     description: IPFamilyPolicy of the Services.
-                    enum:
-                    - SingleStack
-                    - PreferDualStack
-                    - RequireDualStack
+                    enum: [SingleStack, PreferDualStack, RequireDualStack]
                     type: string
                   loadBalancerClass:
                     description: LoadBalancerClass chooses the implementation; it cannot be changed while the type is LoadBalancer.
@@ -2496,20 +2322,7 @@ spec:
                   ports:
                     description: Ports that the Service BROKER-external exposes. Unset, a load balancer has those with TLS and those in nodePorts, and NodePort has all. Inside the cluster all ports are reached.
                     items:
-                      enum:
-                      - mqtt
-                      - mqtts
-                      - amqp
-                      - amqps
-                      - https
-                      - ws
-                      - wss
-                      - stomp
-                      - stomps
-                      - stompws
-                      - stompwss
-                      - openwire
-                      - openwires
+                      enum: [mqtt, mqtts, amqp, amqps, https, ws, wss, stomp, stomps, stompws, stompwss, openwire, openwires]
                       type: string
                     maxItems: 13
                     minItems: 1
@@ -2518,10 +2331,7 @@ spec:
                   type:
                     default: ClusterIP
                     description: Type of the Service.
-                    enum:
-                    - ClusterIP
-                    - NodePort
-                    - LoadBalancer
+                    enum: [ClusterIP, NodePort, LoadBalancer]
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -2575,17 +2385,13 @@ spec:
                   deletionPolicy:
                     default: Retain
                     description: DeletionPolicy is the treatment of the volume and the generated credentials when the MessageBroker is deleted. With Retain, a new MessageBroker of the same name uses them again.
-                    enum:
-                    - Retain
-                    - Delete
+                    enum: [Retain, Delete]
                     type: string
                   ephemeral:
                     description: 'Ephemeral creates no volume: replacing the pod loses all data. It is for tests and previews.'
                     type: boolean
                   size:
-                    anyOf:
-                    - type: integer
-                    - type: string
+                    anyOf: [{type: integer}, {type: string}]
                     default: 10Gi
                     description: Size of the volume. It grows where the storage class allows it. A size that was not granted can be taken back; a volume that has grown stays as large when the size is set back.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
@@ -2635,8 +2441,7 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
-                        required:
-                        - name
+                        required: [name]
                         type: object
                       crlSecretRef:
                         description: CRLSecretRef names the Secret with the revocation lists of those authorities, in PEM or DER.
@@ -2652,26 +2457,18 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
-                        required:
-                        - name
+                        required: [name]
                         type: object
                       mode:
                         default: Optional
                         description: Mode Optional accepts clients without a certificate, which then need a password. Required refuses them on every port except that of the admin API, because probes have no certificate.
-                        enum:
-                        - Optional
-                        - Required
+                        enum: [Optional, Required]
                         type: string
                       userFrom:
                         description: UserFrom selects the name in a client certificate that is the user name; unset, the first one present of CommonName, DNSName and Email. Changing it takes effect without a restart.
-                        enum:
-                        - CommonName
-                        - DNSName
-                        - Email
-                        - URI
+                        enum: [CommonName, DNSName, Email, URI]
                         type: string
-                    required:
-                    - caSecretRef
+                    required: [caSecretRef]
                     type: object
                   dnsNames:
                     description: DNSNames of the certificate. With the broker's own CA they are added to the Service names; with an issuer they replace them, since public issuers refuse cluster-internal names.
@@ -2702,8 +2499,7 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
-                    required:
-                    - name
+                    required: [name]
                     type: object
                   listeners:
                     description: Listeners that show another certificate. Adding and removing one restarts the pod.
@@ -2712,15 +2508,7 @@ spec:
                       properties:
                         listener:
                           description: Listener; https is that of the admin API, iots that of fleets.
-                          enum:
-                          - mqtts
-                          - amqps
-                          - wss
-                          - https
-                          - iots
-                          - stomps
-                          - stompwss
-                          - openwires
+                          enum: [mqtts, amqps, wss, https, iots, stomps, stompwss, openwires]
                           type: string
                         secretRef:
                           description: SecretRef names its Secret, as spec.tls.secretRef does; unset, the broker's own authority issues the certificate.
@@ -2729,11 +2517,9 @@ spec:
                               maxLength: 253
                               minLength: 1
                               type: string
-                          required:
-                          - name
+                          required: [name]
                           type: object
-                      required:
-                      - listener
+                      required: [listener]
                       type: object
                     maxItems: 8
                     type: array
@@ -2748,8 +2534,7 @@ spec:
                         maxLength: 253
                         minLength: 1
                         type: string
-                    required:
-                    - name
+                    required: [name]
                     type: object
                 type: object
                 x-kubernetes-validations:
@@ -2794,9 +2579,7 @@ spec:
                                   type: string
                                 type: array
                                 x-kubernetes-list-type: atomic
-                            required:
-                            - key
-                            - operator
+                            required: [key, operator]
                             type: object
                           type: array
                           x-kubernetes-list-type: atomic
@@ -2825,19 +2608,14 @@ spec:
                       type: string
                     whenUnsatisfiable:
                       type: string
-                  required:
-                  - maxSkew
-                  - topologyKey
-                  - whenUnsatisfiable
+                  required: [maxSkew, topologyKey, whenUnsatisfiable]
                   type: object
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
               upgrades:
                 description: 'Upgrades handles a new default image, if image is unset: Manual only sets the condition UpgradeAvailable, Automatic upgrades one broker at a time.'
-                enum:
-                - Manual
-                - Automatic
+                enum: [Manual, Automatic]
                 type: string
               webSocket:
                 description: WebSocket serves MQTT over WebSocket, on ports 8083 and, with TLS, 8084. Setting and removing it restarts the pod.
@@ -2871,15 +2649,13 @@ spec:
                               description: SectionName is a listener of the Gateway; unset, all.
                               maxLength: 253
                               type: string
-                          required:
-                          - name
+                          required: [name]
                           type: object
                         maxItems: 16
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: atomic
-                    required:
-                    - parentRefs
+                    required: [parentRefs]
                     type: object
                   ingress:
                     description: Ingress exposes it outside the cluster.
@@ -2907,11 +2683,9 @@ spec:
                             maxLength: 253
                             minLength: 1
                             type: string
-                        required:
-                        - name
+                        required: [name]
                         type: object
-                    required:
-                    - host
+                    required: [host]
                     type: object
                   origins:
                     description: Origins of pages that may connect, such as *.example.com; none is all. Changing it restarts the pod.
@@ -2945,8 +2719,7 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
-                required:
-                - name
+                required: [name]
                 type: object
               backup:
                 description: Backup is the result of the latest backups.
@@ -2980,8 +2753,7 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
-                required:
-                - name
+                required: [name]
                 type: object
               certificateExpires:
                 description: CertificateExpires is the end of the server certificate's validity. It is renewed earlier.
@@ -3010,21 +2782,13 @@ spec:
                       pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       type: string
                     status:
-                      enum:
-                      - "True"
-                      - "False"
-                      - Unknown
+                      enum: ["True", "False", Unknown]
                       type: string
                     type:
                       maxLength: 316
                       pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
                       type: string
-                  required:
-                  - lastTransitionTime
-                  - message
-                  - reason
-                  - status
-                  - type
+                  required: [lastTransitionTime, message, reason, status, type]
                   type: object
                 type: array
                 x-kubernetes-list-map-keys:
@@ -3044,8 +2808,7 @@ spec:
                   wanted:
                     description: Wanted and InForce identify the desired and active configuration; they are equal once it is applied.
                     type: string
-                required:
-                - wanted
+                required: [wanted]
                 type: object
               endpoints:
                 description: Endpoints are how clients in the cluster reach the broker.
@@ -3092,12 +2855,7 @@ spec:
                     type: string
                   wss:
                     type: string
-                required:
-                - admin
-                - amqp
-                - amqps
-                - mqtt
-                - mqtts
+                required: [admin, amqp, amqps, mqtt, mqtts]
                 type: object
               image:
                 description: Image with which the broker was last ready.
@@ -3125,8 +2883,7 @@ spec:
                     state:
                       description: State is waiting, copying, voter or leaving.
                       type: string
-                  required:
-                  - name
+                  required: [name]
                   type: object
                 type: array
                 x-kubernetes-list-type: atomic
@@ -3151,9 +2908,7 @@ spec:
                     description: Time is when it began or last advanced.
                     format: date-time
                     type: string
-                required:
-                - remaining
-                - time
+                required: [remaining, time]
                 type: object
               readyReplicas:
                 format: int32
@@ -3181,22 +2936,15 @@ spec:
                     format: int64
                     type: integer
                   storageSize:
-                    anyOf:
-                    - type: integer
-                    - type: string
+                    anyOf: [{type: integer}, {type: string}]
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   storageUsed:
-                    anyOf:
-                    - type: integer
-                    - type: string
+                    anyOf: [{type: integer}, {type: string}]
                     description: StorageUsed is the space used by the broker's data, StorageSize the volume's size.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
-                required:
-                - connections
-                - messages
-                - queues
+                required: [connections, messages, queues]
                 type: object
               version:
                 description: Version of the running broker.
