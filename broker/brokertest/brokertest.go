@@ -84,10 +84,15 @@ func (b *Broker) Apply(ctx context.Context, owner string, changes ...object.Chan
 	return b.hub.Apply(ctx, owner, changes, hub.ApplyOptions{})
 }
 
-// Objects returns the broker's objects of a kind.
+// Objects returns the objects of a kind, or all for an empty kind. Links and rules have their secrets.
 func (b *Broker) Objects(kind object.Kind) []object.Object {
-	list, _ := b.hub.Catalog().List("", kind)
-	return list
+	all, _ := b.hub.Catalog().List("", kind)
+	for i, o := range all {
+		if o.Kind.HasSecrets() {
+			all[i], _ = b.hub.Secrets().Open(o) // the process has the key
+		}
+	}
+	return all
 }
 
 // Digest returns the digest of owner's objects of a kind.

@@ -106,6 +106,10 @@ var _ = Describe("A Link", func() {
 		Expect(stored()).To(ContainSubstring(`"secrets":{"token":"s3cr3t-1"}`))
 		merge(ctx, secret, `{"stringData":{"token":"s3cr3t-2"}}`)
 		Eventually(stored, waitTimeout).Should(ContainSubstring("s3cr3t-2"))
+		merge(ctx, r, `{"spec":{"actions":[{"webhook":{"url":"https://far.example/first","headers":{"X-Key":"first"}}}]}}`)
+		Eventually(stored, waitTimeout).Should(ContainSubstring(`"X-Key":"first"`))
+		merge(ctx, r, `{"spec":{"actions":[{"webhook":{"url":"https://far.example/second","headers":{"X-Key":"second"}}}]}}`) // the digest stays
+		Eventually(stored, waitTimeout).Should(And(ContainSubstring(`"X-Key":"second"`), ContainSubstring("/second")))
 		Expect(api.Delete(ctx, r)).To(Succeed())
 		Eventually(stored, waitTimeout).Should(BeEmpty())
 	})
