@@ -5,7 +5,8 @@ import "github.com/turnstone-mq/turnstone/broker/object"
 // Links configures the connections that links make to other systems.
 type Links struct {
 	// AllowedNetworks are the addresses and networks that links may reach, such as 10.0.0.0/8; empty allows all. Link-local addresses
-	// and the metadata services of clouds need an entry that covers nothing else. So does loopback, unless the link's user is an administrator.
+	// and the metadata services of clouds need an entry that covers nothing else. So do private networks, loopback and the broker's own
+	// addresses, unless the link's user is an administrator.
 	AllowedNetworks []string `json:"allowedNetworks,omitempty"`
 }
 

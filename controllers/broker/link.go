@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
@@ -31,7 +33,7 @@ func (r *Reconciler) LinksChanged(broker types.NamespacedName) {
 // as it is while the broker does not answer.
 func linksPolicy(ctx context.Context, s *scope) (wait, error) {
 	b := s.Defaults.Fill(s.broker)
-	var urls []string
+	var urls resource.LinkURLs
 	if !disabled(b.Spec.NetworkPolicy) {
 		if s.admin == nil {
 			return wait{}, nil
@@ -51,30 +53,64 @@ func linksPolicy(ctx context.Context, s *scope) (wait, error) {
 }
 
 // linkURLs returns the URLs of all links and rules. Older brokers do not know the kinds, and have none.
-func (s *scope) linkURLs(ctx context.Context) (urls []string, err error) {
+func (s *scope) linkURLs(ctx context.Context) (urls resource.LinkURLs, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	byUser := make(map[string][]string)
 	for _, kind := range []object.Kind{object.KindLink, object.KindRule} {
 		list, err := s.admin.Objects(ctx, "", kind)
 		if hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) {
 			continue
 		} else if err != nil {
-			return nil, fmt.Errorf("list the objects of kind %s: %w", kind, err)
+			return urls, fmt.Errorf("list the objects of kind %s: %w", kind, err)
 		}
 		for _, o := range list.Objects {
 			var link object.LinkSpec
 			var rule object.RuleSpec
 			// Unlike Decode, this takes the further fields of a newer broker, and those of the other kind.
 			if err := errors.Join(json.Unmarshal(o.Spec, &link), json.Unmarshal(o.Spec, &rule)); err != nil {
-				return nil, fmt.Errorf("read %s: %w", o.Key, err)
+				return urls, fmt.Errorf("read %s: %w", o.Key, err)
 			}
-			urls = append(append(urls, link.Source.URLs...), link.Target.URLs...)
+			own := slices.Concat(link.Source.URLs, link.Target.URLs)
 			for _, a := range rule.AllActions() {
 				if a.Webhook != nil {
-					urls = append(urls, a.Webhook.URL)
+					own = append(own, a.Webhook.URL)
 				}
+			}
+			if len(own) > 0 {
+				byUser[link.User] = append(byUser[link.User], own...)
 			}
 		}
 	}
-	return urls, nil
+	administrators, err := s.administratorsAmong(ctx, slices.Collect(maps.Keys(byUser)))
+	for user, own := range byUser {
+		if slices.Contains(administrators, user) {
+			urls.Administrators = append(urls.Administrators, own...)
+		} else {
+			urls.Tenants = append(urls.Tenants, own...)
+		}
+	}
+	return urls, err
+}
+
+// administratorsAmong returns names of administrators, which include all that are among some users.
+func (s *scope) administratorsAmong(ctx context.Context, users []string) (names []string, _ error) {
+	if len(users) == 0 {
+		return nil, nil
+	}
+	buckets := make(map[int]bool)
+	for _, user := range users {
+		buckets[object.Key{Kind: object.KindUser, Name: user}.Bucket()] = true
+	}
+	list, err := s.admin.ObjectsIn(ctx, "", object.KindUser, slices.Sorted(maps.Keys(buckets)))
+	if err != nil {
+		return nil, fmt.Errorf("list the users of links: %w", err)
+	}
+	for _, o := range list.Objects {
+		var user object.UserSpec
+		if json.Unmarshal(o.Spec, &user) == nil && slices.Contains(user.Tags, "administrator") {
+			names = append(names, o.Name)
+		}
+	}
+	return names, nil
 }

@@ -30,6 +30,7 @@ var _ = Describe("The NetworkPolicy of links", func() {
 		read := func() error { return api.Get(ctx, client.ObjectKey{Namespace: n, Name: b.Name + "-links"}, policy) }
 		Eventually(read, 10*time.Second).Should(Succeed())
 		Expect(policy.Spec.Egress[1].Ports).To(HaveExactElements(HaveField("Port.IntVal", BeEquivalentTo(5671))))
+		Expect(policy.Spec.Egress[1].To[0].IPBlock.Except).To(ContainElement("10.0.0.0/8"), "its user is no administrator")
 
 		const networks = `{"spec":{"configuration":{"links":{"allowedNetworks":["192.0.2.0/24"]}}}}`
 		Expect(api.Patch(ctx, b, client.RawPatch(types.MergePatchType, []byte(networks)))).To(Succeed())

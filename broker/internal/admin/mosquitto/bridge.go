@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/privatenet"
 )
 
 // bridgeOptions are those that only bridges have, beside those that begin as bridgePrefixes do.
@@ -71,7 +72,7 @@ func (i *importer) links() {
 			continue
 		}
 		links = append(links, o)
-		i.allowLoopback(b)
+		i.allowAddresses(b)
 	}
 	if len(links) == 0 {
 		return
@@ -310,15 +311,14 @@ func wordsOf(value string) (words []string) {
 	return words
 }
 
-// allowLoopback lets links reach a bridge's addresses on this machine. A list of networks allows nothing else, so it begins with all.
-func (i *importer) allowLoopback(b *bridge) {
+// allowAddresses lets links reach a bridge's addresses on this machine and in private networks. A list of networks allows nothing else,
+// so it begins with all.
+func (i *importer) allowAddresses(b *bridge) {
 	allowed := &i.out.Config.Links.AllowedNetworks
 	for _, address := range b.addresses {
 		host, _, _ := net.SplitHostPort(address) // JoinHostPort has made it
-		needed := []string{"127.0.0.1", "::1"}
-		if ip, err := netip.ParseAddr(host); err == nil && ip.IsLoopback() {
-			needed = []string{ip.Unmap().WithZone("").String()}
-		} else if !strings.EqualFold(host, "localhost") {
+		needed, what := networksOf(strings.ToLower(host))
+		if needed == nil {
 			continue
 		}
 		for _, network := range append([]string{"0.0.0.0/0", "::/0"}, needed...) {
@@ -326,6 +326,23 @@ func (i *importer) allowLoopback(b *bridge) {
 				*allowed = append(*allowed, network)
 			}
 		}
-		i.translate(b.connection.String(), "links.allowedNetworks lets every link reach %s", host)
+		i.translate(b.connection.String(), "links.allowedNetworks lets every link reach %s", what)
 	}
+}
+
+// localDomains end the names that only a private network resolves.
+var localDomains = []string{".local", ".lan", ".internal", ".home.arpa", ".svc"}
+
+// networksOf returns the entries of links.allowedNetworks that a host needs, and what they open; nil for a public host.
+func networksOf(host string) (networks []string, what string) {
+	ip, notIP := netip.ParseAddr(host)
+	switch {
+	case host == "localhost":
+		return []string{"127.0.0.1", "::1"}, host
+	case notIP == nil && (ip.IsLoopback() || privatenet.Contains(ip) && !ip.IsLinkLocalUnicast()):
+		return []string{ip.Unmap().WithZone("").String()}, host
+	case notIP != nil && (!strings.Contains(host, ".") || slices.ContainsFunc(localDomains, func(d string) bool { return strings.HasSuffix(host, d) })):
+		return []string{"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"}, "the private networks, in one of which " + host + " is"
+	}
+	return nil, ""
 }

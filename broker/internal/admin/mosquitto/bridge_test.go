@@ -8,13 +8,13 @@ import (
 )
 
 func TestBridges(t *testing.T) {
-	const bridge = "listener 1883\nallow_anonymous true\nconnection b\naddress far\ntopic a/#\n"
+	const bridge = "listener 1883\nallow_anonymous true\nconnection b\naddress far.example\ntopic a/#\n"
 	server := httptest.NewTLSServer(nil)
 	server.Close()
 	authority := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
 	host, _ := os.Hostname()
 	for name, test := range map[string]importCase{
-		"defaults":          {bridge, "", `"urls":["mqtt://far:1883"],"protocol":"mqtt311","heartbeatSeconds":60`, "not imported"},
+		"defaults":          {bridge, "", `"urls":["mqtt://far.example:1883"],"protocol":"mqtt311","heartbeatSeconds":60`, "not imported"},
 		"default topic":     {bridge, "", `[{"filter":"a/#","direction":"forward","qos":0}],"dropRefused":true`, "allowedNetworks"},
 		"default id":        {bridge, "", `"clientId":"` + host + `.b","stateTopic":"$SYS/broker/connection/` + host + `.b/state"`, "not imported"},
 		"anonymous clients": {bridge, "", "anonymous: always", `User "anonymous"`},
@@ -26,7 +26,7 @@ func TestBridges(t *testing.T) {
 		},
 		"version 5":         {bridge + "bridge_protocol_version mqttv50\ntry_private false\nrestart_timeout 2 30", "", `"retrySeconds":30`, "plainClient"},
 		"loopback":          {bridge + "address ::1:1884", "", "- 0.0.0.0/0\n  - ::/0\n  - ::1\n", "- 127.0.0.1"},
-		"authority":         {bridge + "bridge_cafile file", authority, `["mqtts://far:1883"],"protocol":"mqtt311","tls":{"ca":"-----BEGIN`, "not imported"},
+		"authority":         {bridge + "bridge_cafile file", authority, `["mqtts://far.example:1883"],"protocol":"mqtt311","tls":{"ca":"-----BEGIN`, "not imported"},
 		"missing authority": {bridge + "bridge_cafile absent", "", "there is no absent", bridgeUser},
 		"pre-shared key":    {bridge + "bridge_psk c0ffee", "", "no TLS with pre-shared keys", "c0ffee"},
 		"stray password":    {"remote_password s3cret\n" + bridge + "local_password s3cret", "", "no connection before it", "s3cret"},
@@ -34,5 +34,13 @@ func TestBridges(t *testing.T) {
 		"patterns":          {"acl_file file\n" + bridge, "pattern deny a/#", `Role "user mosquitto-bridges"`, "not imported"},
 	} {
 		test.run(t, name)
+	}
+}
+
+func TestBridgesKeepTheirPrivateAddresses(t *testing.T) {
+	for host, want := range map[string]int{"localhost": 2, "192.168.1.5": 1, "hub": 4, "pi.local": 4, "192.0.2.1": 0, "broker.example": 0, "169.254.1.1": 0} {
+		if got, _ := networksOf(host); len(got) != want {
+			t.Errorf("%s opens %v", host, got)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/privatenet"
 )
 
 // Rules say which addresses a link may reach.
@@ -18,6 +19,8 @@ type Rules struct {
 	Networks []string
 	// Administrator means that the link's user is one.
 	Administrator bool
+
+	own []netip.Prefix // the addresses of this machine, which a Guard adds
 }
 
 var (
@@ -27,9 +30,24 @@ var (
 	restricted = prefixes("169.254.0.0/16", "fe80::/10", "fd00:ec2::/32", "fd20:ce::254/128", "100.100.100.200/32", "168.63.129.16/32", "192.0.0.192/32")
 	// unusable are no addresses of a peer. A connection to an unspecified address reaches loopback.
 	unusable = prefixes("0.0.0.0/8", "::/128", "224.0.0.0/4", "255.255.255.255/32", "ff00::/8")
-	// nat64 has an address of IPv4 in its last four bytes. RFC 6052 §2.1
-	nat64 = netip.MustParsePrefix("64:ff9b::/96")
+	// embedding have an address of IPv4 in their last four bytes: NAT64 (RFC 6052 §2.1), SIIT (RFC 2765 §2.1) and RFC 4291 §2.5.5.1.
+	embedding = prefixes("64:ff9b::/96", "::ffff:0:0:0/96", "::/96")
+	// sixToFour has an address of IPv4 behind its prefix. RFC 3056 §2
+	sixToFour = netip.MustParsePrefix("2002::/16")
 )
+
+// destinationOf returns the address of IPv4 that an address stands for, or else the address itself.
+func destinationOf(address netip.Addr) netip.Addr {
+	address = address.Unmap().WithZone("")
+	switch bytes := address.As16(); {
+	case address.IsLoopback() || address.IsUnspecified():
+	case sixToFour.Contains(address):
+		return netip.AddrFrom4([4]byte(bytes[2:6]))
+	case slices.ContainsFunc(embedding, func(p netip.Prefix) bool { return p.Contains(address) }):
+		return netip.AddrFrom4([4]byte(bytes[12:]))
+	}
+	return address
+}
 
 func prefixes(texts ...string) (all []netip.Prefix) {
 	for _, text := range texts {
@@ -43,21 +61,21 @@ var ErrForbidden = errors.New("links may not reach it")
 
 // Check returns an ErrForbidden unless the rules allow an address.
 func (r Rules) Check(address netip.Addr) error {
-	address = address.Unmap().WithZone("")
-	if bytes := address.As16(); nat64.Contains(address) {
-		address = netip.AddrFrom4([4]byte(bytes[12:]))
-	}
+	address = destinationOf(address)
 	has := func(p netip.Prefix) bool { return p.Contains(address) }
 	if slices.ContainsFunc(unusable, has) {
 		return fmt.Errorf("%s is not the address of a host, and %w", address, ErrForbidden)
 	}
 	special := restricted
 	if !r.Administrator {
-		special = slices.Concat(restricted, loopback)
+		special = slices.Concat(restricted, loopback, privatenet.Networks, r.own)
 	}
 	minBits, advice := 0, "add its network to links.allowedNetworks"
 	if i := slices.IndexFunc(special, has); i >= 0 {
-		minBits, advice = special[i].Bits(), "it needs an entry of its own in links.allowedNetworks"
+		minBits, advice = special[i].Bits(), fmt.Sprintf("links.allowedNetworks needs an entry for it within %s", special[i])
+		if i >= len(restricted) {
+			advice += ", unless the link acts as an administrator"
+		}
 	} else if len(r.Networks) == 0 {
 		return nil
 	}
@@ -74,9 +92,10 @@ func (r Rules) Check(address netip.Addr) error {
 type Guard struct {
 	// Rules returns the rules in force.
 	Rules func() Rules
-	// Resolve and Connect are nil for those of package net.
-	Resolve func(ctx context.Context, host string) ([]netip.Addr, error)
-	Connect func(ctx context.Context, address netip.AddrPort) (net.Conn, error)
+	// Resolve, Connect and InterfaceAddrs are nil for the functions of package net.
+	InterfaceAddrs func() ([]net.Addr, error)
+	Resolve        func(ctx context.Context, host string) ([]netip.Addr, error)
+	Connect        func(ctx context.Context, address netip.AddrPort) (net.Conn, error)
 }
 
 // connectTimeout bounds the attempt at one address.
@@ -97,6 +116,11 @@ func (g *Guard) DialContext(ctx context.Context, _, hostPort string) (net.Conn, 
 		return nil, err
 	}
 	rules := g.Rules()
+	if !rules.Administrator {
+		if rules.own, err = g.ownAddresses(); err != nil {
+			return nil, err
+		}
+	}
 	err = fmt.Errorf("host %q has no address", host)
 	attempted := false
 	for _, address := range addresses {
@@ -132,4 +156,23 @@ func (g *Guard) connect(ctx context.Context, address netip.AddrPort) (net.Conn, 
 		return g.Connect(ctx, address)
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", address.String())
+}
+
+// ownAddresses returns each address of this machine as a network. Even a public one leads past the machine's firewall.
+func (g *Guard) ownAddresses() (own []netip.Prefix, _ error) {
+	list := g.InterfaceAddrs
+	if list == nil {
+		list = net.InterfaceAddrs
+	}
+	addresses, err := list()
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the broker's own addresses, which the link must not reach: %w: allow the process sockets of AF_NETLINK", err)
+	}
+	for _, a := range addresses {
+		if network, err := netip.ParsePrefix(a.String()); err == nil {
+			address := network.Addr().Unmap()
+			own = append(own, netip.PrefixFrom(address, address.BitLen()))
+		}
+	}
+	return own, nil
 }

@@ -23,8 +23,11 @@ func TestRules(t *testing.T) {
 		allowed       string
 		forbidden     string
 	}{
-		{"", user, "192.0.2.1 10.0.0.1 2001:db8::1 64:ff9b::192.0.2.1", "127.0.0.1 127.1.2.3 ::1 ::ffff:127.0.0.1 64:ff9b::127.0.0.1 0.0.0.0 :: 224.0.0.1 ff02::1"},
-		{"", administrator, "127.0.0.1 ::1", "169.254.169.254 ::ffff:169.254.169.254 fe80::1%eth0 fd00:ec2::254 100.100.100.200 0.0.0.0"},
+		{"", user, "192.0.2.1 2001:db8::1 64:ff9b::192.0.2.1", "127.0.0.1 127.1.2.3 ::1 ::ffff:127.0.0.1 64:ff9b::127.0.0.1 0.0.0.0 :: 224.0.0.1 ff02::1"},
+		{"", user, "172.32.0.1 100.128.0.1", "10.0.0.1 172.31.0.1 192.168.0.1 100.64.0.1 198.18.0.1 240.0.0.1 fd12::1 fec0::1 fe80::1%eth0"},
+		{"", user, "2002:c000:201::1", "::ffff:10.0.0.1 64:ff9b::10.0.0.1 64:ff9b:1::a00:1 2002:a00:1::1 ::10.0.0.1 ::ffff:0:a00:1 2001:0:1::1"},
+		{"0.0.0.0/0 ::/0 10.20.0.0/16 8.0.0.0/6 fc00::/7", user, "10.20.30.40 fd12::1", "10.21.0.1 192.168.0.1 fd00:ec2::254"},
+		{"", administrator, "127.0.0.1 ::1 10.0.0.1 fd12::1", "169.254.169.254 ::ffff:169.254.169.254 fe80::1%eth0 fd00:ec2::254 100.100.100.200 0.0.0.0"},
 		{"0.0.0.0/0 ::/0", user, "192.0.2.1", "127.0.0.1 169.254.169.254 ::1 fe80::1"},
 		{"10.0.0.0/8", administrator, "10.1.2.3 ::ffff:10.1.2.3", "192.0.2.1 127.0.0.1"},
 		{"127.0.0.1 169.254.7.0/24", user, "127.0.0.1 169.254.7.7", "127.0.0.2 169.254.169.254 192.0.2.1"},
@@ -41,6 +44,26 @@ func TestRules(t *testing.T) {
 				t.Errorf("%+v allows %s", rules, address)
 			}
 		}
+	}
+}
+
+func TestTenantsReachNoPrivateOrOwnAddressByAName(t *testing.T) {
+	n, g := newFakeNetwork(t, map[string][]string{"inside.example": {"10.20.30.40"}, "self.example": {"198.51.100.7"}})
+	g.InterfaceAddrs = func() ([]net.Addr, error) {
+		return []net.Addr{&net.IPNet{IP: net.ParseIP("198.51.100.7"), Mask: net.CIDRMask(24, 32)}}, nil
+	}
+	for host, within := range map[string]string{"inside.example": "10.0.0.0/8", "self.example": "198.51.100.7/32"} {
+		g.Rules = func() Rules { return Rules{} }
+		_, err := g.DialContext(t.Context(), "tcp", host+":80")
+		if !errors.Is(err, ErrForbidden) || !strings.Contains(err.Error(), "links.allowedNetworks needs an entry for it within "+within) {
+			t.Fatalf("%s: %v, after connections to %v", host, err, n.connected)
+		}
+		g.Rules = func() Rules { return Rules{Networks: []string{within}} }
+		conn, err := g.DialContext(t.Context(), "tcp", host+":80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn.Close() //nolint:errcheck // nothing was sent
 	}
 }
 
