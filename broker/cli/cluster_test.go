@@ -493,3 +493,44 @@ func TestLeavingMemberSendsItsClientsAway(t *testing.T) {
 	b.expect(0, "", "members", "replace", "absent", a.voterSlot())
 	a.awaitReadiness("")
 }
+
+func TestRestartedMemberJudgesNoLoginBeforeItHasCaughtUp(t *testing.T) {
+	a, b, c := newCluster(t)
+	c.kill()
+	a.awaitMembers(`"responds":false`)
+	a.expect(0, "created", "users", "add", "root", "secret", "--tags", "administrator") // which ends guest
+	a.kill()
+	b.kill()
+	c.launch().await("ready")
+	statusOf := func(request string) int {
+		method, path, _ := strings.Cut(request, " ")
+		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+c.http+path, strings.NewReader(`{"user":"guest","password":"guest"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Header.Set("Content-Type", "application/json")
+		r.SetBasicAuth("guest", "guest")
+		response, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		return response.StatusCode
+	}
+	for request, want := range map[string]int{
+		"GET /v1/status": 503, "POST /v1/login": 503, "GET /v1/backup?stale=true": 503, "PUT /v1/config": 503, "GET /metrics/queues": 503, "GET /api/whoami": 503,
+		"GET /healthz": 200, "GET /v1/members": 200, "GET /metrics": 200,
+	} {
+		if got := statusOf(request); got != want {
+			t.Errorf("%s without a majority: %d, want %d", request, got, want)
+		}
+	}
+	a.launch()
+	if got := statusOf("GET /v1/list/objects"); got != http.StatusUnauthorized && got != http.StatusServiceUnavailable {
+		t.Errorf("a request that has waited for the majority: %d", got)
+	}
+	c.awaitReadiness("")
+	if got := statusOf("GET /v1/members"); got != http.StatusUnauthorized {
+		t.Errorf("after it has caught up: %d", got)
+	}
+}

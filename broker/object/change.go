@@ -58,7 +58,8 @@ type Change struct {
 	Object
 	Delete Deletion `json:"delete,omitempty"`
 	Adopt  Adoption `json:"adopt,omitempty"`
-	// Discard allows the deletion or the change of a link or a rule although that loses messages which wait for it.
+	// Discard allows the deletion or the change of a link or a rule although that loses messages which wait for it. It also allows a
+	// ban to replace a longer one.
 	Discard bool `json:"discard,omitempty"`
 	// IfRevision is the revision that the object must have; zero if it must not exist. A request with such a change is made as a whole or not
 	// at all. It may have users, permissions, roles, rules and global parameters, and no deletion on a condition.

@@ -21,7 +21,7 @@ func (s *Server) serveAdmin(context.Context) error {
 	s.admin = httpapi.New(httpapi.Options{
 		Hub: s.hub, Version: s.options.Version, Logger: s.logger, Audit: s.audit.Load(), Management: s.management,
 		Connections: s.frontEnds.connections, Count: s.frontEnds.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.settings.take,
-		Problems: s.problems, Dead: s.dead, Stuck: s.isStuck,
+		Problems: s.problems, Dead: s.dead, Stuck: s.isStuck, CaughtUp: s.hasCaughtUp,
 		API:      s.rabbitAPI(),
 		V5:       s.emqxAPI(),
 		Storage:  s.storage,

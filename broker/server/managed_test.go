@@ -64,11 +64,15 @@ func startManaged(t *testing.T, configure ...func(*config.Config)) *managed {
 	return b
 }
 
+// quickHash returns a hash of the password "pw" that is quick to verify.
+func quickHash() string {
+	sum := sha256.Sum256([]byte("saltpw"))
+	return object.HashRabbitSHA256 + base64.StdEncoding.EncodeToString(append([]byte("salt"), sum[:]...))
+}
+
 func (b *managed) putUser(name string, p *object.PermissionSpec, tags ...string) {
 	b.t.Helper()
-	sum := sha256.Sum256([]byte("saltpw")) // a hash that is quick to verify
-	hash := object.HashRabbitSHA256 + base64.StdEncoding.EncodeToString(append([]byte("salt"), sum[:]...))
-	b.put(object.KindUser, "", name, object.UserSpec{PasswordHash: hash, Tags: tags})
+	b.put(object.KindUser, "", name, object.UserSpec{PasswordHash: quickHash(), Tags: tags})
 	if p != nil {
 		b.put(object.KindPermission, "/", name, p)
 	}
@@ -100,9 +104,11 @@ func (b *managed) as(user string) *client.Client {
 	return c
 }
 
-func (b *managed) dialAMQP(user string) *amqp.Connection {
+func (b *managed) dialAMQP(user string) *amqp.Connection { return b.dialAMQPIn("/", user) }
+
+func (b *managed) dialAMQPIn(vhost, user string) *amqp.Connection {
 	conn := must(amqp.DialConfig("amqp://"+user+":pw@"+b.address("amqp"), amqp.Config{
-		Heartbeat: 30 * time.Second, Properties: amqp.Table{"connection_name": "worker"},
+		Vhost: vhost, Heartbeat: 30 * time.Second, Properties: amqp.Table{"connection_name": "worker"},
 	}))
 	b.t.Cleanup(func() { conn.Close() }) //nolint:errcheck // the broker may have closed it
 	return conn

@@ -112,6 +112,11 @@ func (s *Server) awaitRoster(ctx context.Context) error {
 	if err := s.hub.Node().AwaitCatalogue(ctx); err != nil {
 		return err
 	}
+	s.running.Go(func() { // ends when ctx does
+		if s.hub.Node().AwaitMetadata(ctx) {
+			s.caughtUp.Store(true)
+		}
+	})
 	if err := await(ctx, func() bool { _, listed := s.hub.Node().Members().Roster.Member(s.hub.Node().Member()); return listed }); err != nil {
 		return err
 	}
@@ -125,6 +130,9 @@ func (s *Server) awaitRoster(ctx context.Context) error {
 	}
 	return nil
 }
+
+// hasCaughtUp reports whether the node has had the catalogue of its cluster at some time since its start.
+func (s *Server) hasCaughtUp() bool { return s.caughtUp.Load() || s.hub.Node().Alone() }
 
 // await returns when a condition on the state of the cluster holds, which changes with its ticks, or when ctx has ended.
 func await(ctx context.Context, holds func() bool) error {

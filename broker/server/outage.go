@@ -69,6 +69,9 @@ func dismiss(clients []endpoint.Inspectable, leaving time.Duration) bool {
 // reportOutage passes the state on, to the front ends first: a node that is ready admits clients.
 func (s *Server) reportOutage() (lasted time.Duration, why error) {
 	lasted, why = s.findOutage()
+	if why == nil { // it has a lease
+		s.caughtUp.Store(true)
+	}
 	if v := s.watchdog.Verdict(); why != nil && v.Stuck > 0 {
 		why = errors.New(v.Problem())
 	}

@@ -113,6 +113,7 @@ type Server struct {
 
 	audit          atomic.Pointer[audit.Log] // nil without one; the control socket serves before it is open
 	outage         atomic.Pointer[error]     // why a member cannot serve; set by watchOutages
+	caughtUp       atomic.Bool               // see hasCaughtUp
 	reloadFailures atomic.Uint64             // changed files that could not be used
 
 	serviceBusRequests atom.Requests

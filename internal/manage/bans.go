@@ -38,6 +38,7 @@ func addBan() verb {
 		flags: func(set *pflag.FlagSet) {
 			set.Var(durationFlag{&lasts}, "for", "end the ban after `DURATION`, such as 30m or 7d (default never)")
 			set.StringVar(&spec.Reason, "reason", "", "`TEXT` for administrators")
+			set.BoolVar(&e.discard, "discard", false, "also if that replaces a longer ban and its reason")
 			e.addFlags(set)
 		},
 		run: func(ctx context.Context, c *call, args []string) (err error) {

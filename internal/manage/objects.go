@@ -195,7 +195,7 @@ func (e *edit) report(c *call, r object.Result, deletion bool) error {
 	switch {
 	case r.Reason == object.ReasonOwned:
 		return fmt.Errorf("%s belongs to %q, which may undo a change: change it there, or add --force", nameOf(r.Key), r.Owner)
-	case r.Reason == object.ReasonNotEmpty && strings.HasSuffix(r.Message, " discard"):
+	case r.Reason != "" && strings.HasSuffix(r.Message, " discard"):
 		return errors.New(strings.TrimSuffix(r.Message, "discard") + "--discard")
 	case r.Outcome == object.Refused, r.Outcome == object.Conflict:
 		if strings.Contains(r.Message, `"`+r.Name+`"`) || strings.Contains(r.Message, "'"+r.Name+"'") { // it names the object

@@ -16,7 +16,8 @@ func (c *Client) Bans(ctx context.Context) (bans []object.BanSpec, err error) {
 	return bans, err
 }
 
-// Ban creates a ban, or replaces the ban of the same target. An automatic ban thereby becomes an administrator's ban.
+// Ban creates a ban, or replaces the ban of the same target. An automatic ban thereby becomes an administrator's ban. To shorten an
+// administrator's ban, use Apply with object.Change.Discard.
 func (c *Client) Ban(ctx context.Context, ban object.BanSpec) error {
 	ban.Automatic = false
 	return c.changeBan(ctx, ban, "")

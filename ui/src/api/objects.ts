@@ -49,7 +49,7 @@ async function apply(change: Schema["Change"], dryRun: boolean): Promise<Schema[
   return accepted(results[0]);
 }
 
-/** saveObject writes an object. With discard, a link or a rule may lose the messages that wait for it. */
+/** saveObject writes an object. With discard, a link or a rule may lose waiting messages, and a ban may get shorter. */
 export function saveObject<K extends Kind>({ kind, vhost, name }: Key<K>, spec: Specs[K], discard = false) {
   return apply({ kind, vhost, name, spec, discard: discard || undefined }, false);
 }

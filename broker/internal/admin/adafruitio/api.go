@@ -67,6 +67,9 @@ var routes = []route{
 	{"POST groups/*/data", writes, withBody("", postToGroup)},
 }
 
+// Routes returns the method and the path of each route.
+func Routes() []string { return deviceapi.List(routes, "/api/v2/*") }
+
 // pathOf returns the user in the path of a request, and the segments behind it. The Python library sends empty ones.
 func pathOf(r *deviceapi.Request) (user string, rest []string) {
 	path := slices.DeleteFunc(slices.Clone(r.Path), func(segment string) bool { return segment == "" })

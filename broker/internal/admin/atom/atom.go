@@ -106,33 +106,41 @@ func (r *request) isUpdate() bool { return r.Header.Get("If-Match") != "" }
 
 var errMethod = errors.New("the resource does not have this method")
 
+type route struct {
+	method string
+	level  level
+}
+
+var routes = map[route]func(*request) error{
+	{http.MethodGet, infoLevel}:      (*request).describeNamespace,
+	{http.MethodGet, entitiesLevel}:  (*request).listEntities,
+	{http.MethodGet, entityLevel}:    (*request).getEntity,
+	{http.MethodPut, entityLevel}:    (*request).putEntity,
+	{http.MethodDelete, entityLevel}: (*request).deleteEntity,
+	{http.MethodGet, rulesLevel}:     func(r *request) error { return r.onSubscription(r.listRules) },
+	{http.MethodGet, ruleLevel}:      func(r *request) error { return r.onSubscription(r.getRule) },
+	{http.MethodPut, ruleLevel}:      func(r *request) error { return r.onSubscription(r.putRule) },
+	{http.MethodDelete, ruleLevel}: func(r *request) error {
+		return r.onSubscription(func(e *namespace.Entity) error { return r.ns.RemoveRule(r.Context(), e, r.rule) })
+	},
+}
+
+// Routes returns the method and the path of each route, in which * stands for a name.
+func Routes() (all []string) {
+	for r := range routes {
+		for _, path := range pathsOf[r.level] {
+			all = append(all, r.method+" "+path)
+		}
+	}
+	return all
+}
+
 func (r *request) serve() error {
 	if err := r.logIn(); err != nil {
 		return err
 	}
-	type route struct {
-		method string
-		level  level
-	}
-	switch (route{r.Method, r.level}) {
-	case route{http.MethodGet, infoLevel}:
-		return r.describeNamespace()
-	case route{http.MethodGet, entitiesLevel}:
-		return r.listEntities()
-	case route{http.MethodGet, entityLevel}:
-		return r.getEntity()
-	case route{http.MethodPut, entityLevel}:
-		return r.putEntity()
-	case route{http.MethodDelete, entityLevel}:
-		return r.deleteEntity()
-	case route{http.MethodGet, rulesLevel}:
-		return r.onSubscription(r.listRules)
-	case route{http.MethodGet, ruleLevel}:
-		return r.onSubscription(r.getRule)
-	case route{http.MethodPut, ruleLevel}:
-		return r.onSubscription(r.putRule)
-	case route{http.MethodDelete, ruleLevel}:
-		return r.onSubscription(func(e *namespace.Entity) error { return r.ns.RemoveRule(r.Context(), e, r.rule) })
+	if serve := routes[route{r.Method, r.level}]; serve != nil {
+		return serve(r)
 	}
 	return errMethod
 }

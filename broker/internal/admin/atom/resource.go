@@ -15,12 +15,21 @@ import (
 type level uint8
 
 const (
-	infoLevel     level = iota + 1 // /$namespaceinfo
-	entitiesLevel                  // /$Resources/Queues, /$Resources/Topics, /TOPIC/Subscriptions
-	entityLevel                    // /NAME, /TOPIC/Subscriptions/NAME
-	rulesLevel                     // /TOPIC/Subscriptions/NAME/Rules
-	ruleLevel                      // /TOPIC/Subscriptions/NAME/Rules/NAME
+	infoLevel level = iota + 1
+	entitiesLevel
+	entityLevel
+	rulesLevel
+	ruleLevel
 )
+
+// pathsOf has the paths of each level, in which * stands for a name.
+var pathsOf = map[level][]string{
+	infoLevel:     {"/$namespaceinfo"},
+	entitiesLevel: {"/$Resources/Queues", "/$Resources/Topics", "/*/Subscriptions"},
+	entityLevel:   {"/*", "/*/Subscriptions/*"},
+	rulesLevel:    {"/*/Subscriptions/*/Rules"},
+	ruleLevel:     {"/*/Subscriptions/*/Rules/*"},
+}
 
 // A resource is what the path of a request names.
 type resource struct {

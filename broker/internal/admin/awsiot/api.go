@@ -84,6 +84,19 @@ var operationsAt = sync.OnceValue(func() map[string][]operation {
 	return all
 })
 
+// Routes returns the method and the path of each operation that is served.
+func Routes() (all []string) {
+	for at, operations := range operationsAt() {
+		method, _, _ := strings.Cut(at, " ")
+		for _, o := range operations {
+			if handlers[o.api][o.name] != nil {
+				all = append(all, method+" /"+strings.Join(o.path, "/"))
+			}
+		}
+	}
+	return all
+}
+
 // match returns the segments of a path that the operation's variables stand for.
 func (o operation) match(path []string) (args []string, ok bool) {
 	for i, segment := range o.path {

@@ -147,6 +147,9 @@ func (h *Handler) begin(in *http.Request, from auth.Credentials) (r *Request, er
 }
 
 func (r *Request) serve(w http.ResponseWriter) (err error) {
+	if err := r.handler.Fleets.Hub().Node().AwaitLease(r.Context()); err != nil { // the credential may be new, or gone
+		return err
+	}
 	if err := r.readAndLogIn(w); err != nil {
 		return err
 	}

@@ -93,6 +93,17 @@ var nativeCalls = map[string]nativeCall{
 	"jobs/*/report":       {action: devicepolicy.UpdateJob, run: reportJob},
 }
 
+// NativeRoutes returns the method and the path of each request that Native serves.
+func NativeRoutes() []string {
+	all := []string{"POST /topics/*"}
+	for operation := range nativeCalls {
+		if all = append(all, "POST /devices/*/"+operation); strings.HasSuffix(operation, "/get") {
+			all = append(all, "GET /devices/*/"+operation)
+		}
+	}
+	return all
+}
+
 // callAt returns the operation of the levels DEVICE/OPERATION.
 func callAt(levels []string) (c nativeCall, ok bool) {
 	switch {

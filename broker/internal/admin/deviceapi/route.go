@@ -7,6 +7,7 @@ type Pattern string
 
 type route interface {
 	match(method string, path []string) (args []string, ok bool)
+	below(folder string) string
 }
 
 // Find returns the first route that fits a request, and the segments of the path that stand for its asterisks; nil if there is none.
@@ -32,4 +33,16 @@ func (p Pattern) match(method string, path []string) (args []string, ok bool) {
 		}
 	}
 	return args, true
+}
+
+// List returns the patterns of routes with their paths below a folder.
+func List[R route](routes []R, folder string) (all []string) {
+	for _, r := range routes {
+		all = append(all, r.below(folder))
+	}
+	return all
+}
+
+func (p Pattern) below(folder string) string {
+	return strings.Replace(string(p), " ", " "+folder+"/", 1)
 }

@@ -97,6 +97,9 @@ var routes = []route{
 	{"GET trace/*/download", downloadTrace, "node"},
 }
 
+// Routes returns the method and the path of each route.
+func Routes() []string { return deviceapi.List(routes, "/api/v5") }
+
 // Serve implements httpapi.Adapter.
 func (a *API) Serve(w http.ResponseWriter, in *http.Request, c *management.Caller) error {
 	// EscapedPath ignores a RawPath with a character that the client should have escaped, and would lose every %2F with it.

@@ -27,7 +27,9 @@ func TestBackup(t *testing.T) {
 		t.Errorf("backup on a full disk: %v", err)
 	}
 	a.Free = func() int64 { return -1 }
-	a.Files = func() (map[string]string, error) { return map[string]string{"passwords.json": "{}"}, nil }
+	a.Files = func(bool) (map[string]string, []string, error) {
+		return map[string]string{"passwords.json": "{}"}, nil, nil
+	}
 	b, err := c.Backup(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +73,9 @@ func TestBackupIsBrokenOff(t *testing.T) {
 				}
 				return 1 << 40
 			}
-			a.Files = func() (map[string]string, error) { return map[string]string{"noise.json": string(noise)}, nil }
+			a.Files = func(bool) (map[string]string, []string, error) {
+				return map[string]string{"noise.json": string(noise)}, nil, nil
+			}
 			api := a.client(t, "root")
 			if c.http2 {
 				api = a.secureClient(t, "root")

@@ -66,6 +66,8 @@ type Options struct {
 	Problems func() []string
 	// Dead returns why the process needs a restart; none while it does not. Neither it nor Problems may block.
 	Dead func() []string
+	// CaughtUp reports whether the node has had the users of its cluster since its start; nil is always.
+	CaughtUp func() bool
 	// Stuck reports whether a component makes no progress; nil is never.
 	Stuck func() bool
 	// Drain refuses new clients and asks connected ones to leave, or accepts clients again. Without it there are none.
@@ -115,6 +117,7 @@ type Server struct {
 	Options
 	routes    map[string]map[string]route // path, method
 	pageLogin *pagelogin.Flow
+	started   time.Time
 
 	drain    draining
 	watches  chan struct{} // a slot for each open watch
@@ -167,6 +170,7 @@ func New(o Options) *Server {
 		o.Management = management.New(management.Options{Hub: o.Hub, Logger: o.Logger, Version: o.Version})
 	}
 	s := &Server{Options: o, routes: make(map[string]map[string]route), watches: make(chan struct{}, maxWatches), backups: make(chan struct{}, 1), stopping: make(chan struct{})}
+	s.started = time.Now()
 	s.pageLogin = &pagelogin.Flow{Authority: o.Hub.Authority(), Config: o.Hub.Configuration}
 	for _, r := range s.table() {
 		if s.routes[r.path] == nil {
@@ -209,6 +213,14 @@ func (s *Server) table() []route {
 		{http.MethodGet, "/metrics/per-object", monitoring, nil, handler(s.ObjectMetrics)},
 		{http.MethodGet, "/metrics/detailed", monitoring, []string{"family", "vhost"}, handler(s.DetailedMetrics)},
 	})
+}
+
+// Routes returns the method, the path and the parameters of each route outside of the adapters, as in "GET /v1/queue?vhost&name".
+func (s *Server) Routes() (all []string) {
+	for _, r := range s.table() {
+		all = append(all, strings.TrimSuffix(r.method+" "+r.path+"?"+strings.Join(r.query, "&"), "?"))
+	}
+	return all
 }
 
 func handler(h http.Handler) serveFunc {
@@ -262,6 +274,9 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err := checkOrigin(r, rt.method); err != nil {
+		return err
+	}
+	if err := s.awaitUsers(r, rt, local); err != nil {
 		return err
 	}
 	r, end, err := s.admit(w, r, rt.need)

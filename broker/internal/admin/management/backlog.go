@@ -26,9 +26,9 @@ const (
 // CreatedNote is the annotation of a rule that the API of a dialect has made, with the time. Such an API has no word for a rule's user.
 const CreatedNote = "created"
 
-// A guard refuses the changes of one request that would lose the messages of links and rules without the caller's word. A message that
-// arrives after its check is not lost either: a queue of this broker must be empty when the catalogue makes the change, and a link
-// deletes its queue or session at a peer only if that is empty.
+// A guard refuses the changes of one request that would lose the messages of links and rules, or shorten a ban, without the caller's
+// word. A message that arrives after its check is not lost either: a queue of this broker must be empty when the catalogue makes the
+// change, and a link deletes its queue or session at a peer only if that is empty.
 type guard struct {
 	hub      *hub.Hub
 	owner    string
@@ -81,7 +81,9 @@ func (g *guard) apply(ctx context.Context) ([]object.Result, error) {
 func (g *guard) commit(ctx context.Context, changes []object.Change) (results []object.Result, err error) {
 	discards := make(map[object.Key]bool)
 	for i := range changes {
-		discards[changes[i].Key] = changes[i].Discard
+		if changes[i].Kind != object.KindBan {
+			discards[changes[i].Key] = changes[i].Discard
+		}
 		changes[i].Discard = false // the catalogue does not know it
 	}
 	if g.options.DryRun {
@@ -187,7 +189,7 @@ func (g *guard) storable(c object.Change, r *object.Result) object.Change {
 }
 
 func isGuarded(c object.Change) bool {
-	return c.Kind == object.KindLink || c.Kind == object.KindRule || c.Kind == object.KindUser && c.Delete != "" || c.Discard
+	return c.Kind == object.KindLink || c.Kind == object.KindRule || c.Kind == object.KindBan || c.Kind == object.KindUser && c.Delete != "" || c.Discard
 }
 
 func refuseAll(changes []object.Change, cause object.Result) (results []object.Result) {
@@ -205,8 +207,10 @@ func (g *guard) check(ctx context.Context, c object.Change) (r object.Result, er
 	}
 	before, exists := g.hub.Catalog().Get(c.Key)
 	switch {
+	case c.Kind == object.KindBan:
+		return g.checkBan(c), nil
 	case c.Discard && c.Kind != object.KindLink && c.Kind != object.KindRule:
-		return object.Result{Key: c.Key, Outcome: object.Refused, Reason: object.ReasonInvalid, Message: "discard is for links and rules: leave it out"}, nil
+		return object.Result{Key: c.Key, Outcome: object.Refused, Reason: object.ReasonInvalid, Message: "discard is for links, rules and bans: leave it out"}, nil
 	case !exists:
 		return r, nil
 	case c.Kind == object.KindUser:

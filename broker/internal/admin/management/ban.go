@@ -1,6 +1,10 @@
 package management
 
 import (
+	"fmt"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -24,4 +28,30 @@ func (c *Caller) checkLockout(changes []object.Change) error {
 		}
 	}
 	return nil
+}
+
+// checkBan returns the conflict of a ban with a longer one that an administrator has made; a result without a key if there is none.
+func (g *guard) checkBan(c object.Change) object.Result {
+	wanted, err := object.Decode[object.BanSpec](c.Object)
+	if err != nil || c.Delete != "" || c.Discard || wanted.Expires.IsZero() || wanted.Expired(time.Now()) { // the catalogue refuses an invalid one
+		return object.Result{}
+	}
+	o, exists := g.hub.Catalog().Get(object.Key{Kind: object.KindBan, Name: wanted.Name()})
+	if !exists {
+		return object.Result{}
+	}
+	before, end := catalog.Stored[object.BanSpec](&o), "has no end"
+	if before.Automatic || before.Expired(wanted.Expires) {
+		return object.Result{}
+	}
+	if !before.Expires.IsZero() {
+		end = "lasts until " + before.Expires.Format(time.RFC3339)
+	}
+	if before.Reason != "" {
+		end += fmt.Sprintf(", for the reason %q", before.Reason)
+	}
+	return object.Result{
+		Key: o.Key, Outcome: object.Conflict, Reason: object.ReasonDiffers, Revision: o.Revision,
+		Message: fmt.Sprintf("ban %q %s: keep it, or replace it by the shorter ban with discard", o.Name, end),
+	}
 }

@@ -208,10 +208,19 @@ func (c *Caller) sees(vhost string) bool {
 	return err == nil
 }
 
-// owns returns a function that reports whether the caller may see the connections and sessions of a user.
-func (c *Caller) owns() func(user string) bool {
+// owns returns a function that reports whether the caller may see the connections and sessions of a user in a virtual host. The name
+// alone does not decide: the login sources of different virtual hosts may give it to different users.
+func (c *Caller) owns() func(vhost, user string) bool {
 	all, own := c.Has(Monitoring), c.User()
-	return func(user string) bool { return all || user == own }
+	return func(vhost, user string) bool { return all || user == own && c.sees(vhost) }
+}
+
+// account returns the name under which the caller's logins and requests are counted.
+func (c *Caller) account() string {
+	if c.access == nil {
+		return ""
+	}
+	return c.access.Account()
 }
 
 // seesQueue reports whether the caller may know of a queue in a virtual host that it sees: the queue of a session, with its name

@@ -141,7 +141,8 @@ func (s *Service) WithSecrets(c *Caller, k object.Key) (object.Object, error) {
 }
 
 // Apply is hub.Hub.Apply for a caller. An administrator may make every change. A policymaker may change the policies, links and rules of
-// its virtual hosts, with no owner or with AnyOwner; its links and rules act as itself. If one change is not permitted, none is made.
+// its virtual hosts, with no owner or with AnyOwner; its links and rules act as itself, and it leaves alone the ones that act as an
+// administrator. If one change is not permitted, none is made.
 func (s *Service) Apply(ctx context.Context, c *Caller, owner string, changes []object.Change, o hub.ApplyOptions) ([]object.Result, error) {
 	if err := s.mayApply(c, owner, changes); err != nil { // without enter: the operator applies all the time, and reads no rates
 		return nil, err
@@ -226,6 +227,9 @@ func (s *Service) mayApply(c *Caller, owner string, changes []object.Change) err
 			return c.Require(Administrator)
 		}
 		v, access, err := s.connect(c, change.VirtualHost)
+		if err == nil {
+			err = mayReplace(s.hub, c.access, change.Key)
+		}
 		switch {
 		case err != nil || change.Delete != "":
 		case change.Kind == object.KindPolicy:

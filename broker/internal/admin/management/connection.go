@@ -26,7 +26,7 @@ func (s *Service) visibleConnections(c *Caller, q Query) ([]endpoint.Inspectable
 	owns := c.owns()
 	return slices.DeleteFunc(s.options.Connections(), func(conn endpoint.Inspectable) bool {
 		is := conn.Summary()
-		return !owns(is.User) || !selects(q.VirtualHost, is.VirtualHost) || !selects(q.User, is.User) || !selects(q.Connection, is.ID)
+		return !owns(is.VirtualHost, is.User) || !selects(q.VirtualHost, is.VirtualHost) || !selects(q.User, is.User) || !selects(q.Connection, is.ID)
 	}), nil
 }
 

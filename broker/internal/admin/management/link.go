@@ -1,6 +1,7 @@
 package management
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -129,15 +130,47 @@ func (cl *Cluster) isConsumedHere(queue object.Key) bool {
 	return q != nil && slices.ContainsFunc(q.Consumers(), func(c hub.ConsumerInfo) bool { return c.Priority >= 0 })
 }
 
-// MayActAs returns an error unless a link or a rule acts as the user who makes it. The name of a user from a login source proves nothing
-// about the internal user of that name.
+// MayActAs returns an error unless a link or a rule acts as the user who makes it, in virtual hosts of that user. The name of a user from
+// a login source proves nothing about the internal user of that name.
 func MayActAs(by *auth.Access, o object.Object) error {
-	var spec struct {
-		User string `json:"user"`
-	}
-	if json.Unmarshal(o.Spec, &spec) != nil || spec.User == by.User() && by.ExternalSource() == nil {
+	var spec object.LinkSpec // of a rule it has only the user
+	if json.Unmarshal(o.Spec, &spec) != nil && !hasReadableSpec(o) {
 		return nil //nolint:nilerr // the catalogue refuses an invalid spec
 	}
-	return errcode.Errorf(errcode.Refused, "user %q cannot make a %s that acts as %q: only an administrator can, or that internal user",
-		by.User(), strings.ToLower(string(o.Kind)), spec.User)
+	if spec.User != by.User() || by.ExternalSource() != nil {
+		return errcode.Errorf(errcode.Refused, "user %q cannot make a %s that acts as %q: only an administrator can, or that internal user",
+			by.User(), strings.ToLower(string(o.Kind)), spec.User)
+	}
+	for _, e := range []object.LinkEnd{spec.Source, spec.Target, spec.StandbyFor} {
+		if e.Speaks() != object.LinkLocal || e.VirtualHost == "" {
+			continue
+		}
+		if _, err := by.In(e.VirtualHost); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayReplace returns an error if a key has a link or a rule that acts as an administrator. It is for a user who is none.
+func mayReplace(h *hub.Hub, by *auth.Access, k object.Key) error {
+	if k.Kind != object.KindLink && k.Kind != object.KindRule {
+		return nil
+	}
+	k.VirtualHost = cmp.Or(k.VirtualHost, object.DefaultVirtualHost)
+	o, exists := h.Catalog().Get(k)
+	if !exists {
+		return nil
+	}
+	var name string
+	if k.Kind == object.KindRule {
+		name = catalog.Stored[object.RuleSpec](&o).User
+	} else {
+		name = catalog.Stored[object.LinkSpec](&o).User
+	}
+	user, exists := h.Catalog().Get(object.Key{Kind: object.KindUser, Name: name})
+	if !exists || !slices.Contains(catalog.Stored[object.UserSpec](&user).Tags, string(Administrator)) {
+		return nil
+	}
+	return errcode.Errorf(errcode.Refused, "user %q cannot change or delete %s, which acts as the administrator %q: ask an administrator", by.User(), k, name)
 }

@@ -64,7 +64,7 @@ func (s *Service) findConnections(ctx context.Context, c *Caller, ids []uint64) 
 		}
 	}
 	owns := c.owns()
-	maps.DeleteFunc(found, func(_ uint64, conn NodeConnection) bool { return !owns(conn.User) || !c.sees(conn.VirtualHost) })
+	maps.DeleteFunc(found, func(_ uint64, conn NodeConnection) bool { return !owns(conn.VirtualHost, conn.User) })
 	return found
 }
 

@@ -60,9 +60,10 @@ func (l *Logins) Begin(c *Caller) (token string, _ *Caller, err error) {
 		}
 	}
 
+	account := c.account()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.makeRoomLocked(maxLoginsPerUser, func(other *Caller) bool { return other.User() == c.User() })
+	l.makeRoomLocked(maxLoginsPerUser, func(other *Caller) bool { return other.User() == c.User() && other.account() == account })
 	l.makeRoomLocked(maxLogins, func(*Caller) bool { return true })
 	l.callers[in.login.key] = in
 	return token, in, nil

@@ -50,7 +50,7 @@ func (c *Caller) queuesOf(hosts []*hub.VirtualHost, sessions bool) (all []*hub.Q
 			continue
 		}
 		for _, session := range v.Sessions().Clients() {
-			if owns(session.Identity().User()) {
+			if owns(v.Name(), session.Identity().User()) {
 				all = append(all, session.Queue())
 			}
 		}

@@ -64,7 +64,7 @@ type request struct {
 
 // Begin returns the caller for one request, which counts the memory of that request in the broker's budget. End releases it.
 func (s *Service) Begin(c *Caller) (_ *Caller, end func(), err error) {
-	user, b := c.User(), s.hub.Budget()
+	user, b := c.account(), s.hub.Budget()
 	r := &request{share: s.shares.join(user), budget: b, allowance: allowance, account: b.Open(budget.Requests, user)}
 	if c.Has(Monitoring) {
 		r.allowance = monitoringAllowance

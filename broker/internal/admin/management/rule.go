@@ -108,10 +108,14 @@ func prepareSources(ctx context.Context, h *hub.Hub, results []object.Result) {
 // not exist, and a nil spec deletes the rule. The error has the code errcode.Precondition if the rule has another revision, or an owner.
 func PutRule(ctx context.Context, h *hub.Hub, access *auth.Access, by audit.Actor, key object.Key, revision uint64, s *object.RuleSpec, discard bool) (err error) {
 	change := object.Change{Object: object.Object{Key: key}, IfRevision: &revision, Discard: discard}
+	isAdministrator := slices.Contains(access.Tags(), string(Administrator))
 	if s == nil {
 		change.Delete = object.DeleteAlways
-	} else if change.Object, err = object.New(key.Kind, key.VirtualHost, key.Name, s); err == nil && !slices.Contains(access.Tags(), string(Administrator)) {
+	} else if change.Object, err = object.New(key.Kind, key.VirtualHost, key.Name, s); err == nil && !isAdministrator {
 		err = MayActAs(access, change.Object)
+	}
+	if err == nil && !isAdministrator {
+		err = mayReplace(h, access, key)
 	}
 	if err != nil {
 		return err

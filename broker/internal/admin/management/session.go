@@ -37,7 +37,7 @@ func (s *Service) Sessions(c *Caller, q Query) (List[client.Session], error) {
 	owns := c.owns()
 	for _, v := range hosts {
 		for _, session := range v.Sessions().Clients() {
-			if user := session.Identity().User(); owns(user) && selects(q.User, user) {
+			if user := session.Identity().User(); owns(v.Name(), user) && selects(q.User, user) {
 				rows = append(rows, session)
 			}
 		}
@@ -66,7 +66,7 @@ func (s *Service) findSession(c *Caller, vhost, clientID string) (*hub.VirtualHo
 		return nil, nil, err
 	}
 	session := v.Sessions().Lookup(clientID)
-	if session == nil || !c.owns()(session.Identity().User()) {
+	if session == nil || !c.owns()(v.Name(), session.Identity().User()) {
 		return nil, nil, errcode.Errorf(errcode.NotFound, "no session of client '%s' in vhost '%s'", clientID, v.Name())
 	}
 	return v, session, nil

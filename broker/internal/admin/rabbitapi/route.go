@@ -155,6 +155,18 @@ func (a *API) table() []route {
 	}
 }
 
+// Routes returns the method and the path of each route, as in "GET /api/vhosts/{vhost}". It leaves out HEAD, which is GET.
+func (a *API) Routes() (all []string) {
+	for _, rt := range a.routes {
+		for method := range rt.handlers() {
+			if method != http.MethodHead {
+				all = append(all, method+" /api/"+rt.path)
+			}
+		}
+	}
+	return all
+}
+
 func (a *API) dispatch(r *request) error {
 	segments, err := segmentsOf(r.URL)
 	if err != nil {

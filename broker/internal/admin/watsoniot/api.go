@@ -73,6 +73,9 @@ var routes = []route{
 	{"GET mgmt/requests/*/deviceStatus/*/*", http.StatusOK, getOutcome, false},
 }
 
+// Routes returns the method and the path of each route.
+func Routes() []string { return deviceapi.List(routes, "/api/v0002") }
+
 // match returns the route of a request, and the segments that stand for its asterisks; nil if there is none.
 func match(r *deviceapi.Request) (_ *route, args []string) {
 	path := r.Path

@@ -152,15 +152,18 @@ func (n *Node) found() error {
 	return n.store.Replication().StoreIdentity()
 }
 
-// AwaitCatalogue returns when the node may judge logins. A node that has started with a catalogue may do so at once, also without a
+// AwaitCatalogue returns when the node has a catalogue. A node that has started with one has it at once, also without a
 // quorum. One that joins has no users, so that it would refuse every password and admit guest: it waits until all that its cluster has
 // committed is in force. The roster is no sign of that, since it changes before the objects of the same snapshot are installed.
 func (n *Node) AwaitCatalogue(ctx context.Context) error {
-	if n.joins && !n.metadata.CatchUpUntil(ctx.Done()) {
+	if n.joins && !n.AwaitMetadata(ctx) {
 		return cmp.Or[error](ctx.Err(), errcode.ErrClosed)
 	}
 	return nil
 }
+
+// AwaitMetadata waits until all metadata that the cluster has committed is in force. It returns false if ctx ends, or the node stops, before.
+func (n *Node) AwaitMetadata(ctx context.Context) bool { return n.metadata.CatchUpUntil(ctx.Done()) }
 
 // Recovered follows the recovery of the metadata.
 func (n *Node) Recovered() {

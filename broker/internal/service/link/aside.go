@@ -131,6 +131,9 @@ func AsideOf(h *hub.Hub, o *object.Object) (sum client.Aside) {
 		if err != nil || !catalog.Reads(&spec, d) || from.Speaks() != object.LinkLocal {
 			continue
 		}
+		if v.Name() != o.VirtualHost && h.Authority().Inquire(spec.User, v.Name(), "").Refused != nil {
+			continue // the counts are another tenant's
+		}
 		q := v.Queues.Lookup(cmp.Or(from.Queue, catalog.BufferOf(o.Key, &spec, d).Name))
 		if q == nil {
 			continue

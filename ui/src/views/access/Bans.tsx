@@ -3,7 +3,7 @@ import { useApp } from "../../app/context";
 import { Action } from "../../components/Action";
 import { Card } from "../../components/Card";
 import { Owned } from "../../components/Consequences";
-import { NameField, NumberField } from "../../components/fields";
+import { CheckField, NameField, NumberField } from "../../components/fields";
 import { Heading } from "../../components/Heading";
 import { List } from "../../components/List";
 import { Notice } from "../../components/Notice";
@@ -57,6 +57,7 @@ function NewBan() {
         reason: values.name("reason"),
         expires: minutes === undefined ? undefined : new Date(Date.now() + minutes * 60_000).toISOString(),
       },
+      values.flag("discard"),
     );
     return `Banned “${name}”.`;
   }
@@ -73,6 +74,7 @@ function NewBan() {
       <NameField label="Network" name="network" hint="An address, or a network such as 192.0.2.0/24" />
       <NameField label="Reason" name="reason" />
       <NumberField label="Minutes" name="minutes" min={1} max={minutesOfAYear} placeholder="No end" />
+      <CheckField label="Discard a longer ban of the same clients, and its reason" name="discard" />
     </Action>
   );
 }
