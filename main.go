@@ -78,7 +78,7 @@ func parse() options {
 	flag.StringVar(&o.metrics, "metrics-address", ":8080", "address of /metrics; 0 disables it")
 	flag.StringVar(&o.health, "health-address", ":8081", "address of /healthz and /readyz")
 	flag.StringVar(&o.brokerProxy, "broker-proxy", "", "URL of an HTTP proxy to brokers, for an operator that runs outside of the cluster")
-	flag.StringVar(&o.connectionNetworks, "connection-networks", "", "comma-separated networks that connection Secrets may point to; none forbids all, empty allows all but the operator's own host")
+	flag.StringVar(&o.connectionNetworks, "connection-networks", "", "comma-separated networks that connection Secrets may point to; without any, connection Secrets are refused")
 	flag.BoolVar(&o.leaderElection, "leader-election", true, "work only while this replica is the leader")
 	flag.StringVar(&o.leaderNamespace, "leader-election-namespace", "", "namespace of the lease; the pod's namespace if empty")
 	flag.StringVar(&o.lease, "leader-election-id", lease.DefaultName, "name of the leader election lease; operators that watch different namespaces need different names")
@@ -204,12 +204,9 @@ func ownNamespace() string {
 	return strings.TrimSpace(string(text))
 }
 
-// networks reads --connection-networks: nil where it says nothing.
+// networks reads --connection-networks.
 func networks(text string) ([]netip.Prefix, error) {
-	if text == "" {
-		return nil, nil
-	}
-	out := []netip.Prefix{}
+	var out []netip.Prefix
 	for _, n := range list(text) {
 		if n == "none" {
 			continue

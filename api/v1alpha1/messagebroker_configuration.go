@@ -89,7 +89,7 @@ type ProxyProtocol struct {
 
 // LinksConfiguration configures the connections that links make to other systems.
 type LinksConfiguration struct {
-	// AllowedNetworks are the networks that links may reach; unset, all but link-local ones and the metadata services of clouds.
+	// AllowedNetworks are the networks that links may reach; unset, public ones, and private ones for the links of administrators.
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=64
 	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be an address, or a network such as 10.0.0.0/8"

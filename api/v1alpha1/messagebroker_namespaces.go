@@ -5,20 +5,22 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // AllowedNamespaces chooses namespaces: those that are named, and those whose labels are selected.
 // +kubebuilder:validation:XValidation:rule="has(self.names) || has(self.selector) || has(self.restricted)",message="allowedNamespaces needs names or a selector; an empty selector {} allows every namespace"
 type AllowedNamespaces struct {
-	// Names of namespaces with full access to the broker: their objects may use every virtual host, and their Users may be
-	// administrators.
+	// Names of namespaces whose objects may use every virtual host.
 	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=63
 	// +listType=set
 	// +optional
 	Names []string `json:"names,omitempty"`
-	// Selector grants full access to Namespaces by label; an empty one matches all. An operator limited to specific namespaces
+	// Selector chooses such Namespaces by label; an empty one matches all. An operator limited to specific namespaces
 	// cannot read labels: use names instead.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
-	// Restricted are namespaces limited to some virtual hosts. A namespace matched by several entries gets their union; one
-	// matched by names or selector has full access.
+	// Administrators gives the namespaces of names and selector full control of the broker. Otherwise they are restricted, to all
+	// virtual hosts.
+	// +optional
+	Administrators bool `json:"administrators,omitempty"`
+	// Restricted are namespaces limited to some virtual hosts. A namespace matched by several entries gets their union.
 	// +kubebuilder:validation:MaxItems=256
 	// +listType=atomic
 	// +optional

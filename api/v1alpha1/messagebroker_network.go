@@ -16,8 +16,8 @@ type Service struct {
 	// +kubebuilder:validation:Enum=ClusterIP;NodePort;LoadBalancer
 	// +optional
 	Type corev1.ServiceType `json:"type,omitempty"`
-	// Ports that the Service BROKER-external exposes. Unset, a load balancer has those with TLS and those in nodePorts, and NodePort
-	// has all. Inside the cluster all ports are reached.
+	// Ports that the Service BROKER-external exposes. Unset, the clients' ports with TLS and the ports in nodePorts.
+	// Inside the cluster all ports are reached.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=13
 	// +kubebuilder:validation:items:Enum=mqtt;mqtts;amqp;amqps;https;ws;wss;stomp;stomps;stompws;stompwss;openwire;openwires

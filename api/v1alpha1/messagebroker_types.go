@@ -149,8 +149,7 @@ type MessageBrokerSpec struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +optional
 	PodTemplate *apiextensionsv1.JSON `json:"podTemplate,omitempty"`
-	// AllowedNamespaces are the other namespaces whose objects may refer to the broker; unset, none may. Anyone who can create
-	// Users in a namespace of names or selector controls the whole broker; restricted grants less.
+	// AllowedNamespaces are the other namespaces whose objects may refer to the broker; unset, none may.
 	// +optional
 	AllowedNamespaces *AllowedNamespaces `json:"allowedNamespaces,omitempty"`
 	// InheritedMetadata is labels and annotations that are added to all objects of the broker. Changing it restarts nothing.

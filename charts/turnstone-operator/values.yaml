@@ -30,9 +30,10 @@ clusterDomain: cluster.local
 # to delete Secrets, ConfigMaps and ServiceAccounts in order to change their owners. auto means true on OpenShift, else false.
 ownerReferencesPermissionEnforcement: auto
 
-# A ValidatingAdmissionPolicy that limits the operator's writes to its own objects; see docs/operate/security.md.
+# A ValidatingAdmissionPolicy that limits the operator's writes to its own objects; see docs/operate/security.md. It needs the
+# permission to create such policies, so auto means true unless the release is limited to some namespaces. A cluster without the API gets none.
 admissionPolicy:
-  enabled: false
+  enabled: auto
 
 # Namespaces to serve. Empty means the whole cluster, with a ClusterRole; otherwise a Role in each of them.
 namespaces: []
@@ -58,8 +59,7 @@ owner: turnstone-operator
 # Half the number of concurrent writes to the API server.
 workers: 8
 
-# Networks that connection Secrets may point to, such as 10.0.0.0/8; [none] forbids connection Secrets. Empty allows all but the operator's own
-# host.
+# Networks that connection Secrets may point to, such as 10.0.0.0/8. Empty forbids connection Secrets.
 connectionNetworks: []
 
 # Maximum Queue status updates per second, across all brokers, for changes of depth, consumers or rates.
@@ -103,8 +103,8 @@ dashboards:
   labels: {grafana_dashboard: "1"}
   annotations: {}
 
-# NetworkPolicy of the operator: the peers that may read its metrics (empty allows all), and egress to DNS, the Kubernetes API
-# and brokers.
+# NetworkPolicy of the operator. Only the peers in metricsFrom may read its metrics; empty means the namespace monitoring. enabled also
+# limits its egress to DNS, the Kubernetes API and brokers.
 networkPolicy:
   enabled: false
   metricsFrom: []

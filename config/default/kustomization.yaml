@@ -4,6 +4,8 @@ resources:
 - ../crd
 - ../rbac
 - ../manager
+components:
+- ../components/admission-policy
 labels:
 - pairs:
     app.kubernetes.io/name: turnstone-operator

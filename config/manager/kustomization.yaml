@@ -1,4 +1,5 @@
 resources:
 - namespace.yaml
 - deployment.yaml
+- networkpolicy.yaml
 - poddisruptionbudget.yaml

@@ -47,10 +47,10 @@ func (s *scope) noteNamespaces() {
 	s.clear(condition.NamespacesRestricted)
 	switch a := s.broker.Spec.AllowedNamespaces; {
 	case a == nil:
-	case len(a.Names) > 0 || a.Selector != nil:
+	case a.Administrators && (len(a.Names) > 0 || a.Selector != nil):
 		s.note(condition.NamespacesRestricted, metav1.ConditionFalse, condition.FullControl,
-			"anyone who can create Users in the namespaces of spec.allowedNamespaces.names and selector controls the whole broker; those of spec.allowedNamespaces.restricted have the virtual hosts that you name")
-	case len(a.Restricted) > 0:
+			"anyone who can create Users in the namespaces of spec.allowedNamespaces.names and selector controls the whole broker: remove spec.allowedNamespaces.administrators to restrict them")
+	default:
 		if hazards := sharedUserNames(s.broker.Spec.LoginSources); len(hazards) > 0 {
 			s.note(condition.NamespacesRestricted, metav1.ConditionFalse, condition.UserNamesShared, "a User of a restricted namespace can "+strings.Join(hazards, "; it can "))
 		}
@@ -133,13 +133,14 @@ func services(ctx context.Context, s *scope) (wait, error) {
 	if present != nil {
 		s.clusterIP = present.Spec.ClusterIP
 	}
-	if present != nil && present.Spec.Type == corev1.ServiceTypeLoadBalancer {
+	isBalancer := present != nil && present.Spec.Type == corev1.ServiceTypeLoadBalancer
+	if isBalancer {
 		s.everyPort = true
 		if err := s.record(ctx, annotationEveryPort, "true"); err != nil {
 			return wait{}, err
 		}
 	}
-	exposed := resource.Exposed(s.broker, s.everyPort)
+	exposed := resource.Exposed(s.broker, isBalancer)
 	clients, outside := resource.ClientService(s.broker, exposed), present
 	external := resource.ExternalService(s.broker, exposed)
 	if len(exposed) == 0 { // first, since the broker's own Service may take over its node ports
@@ -158,12 +159,9 @@ func services(ctx context.Context, s *scope) (wait, error) {
 		if outside, err = s.applyOrHold(ctx, external, "no Service exposes the broker outside the cluster"); err != nil {
 			return wait{}, err
 		}
-	case clients.Spec.Type == corev1.ServiceTypeNodePort:
-		s.note(condition.ExposureRestricted, metav1.ConditionFalse, condition.EveryPort,
-			"the nodes expose every port, including those without TLS and the admin API: list the required ones in spec.service.ports")
 	case clients.Spec.Type == corev1.ServiceTypeLoadBalancer:
 		s.note(condition.ExposureRestricted, metav1.ConditionFalse, condition.EveryPort,
-			"the load balancer has every port, those without TLS and the admin API included: name the ones that are needed in spec.service.ports; it gets another address then")
+			"the load balancer has every port, those without TLS and the admin API included: leave only the ones that are needed in spec.service.ports; it gets another address then")
 	}
 	var addresses []corev1.LoadBalancerIngress
 	if outside != nil && s.broker.Spec.Service.Type == corev1.ServiceTypeLoadBalancer {

@@ -28,7 +28,7 @@ const (
 	annotationKeys      = "messaging.turnstone.dev/keys"       // the configuration keys that this image knows
 	annotationProven    = "messaging.turnstone.dev/proven"     // the newest revision of the template with which one of several pods has served
 	annotationMoveTo    = "messaging.turnstone.dev/move-to"    // the storage class to which the spec was changed, or defaultClass
-	annotationEveryPort = "messaging.turnstone.dev/every-port" // "true": its own Service is the load balancer
+	annotationEveryPort = "messaging.turnstone.dev/every-port" // "true": its own Service is or was the load balancer
 	annotationOpenAdmin = "messaging.turnstone.dev/open-admin" // "true": its admin port is open to all by default
 	annotationRestored  = "messaging.turnstone.dev/restored"   // the source of the backup with which its data began
 	// annotationReplicas is on all claims of a broker with a peer listener: the number of pods that its cluster needs. A claim whose

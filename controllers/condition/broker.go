@@ -57,7 +57,7 @@ const (
 	NotAccepted              = "NotAccepted"              // a Gateway has not accepted the route
 	NotAdmitted              = "NotAdmitted"              // the NetworkPolicy does not admit the Ingress controller to the admin port
 	GatewayMissing           = "GatewayMissing"           // the cluster does not have the kind HTTPRoute
-	EveryPort                = "EveryPort"                // a load balancer or the nodes expose all ports
+	EveryPort                = "EveryPort"                // the broker's own Service is a load balancer with all ports
 	EveryPeer                = "EveryPeer"                // all pods and networks may connect to the admin port
 	FullControl              = "FullControl"              // there are namespaces that control the whole broker
 	UserNamesShared          = "UserNamesShared"          // the Users of restricted namespaces can lock out the users of a login source

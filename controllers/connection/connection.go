@@ -38,8 +38,7 @@ type Pool struct {
 	Address func(*v1alpha1.MessageBroker) string
 	// Proxy is the HTTP proxy of an operator outside of the brokers' network; nil is none.
 	Proxy *url.URL
-	// Networks are the networks that connection Secrets may name. Nil is all except the operator's own machine and
-	// link; an empty list is none.
+	// Networks are the networks that connection Secrets may name; empty for none.
 	Networks []netip.Prefix
 	// Wrap wraps the HTTP transport of every client, inside of the one that counts calls; nil is none.
 	Wrap func(http.RoundTripper) http.RoundTripper

@@ -73,8 +73,8 @@ func (p *Pool) toExternal(ctx context.Context, broker types.NamespacedName, secr
 }
 
 // restrict limits a client to the allowed networks. Behind a proxy the client connects to the proxy alone, so the host
-// of the URL is checked. The proxy resolves names, possibly to other addresses than the operator would: with a list of
-// networks, names are refused.
+// of the URL is checked. The proxy resolves names, possibly to other addresses than the operator would: names are refused
+// unless all addresses are allowed.
 func (p *Pool) restrict(o *admin.Options) error {
 	if p.Proxy == nil {
 		o.Allow = func(a netip.AddrPort) error { return p.allows(a.Addr()) }
@@ -87,23 +87,20 @@ func (p *Pool) restrict(o *admin.Options) error {
 	if a, err := netip.ParseAddr(u.Hostname()); err == nil {
 		return p.allows(a)
 	}
-	if p.Networks != nil {
+	if !slices.ContainsFunc(p.Networks, func(n netip.Prefix) bool { return n.Bits() == 0 }) {
 		return fmt.Errorf("key %s needs an IP address: behind its --broker-proxy, this operator cannot check a name against --connection-networks", KeyURL)
 	}
 	return nil
 }
 
 // errNetwork is the error of a connection to an address that connection Secrets may not name.
-var errNetwork = errors.New("this operator may not connect there: its --connection-networks restricts the addresses of connection Secrets")
+var errNetwork = errors.New("this operator may not connect there: add the network to its --connection-networks (connectionNetworks in the chart)")
 
 // allows keeps connection Secrets, which every user may write, from making the operator connect to hosts that only it reaches.
 func (p *Pool) allows(a netip.Addr) error {
 	to := a.Unmap()
-	allowed := slices.ContainsFunc(p.Networks, func(n netip.Prefix) bool { return n.Contains(to) })
-	if p.Networks == nil {
-		allowed = to.IsGlobalUnicast() // which includes private addresses, but not those of loopback and of the link
-	}
-	if !allowed {
+	// The entry for all addresses includes private addresses, but neither loopback nor link-local ones.
+	if !slices.ContainsFunc(p.Networks, func(n netip.Prefix) bool { return n.Contains(to) && (n.Bits() > 0 || to.IsGlobalUnicast()) }) {
 		return errNetwork
 	}
 	return nil

@@ -27,7 +27,7 @@ func (o oneSecret) Get(_ context.Context, _ client.ObjectKey, into client.Object
 
 // Pool.To only makes a client: nothing connects to these addresses.
 func TestNetworksApplyBehindAProxy(t *testing.T) {
-	some, none := []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, []netip.Prefix{}
+	some, all := []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}, []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")}
 	for _, c := range []struct {
 		networks []netip.Prefix
 		host     string
@@ -37,11 +37,11 @@ func TestNetworksApplyBehindAProxy(t *testing.T) {
 		{some, "198.51.100.1", false},
 		{some, "[::ffff:198.51.100.1]", false},
 		{some, "broker.example", false},
-		{none, "192.0.2.1", false},
-		{none, "broker.example", false},
-		{nil, "192.0.2.1", true},
-		{nil, "broker.example", true},
-		{nil, "127.0.0.1", false},
+		{nil, "192.0.2.1", false},
+		{nil, "broker.example", false},
+		{all, "192.0.2.1", true},
+		{all, "broker.example", true},
+		{all, "127.0.0.1", false},
 	} {
 		p := &Pool{
 			Live:  oneSecret{data: map[string][]byte{KeyURL: []byte("https://" + c.host + ":15671"), KeyToken: []byte("t")}},

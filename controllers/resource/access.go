@@ -90,12 +90,11 @@ func DefaultNetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkin
 
 // ExposesAdmin reports whether the spec asks for a Service that exposes the admin port outside of the cluster.
 func ExposesAdmin(b *v1alpha1.MessageBroker) bool {
-	if s := b.Spec.AdminService; s != nil && (s.Type == corev1.ServiceTypeNodePort || s.Type == corev1.ServiceTypeLoadBalancer) {
+	if s := b.Spec.AdminService; s != nil && leavesCluster(s.Type) {
 		return true
 	}
-	const everyPort = false
-	names := Exposed(b, everyPort)
-	return slices.Contains(names, "https") || len(names) == 0 && b.Spec.Service.Type == corev1.ServiceTypeNodePort
+	const isBalancer = false
+	return slices.Contains(Exposed(b, isBalancer), "https")
 }
 
 // SharesAdminRule reports whether a policy has one rule for clients and the admin port, as in version 0.1.0.

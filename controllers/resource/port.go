@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 )
 
@@ -183,8 +181,8 @@ func checkListeners(b *v1alpha1.MessageBroker) (err error) {
 		return err
 	case w != nil && (w.Ingress != nil || w.Gateway != nil) && !hasPort(b, PortWS):
 		return errors.New("listeners: ws is missing, to which webSocket.ingress and webSocket.gateway lead")
-	case b.Spec.Service.Type == corev1.ServiceTypeLoadBalancer && len(Exposed(b, false)) == 0:
-		return errors.New("service.ports: name those of the load balancer: by default it has the listeners with TLS, and there are none")
+	case leavesCluster(b.Spec.Service.Type) && len(Exposed(b, false)) == 0:
+		return errors.New("service.ports: name the ports for clients outside: by default they are the listeners with TLS, and there are none")
 	}
 	return nil
 }

@@ -74,16 +74,16 @@ func Endpoints(b *v1alpha1.MessageBroker) *v1alpha1.Endpoints {
 	}
 }
 
-// Exposed returns the ports that a separate Service exposes outside. There is none, and the Service of the broker
-// has all of them, for a broker inside of the cluster, for one with node ports that chose none, and for one whose
-// own Service is a load balancer already (everyPort): it keeps its address, and its owner decides.
-func Exposed(b *v1alpha1.MessageBroker, everyPort bool) (names []string) {
+// Exposed returns the ports that a separate Service exposes outside. There is none for a broker inside of the cluster. A broker whose
+// own Service is a load balancer, as version 0.1.0 made it, has none either if the spec asks for every port: it keeps its address.
+func Exposed(b *v1alpha1.MessageBroker, isBalancer bool) (names []string) {
 	c := b.Spec.Service
-	if len(c.Ports) > 0 {
-		return c.Ports
-	}
-	if c.Type != corev1.ServiceTypeLoadBalancer || everyPort {
+	isUnnamed := func(p port) bool { return !slices.Contains(c.Ports, p.name) }
+	switch {
+	case isBalancer && c.Type == corev1.ServiceTypeLoadBalancer && !slices.ContainsFunc(portsOf(b), isUnnamed):
 		return nil
+	case len(c.Ports) > 0 || !leavesCluster(c.Type):
+		return c.Ports
 	}
 	for _, p := range portsOf(b) {
 		if p.is(withTLS) && p.number != PortAdmin || c.NodePorts != nil && p.node(c.NodePorts) != 0 {
@@ -91,6 +91,10 @@ func Exposed(b *v1alpha1.MessageBroker, everyPort bool) (names []string) {
 		}
 	}
 	return names
+}
+
+func leavesCluster(t corev1.ServiceType) bool {
+	return t == corev1.ServiceTypeNodePort || t == corev1.ServiceTypeLoadBalancer
 }
 
 // External returns the URLs at which a broker is reached from outside: those of its load balancer's addresses, and

@@ -91,7 +91,7 @@ func TestListenersFitTheRestOfTheSpec(t *testing.T) {
 		},
 		"ws needs spec.webSocket":          func(s *v1alpha1.MessageBrokerSpec) { s.Listeners = []string{"ws"} },
 		"amqp is not among spec.listeners": func(s *v1alpha1.MessageBrokerSpec) { s.Service.Ports = []string{"amqp"} },
-		"name those of the load balancer": func(s *v1alpha1.MessageBrokerSpec) {
+		"name the ports for clients outside": func(s *v1alpha1.MessageBrokerSpec) {
 			s.Listeners, s.Service.Type = []string{"mqtt"}, corev1.ServiceTypeLoadBalancer
 		},
 		"to which webSocket.ingress": func(s *v1alpha1.MessageBrokerSpec) {
@@ -266,7 +266,7 @@ func TestNetworkPolicyAdmitsThosePeers(t *testing.T) {
 	}
 }
 
-// A load balancer leads to the ports with TLS, unless more is asked for or it led to everything already.
+// A Service that leaves the cluster leads to the ports with TLS, unless more is asked for.
 func TestExposedPorts(t *testing.T) {
 	for name, c := range map[string]struct {
 		service   v1alpha1.Service
@@ -274,10 +274,11 @@ func TestExposedPorts(t *testing.T) {
 		want      string
 	}{
 		"inside":                       {v1alpha1.Service{Type: corev1.ServiceTypeClusterIP}, false, ""},
-		"node ports":                   {v1alpha1.Service{Type: corev1.ServiceTypeNodePort}, false, ""},
+		"node ports":                   {v1alpha1.Service{Type: corev1.ServiceTypeNodePort}, false, "mqtts amqps"},
 		"a new load balancer":          {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}, false, "mqtts amqps"},
 		"one with a fixed port":        {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, NodePorts: &v1alpha1.NodePorts{MQTT: 31883}}, false, "mqtt mqtts amqps"},
-		"one of a former version":      {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}, true, ""},
+		"one of a former version":      {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}, true, "mqtts amqps"},
+		"one that keeps its address":   {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: strings.Fields("mqtt mqtts amqp amqps https")}, true, ""},
 		"one whose owner has chosen":   {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtts"}}, true, "mqtts"},
 		"node ports, chosen by a list": {v1alpha1.Service{Type: corev1.ServiceTypeNodePort, Ports: []string{"amqps"}}, false, "amqps"},
 	} {

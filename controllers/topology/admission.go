@@ -67,7 +67,7 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 	if v.refused != "" || v.hosts == "" {
 		return v.refused
 	}
-	const remedy = "spec.allowedNamespaces.restricted of the MessageBroker says what this namespace may do"
+	const remedy = "spec.allowedNamespaces of the MessageBroker says what this namespace may do, in restricted and administrators"
 	if u, ok := o.(*v1alpha1.User); ok {
 		for _, tag := range u.Spec.Tags {
 			if !v.administrators && slices.Contains(privilegedTags, tag) {
@@ -305,10 +305,13 @@ func (r *Reconciler) permissionsOf(ctx context.Context, b *v1alpha1.MessageBroke
 		return refuse("its spec.allowedNamespaces has to name or select it"), nil
 	}
 	everything, remedy, err := r.chooses(ctx, a.Names, a.Selector, namespace)
-	if err != nil || everything {
+	if err != nil || everything && a.Administrators {
 		return verdict{}, err
 	}
 	var hosts []string
+	if everything {
+		hosts = []string{"*"}
+	}
 	administrators := false
 	for _, some := range a.Restricted {
 		chosen, _, err := r.chooses(ctx, some.Names, some.Selector, namespace)

@@ -41,3 +41,18 @@ func TestRestrictedNamespacesCannotUseTheUserPrefixOfASource(t *testing.T) {
 		}
 	}
 }
+
+func TestNamedNamespacesAdministerOnlyOnRequest(t *testing.T) {
+	for _, a := range []v1alpha1.AllowedNamespaces{{Names: []string{"team"}}, {Selector: &metav1.LabelSelector{}}} {
+		for _, a.Administrators = range []bool{false, true} {
+			b := &v1alpha1.MessageBroker{Spec: v1alpha1.MessageBrokerSpec{AllowedNamespaces: &a}}
+			v, err := (&Reconciler{}).allows(t.Context(), b, "team")
+			if why := v.refuses(&v1alpha1.Queue{Spec: v1alpha1.QueueSpec{VHost: "any"}}); err != nil || why != "" {
+				t.Errorf("%+v refuses a queue: %s, %v", a, why, err)
+			}
+			if why := v.refuses(&v1alpha1.User{Spec: v1alpha1.UserSpec{Tags: []string{"administrator"}}}); (why == "") != a.Administrators {
+				t.Errorf("%+v has the refusal %q for an administrator", a, why)
+			}
+		}
+	}
+}

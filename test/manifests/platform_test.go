@@ -3,6 +3,7 @@ package manifests_test
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -46,7 +47,7 @@ func TestSecretsMayBeDeletedOnlyWhereOwnersNeedIt(t *testing.T) {
 
 // The specs of test/operator run under the component's policy.
 func TestChartHasTheAdmissionPolicyOfTheComponent(t *testing.T) {
-	chart := byID(helm(t, "--set", "admissionPolicy.enabled=true"))
+	chart := byID(helm(t))
 	for _, file := range []string{"policy.yaml", "binding.yaml"} {
 		text, err := os.ReadFile("../../config/components/admission-policy/" + file)
 		if err != nil {
@@ -58,6 +59,21 @@ func TestChartHasTheAdmissionPolicyOfTheComponent(t *testing.T) {
 		}
 		if got := show(t, chart[want.id()]["spec"]); got != show(t, want["spec"]) {
 			t.Errorf("%s differs from the chart:\n%s", file, got)
+		}
+	}
+}
+
+func TestAdmissionPolicyIsInstalledWhereItCanBe(t *testing.T) {
+	const group = "--api-versions=admissionregistration.k8s.io/v1/"
+	for args, want := range map[string]bool{
+		group + "ValidatingWebhookConfiguration " + group + "ValidatingAdmissionPolicy": true,
+		group + "ValidatingWebhookConfiguration":                                        false,
+		"--set=admissionPolicy.enabled=false":                                           false,
+		"--set=namespaces={a}":                                                          false,
+		"--set=namespaces={a},admissionPolicy.enabled=true":                             true,
+	} {
+		if has := strings.Contains(show(t, helm(t, strings.Fields(args)...)), "kind: ValidatingAdmissionPolicyBinding"); has != want {
+			t.Errorf("%s: the chart has the policy: %t", args, has)
 		}
 	}
 }

@@ -259,13 +259,13 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(s), s))).To(BeTrue())
 		Expect(o.Status.Endpoints.External).To(BeEmpty())
 
-		By("leaving a load balancer as it is that had every port before ports could be chosen")
+		By("leaving a load balancer as it is that had every port before ports could be chosen, if the spec names them all")
 		bind(ctx, o, "any")
 		before := inside.DeepCopy()
 		inside.Spec.Type = corev1.ServiceTypeLoadBalancer
 		Expect(api.Patch(ctx, inside, client.MergeFrom(before))).To(Succeed())
 		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Service = v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}
+			s.Service = v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtt", "mqtts", "amqp", "amqps", "https"}}
 		})
 		b.settle(ctx, o)
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeLoadBalancer))
@@ -277,7 +277,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(note(o, condition.ExposureRestricted)).To(Equal(metav1.Condition{}))
 		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service.Ports = nil })
 		b.settle(ctx, o)
-		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeLoadBalancer), "a revert brings every port back")
+		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeClusterIP), "a revert does not bring every port back")
 	}, NodeTimeout(time.Minute))
 
 	It("keep their fixed node ports when the choice of ports is reverted", func(ctx SpecContext) {
@@ -289,7 +289,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		for _, t := range []struct {
 			ports   []string
 			service string
-		}{{[]string{"mqtts"}, "broker-external"}, {nil, "broker"}} {
+		}{{[]string{"mqtts"}, "broker-external"}, {nil, "broker-external"}} {
 			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service.Ports = t.ports })
 			Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.Pending))
 			s := reread(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: t.service}})
@@ -402,7 +402,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 			admin   *v1alpha1.AdminService
 			open    bool
 		}{
-			{service: v1alpha1.Service{Type: corev1.ServiceTypeNodePort}, open: true},
+			{service: v1alpha1.Service{Type: corev1.ServiceTypeNodePort}},
 			{service: v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}},
 			{service: v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"https"}}, open: true},
 			{admin: &v1alpha1.AdminService{Type: corev1.ServiceTypeLoadBalancer}, open: true},

@@ -42,3 +42,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 {{- toYaml $all }}
 {{- end -}}
+
+{{- /* Without a cluster, Helm knows no kinds at all. So the API is missing only if the kinds of its group are known. */ -}}
+{{- define "operator.hasAdmissionPolicy" -}}
+{{- $enabled := dig "enabled" "auto" (.Values.admissionPolicy | default dict) | toString }}
+{{- $known := .Capabilities.APIVersions }}
+{{- $missing := and ($known.Has "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration") (not ($known.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")) }}
+{{- if and (not $missing) (or (eq $enabled "true") (and (eq $enabled "auto") (not .Values.namespaces))) }}yes{{ end }}
+{{- end -}}

@@ -1,4 +1,4 @@
-{{- if (.Values.admissionPolicy).enabled }}
+{{- if include "operator.hasAdmissionPolicy" . }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -32,13 +32,13 @@ spec:
   - name: wasOwn
     expression: >-
       oldObject != null && (
-        oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
-        oldObject.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
+      oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
+      oldObject.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
   - name: isOwn
     expression: >-
       object != null && (
-        object.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
-        object.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
+      object.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
+      object.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
   validations:
   - expression: "variables.evicts || (request.operation == 'CREATE' ? variables.isOwn : variables.wasOwn)"
     reason: Forbidden

@@ -1,4 +1,4 @@
-{{- if .Values.networkPolicy.enabled }}
+{{- if .Capabilities.APIVersions.Has "networking.k8s.io/v1" }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -8,7 +8,7 @@ metadata:
 spec:
   podSelector:
     matchLabels: {{- include "operator.selector" . | nindent 6 }}
-  policyTypes: [Ingress, Egress]
+  policyTypes: [Ingress{{ if .Values.networkPolicy.enabled }}, Egress{{ end }}]
   ingress:
   - ports: # kubelet asks
     - {port: health, protocol: TCP}
@@ -16,7 +16,12 @@ spec:
     - {port: metrics, protocol: TCP}
     {{- with .Values.networkPolicy.metricsFrom }}
     from: {{- toYaml . | nindent 4 }}
+    {{- else }}
+    from:
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: monitoring}
     {{- end }}
+  {{- if .Values.networkPolicy.enabled }}
   egress:
   - ports: # names; the pods that answer have port 5353 on OpenShift
     - {port: 53, protocol: UDP}
@@ -29,4 +34,5 @@ spec:
     {{- end }}
   - ports: # admin APIs of brokers
     - {port: 15671, protocol: TCP}
+  {{- end }}
 {{- end }}

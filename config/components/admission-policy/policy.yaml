@@ -30,13 +30,13 @@ spec:
   - name: wasOwn
     expression: >-
       oldObject != null && (
-        oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
-        oldObject.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
+      oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
+      oldObject.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
   - name: isOwn
     expression: >-
       object != null && (
-        object.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
-        object.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
+      object.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'turnstone-operator' ||
+      object.metadata.?ownerReferences.orValue([]).exists(r, r.apiVersion.startsWith('messaging.turnstone.dev/')))
   validations:
   - expression: "variables.evicts || (request.operation == 'CREATE' ? variables.isOwn : variables.wasOwn)"
     reason: Forbidden

@@ -551,10 +551,13 @@ spec:
                     type: object
                 type: object
               allowedNamespaces:
-                description: AllowedNamespaces are the other namespaces whose objects may refer to the broker; unset, none may. Anyone who can create Users in a namespace of names or selector controls the whole broker; restricted grants less.
+                description: AllowedNamespaces are the other namespaces whose objects may refer to the broker; unset, none may.
                 properties:
+                  administrators:
+                    description: Administrators gives the namespaces of names and selector full control of the broker. Otherwise they are restricted, to all virtual hosts.
+                    type: boolean
                   names:
-                    description: 'Names of namespaces with full access to the broker: their objects may use every virtual host, and their Users may be administrators.'
+                    description: Names of namespaces whose objects may use every virtual host.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -563,7 +566,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   restricted:
-                    description: Restricted are namespaces limited to some virtual hosts. A namespace matched by several entries gets their union; one matched by names or selector has full access.
+                    description: Restricted are namespaces limited to some virtual hosts. A namespace matched by several entries gets their union.
                     items:
                       description: RestrictedNamespaces selects namespaces and limits their access to the broker. They cannot have an OperatorPolicy, and their Users cannot adopt other users.
                       properties:
@@ -623,7 +626,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   selector:
-                    description: 'Selector grants full access to Namespaces by label; an empty one matches all. An operator limited to specific namespaces cannot read labels: use names instead.'
+                    description: 'Selector chooses such Namespaces by label; an empty one matches all. An operator limited to specific namespaces cannot read labels: use names instead.'
                     properties:
                       matchExpressions:
                         items:
@@ -1042,7 +1045,7 @@ spec:
                     description: Links configures the connections that links make to other systems.
                     properties:
                       allowedNetworks:
-                        description: AllowedNetworks are the networks that links may reach; unset, all but link-local ones and the metadata services of clouds.
+                        description: AllowedNetworks are the networks that links may reach; unset, public ones, and private ones for the links of administrators.
                         items:
                           maxLength: 64
                           type: string
@@ -2320,7 +2323,7 @@ spec:
                         type: integer
                     type: object
                   ports:
-                    description: Ports that the Service BROKER-external exposes. Unset, a load balancer has those with TLS and those in nodePorts, and NodePort has all. Inside the cluster all ports are reached.
+                    description: Ports that the Service BROKER-external exposes. Unset, the clients' ports with TLS and the ports in nodePorts. Inside the cluster all ports are reached.
                     items:
                       enum: [mqtt, mqtts, amqp, amqps, https, ws, wss, stomp, stomps, stompws, stompwss, openwire, openwires]
                       type: string

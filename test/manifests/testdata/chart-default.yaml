@@ -1,4 +1,31 @@
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/instance: turnstone-operator
+    app.kubernetes.io/name: turnstone-operator
+  name: turnstone-operator
+  namespace: turnstone-system
+spec:
+  ingress:
+  - ports:
+    - port: health
+      protocol: TCP
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: monitoring
+    ports:
+    - port: metrics
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/instance: turnstone-operator
+      app.kubernetes.io/name: turnstone-operator
+  policyTypes:
+  - Ingress
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -477,3 +504,88 @@ spec:
         maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/instance: turnstone-operator
+    app.kubernetes.io/name: turnstone-operator
+  name: turnstone-system.turnstone-operator
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username == 'system:serviceaccount:turnstone-system:turnstone-operator'
+    name: operator
+  - expression: '!request.?dryRun.orValue(false)'
+    name: writes
+  matchConstraints:
+    excludeResourceRules:
+    - apiGroups:
+      - messaging.turnstone.dev
+      - coordination.k8s.io
+      - authentication.k8s.io
+      - authorization.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - '*'
+      resources:
+      - '*'
+    - apiGroups:
+      - ""
+      - events.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - '*'
+      resources:
+      - events
+    resourceRules:
+    - apiGroups:
+      - '*'
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - '*'
+      - pods/eviction
+  validations:
+  - expression: 'variables.evicts || (request.operation == ''CREATE'' ? variables.isOwn
+      : variables.wasOwn)'
+    message: the operator may write only objects with the label app.kubernetes.io/managed-by=turnstone-operator;
+      add the label to an object that is meant for a broker
+    reason: Forbidden
+  - expression: '!variables.evicts || request.name.matches(''-[0-4]$'')'
+    message: the operator may evict only pods that are named like the pods of a broker
+    reason: Forbidden
+  - expression: request.resource.resource != 'secrets' || object == null || object.?type.orValue('')
+      != 'kubernetes.io/service-account-token'
+    message: the operator may not request the token of a ServiceAccount
+    reason: Forbidden
+  variables:
+  - expression: request.?subResource.orValue('') == 'eviction'
+    name: evicts
+  - expression: oldObject != null && ( oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('')
+      == 'turnstone-operator' || oldObject.metadata.?ownerReferences.orValue([]).exists(r,
+      r.apiVersion.startsWith('messaging.turnstone.dev/')))
+    name: wasOwn
+  - expression: object != null && ( object.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('')
+      == 'turnstone-operator' || object.metadata.?ownerReferences.orValue([]).exists(r,
+      r.apiVersion.startsWith('messaging.turnstone.dev/')))
+    name: isOwn
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/instance: turnstone-operator
+    app.kubernetes.io/name: turnstone-operator
+  name: turnstone-system.turnstone-operator
+spec:
+  policyName: turnstone-system.turnstone-operator
+  validationActions:
+  - Deny

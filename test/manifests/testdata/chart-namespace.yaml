@@ -1,4 +1,31 @@
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/instance: turnstone-operator
+    app.kubernetes.io/name: turnstone-operator
+  name: turnstone-operator
+  namespace: turnstone-system
+spec:
+  ingress:
+  - ports:
+    - port: health
+      protocol: TCP
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: monitoring
+    ports:
+    - port: metrics
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/instance: turnstone-operator
+      app.kubernetes.io/name: turnstone-operator
+  policyTypes:
+  - Ingress
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
