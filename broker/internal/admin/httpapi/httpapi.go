@@ -198,7 +198,7 @@ func (s *Server) table() []route {
 		{http.MethodPost, "/api/definitions", administrator, nil, s.importDefinitions},
 		{http.MethodGet, definitionsOf + "{vhost}", administrator, nil, s.exportDefinitions},
 		{http.MethodPost, definitionsOf + "{vhost}", administrator, nil, s.importDefinitions},
-		{http.MethodGet, "/v1/backup", administrator, []string{"stale", "keys"}, s.backup},
+		{http.MethodGet, "/v1/backup", administrator, []string{"keys", "stale"}, s.backup},
 		{http.MethodGet, "/v1/overview", monitoring, nil, s.overview},
 		{http.MethodGet, "/v1/config", monitoring, nil, s.config},
 		{http.MethodPut, "/v1/config", administrator, nil, s.takeConfig},
