@@ -267,7 +267,7 @@ func (s *scope) clientAuthorities(ctx context.Context, was resource.Shown, next 
 	a := t.ClientAuthentication
 	parts := []clientPart{{a.CASecretRef.Name, a.CASecretRef.Key, certificate.CheckAuthorities, was.ClientCA, &next.ClientCA}}
 	if a.CRLSecretRef != nil {
-		check := func(lists []byte) error { return certificate.CheckRevocations(lists, next.ClientCA, s.now) }
+		check := func(lists []byte) error { return certificate.CheckRevocations(lists, next.ClientCA) }
 		parts = append(parts, clientPart{a.CRLSecretRef.Name, a.CRLSecretRef.Key, check, was.ClientCRL, &next.ClientCRL})
 	}
 	for _, p := range parts {
@@ -280,13 +280,20 @@ func (s *scope) clientAuthorities(ctx context.Context, was resource.Shown, next 
 		}
 		s.note(condition.CertificateReady, metav1.ConditionFalse, no.reason, no.message)
 		s.again(no.after)
-		if *p.to = p.was; len(p.was) > 0 {
-			if p.to == &next.ClientCRL { // the former lists may not fit new authorities
-				next.ClientCA = was.ClientCA
-			}
-			continue
+		*p.to = p.was
+		if p.to == &next.ClientCRL && len(p.was) > 0 && p.check(p.was) != nil { // the former lists do not fit the new authorities
+			next.ClientCA = was.ClientCA
 		}
-		return wait{no.reason, no.message, no.after}, nil
+		if len(p.was) == 0 || p.check(p.was) != nil { // a new pod could not start
+			return wait{no.reason, no.message, no.after}, nil
+		}
+	}
+	if next.ClientCRL == nil {
+		return wait{}, nil
+	}
+	if err := certificate.CheckExpiry(next.ClientCRL, next.ClientCA, s.now); err != nil { // the other authorities' lists still apply
+		s.note(condition.CertificateReady, metav1.ConditionFalse, condition.ClientCAUnusable, fmt.Sprintf("Secret %q: %v", a.CRLSecretRef.Name, err))
+		s.again(pollInterval)
 	}
 	return wait{}, nil
 }

@@ -196,9 +196,14 @@ func CheckAuthorities(text []byte) error {
 	return nil
 }
 
-// CheckRevocations returns an error if a broker would refuse a text as the revocation lists of some authorities, or refuse all clients
-// of an authority because its list has expired.
-func CheckRevocations(text, authorities []byte, now time.Time) error {
+// CheckRevocations returns an error if a broker would refuse a text as the revocation lists of some authorities.
+func CheckRevocations(text, authorities []byte) error {
+	_, err := revocation.Read(text, authorities)
+	return err
+}
+
+// CheckExpiry returns an error if a broker with some revocation lists refuses all clients of an authority, because its list has expired.
+func CheckExpiry(text, authorities []byte, now time.Time) error {
 	lists, err := revocation.Read(text, authorities)
 	if err != nil {
 		return err

@@ -147,9 +147,9 @@ func TestAuthoritiesAndRevocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	armored := pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
-	check := func(lists []byte) error { return CheckRevocations(lists, ca.Certificate, now) }
+	check := func(lists []byte) error { return CheckRevocations(lists, ca.Certificate) }
 	namesake, _ := pairs(t)
-	if CheckRevocations(der, namesake.Certificate, now) == nil || CheckRevocations(der, ca.Certificate, now.Add(2*time.Hour)) == nil {
+	if CheckRevocations(der, namesake.Certificate) == nil || CheckExpiry(der, ca.Certificate, now.Add(2*time.Hour)) == nil {
 		t.Error("a list of another key, or an expired list, is taken")
 	}
 	if CheckAuthorities(ca.Certificate) != nil || check(der) != nil || check(armored) != nil {

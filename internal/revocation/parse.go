@@ -76,6 +76,9 @@ func parseList(encoded []byte) (_ *list, rest []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := checkComplete(parsed.Extensions); err != nil {
+		return nil, nil, err
+	}
 	parsed.RawTBSRevocationList = content.FullBytes // as it was signed
 	l := &list{parsed, make(map[string]time.Time, len(parsed.RevokedCertificateEntries))}
 	for _, entry := range parsed.RevokedCertificateEntries {
@@ -86,6 +89,34 @@ func parseList(encoded []byte) (_ *list, rest []byte, err error) {
 	}
 	parsed.RevokedCertificateEntries, parsed.RevokedCertificates = nil, nil //nolint:staticcheck // the parser fills both
 	return l, rest, nil
+}
+
+// The extensions by which a list says that it lacks some of its issuer's revocations. RFC 5280 §5.2.4, §5.2.5
+var (
+	deltaIndicator    = asn1.ObjectIdentifier{2, 5, 29, 27}
+	distributionPoint = asn1.ObjectIdentifier{2, 5, 29, 28}
+)
+
+// checkComplete returns an error if a list with some extensions may lack a client's certificate that its issuer has revoked.
+func checkComplete(extensions []pkix.Extension) error {
+	const onlyAuthorities, onlySomeReasons, onlyAttributes = 2, 3, 5 // tags of IssuingDistributionPoint
+	for _, e := range extensions {
+		if e.Id.Equal(deltaIndicator) {
+			return errors.New("it is a delta list: use the authority's complete list")
+		}
+		if !e.Id.Equal(distributionPoint) {
+			continue
+		}
+		var fields []asn1.RawValue
+		_, err := asn1.Unmarshal(e.Value, &fields)
+		narrows := func(f asn1.RawValue) bool {
+			return f.Tag == onlyAuthorities || f.Tag == onlySomeReasons || f.Tag == onlyAttributes
+		}
+		if err != nil || slices.ContainsFunc(fields, narrows) {
+			return errors.New("it covers only some certificates or reasons: use the authority's complete list")
+		}
+	}
+	return nil
 }
 
 // parseAuthorities returns the certificates that x509.CertPool.AppendCertsFromPEM takes.

@@ -51,7 +51,6 @@ type Authority struct {
 	expected    int // changes that write a user, between Expect and Update
 	permissions map[permissionKey]*permission
 	roles       map[string]*roles      // by virtual host
-	roleVersion uint64                 // grows with each change of a role in any virtual host
 	policies    map[string]*policyList // by virtual host
 }
 

@@ -270,12 +270,10 @@ func TestRequireAndGrants(t *testing.T) {
 	inBubble(t, func(w *world) {
 		p := &people{}
 		w.chain(link{config.LoginSource{Name: "dir", Require: config.Match{"group": "%c"}, Grants: []config.Grant{
-			{Match: config.Match{"group": "A*"}, Roles: []string{"staff", "elsewhere"}},
+			{Match: config.Match{"group": "A*"}, Roles: []string{"staff", "missing"}},
 			{Match: config.Match{"user": "ann", "group": "none"}, Tags: []string{"administrator"}},
 			{Match: config.Match{"user": "ann", "group": "all"}, Tags: []string{"monitoring"}},
 		}}, p})
-		w.apply(wish(t, object.KindVirtualHost, "", "second", object.VirtualHostSpec{}))
-		w.apply(wish(t, object.KindRole, "second", "elsewhere", object.RoleSpec{}))
 		with := func(id string) Credentials { c := as("ann", "right"); c.ClientID = id; return c }
 		if a := w.mustLogin(with("ann")); a.Read(OnQueue, "staff") != nil || !slices.Equal(a.Tags(), []string{"monitoring"}) {
 			t.Errorf("the grants give the tags %v", a.Tags())

@@ -48,6 +48,11 @@ func (a *Authority) AcceptsDefaults(from Credentials) bool {
 	}
 }
 
+// isNear reports whether a peer counts as local for the guest of a broker without users.
+func (a *Authority) isNear(from Credentials) bool {
+	return isLoopback(from.Peer) || a.config().Auth.DefaultPasswords == config.DefaultPasswordsNetwork && a.AcceptsDefaults(from)
+}
+
 // errDefaultPassword returns why a default password is refused. It is for the log: the peer learns no more than with a
 // wrong one.
 func errDefaultPassword(user string) error {

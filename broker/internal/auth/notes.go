@@ -69,7 +69,4 @@ func (a *Authority) noteUnused(n *Notes, r *storedRights, host string) {
 	all := a.roles[host]
 	exists := func(name string) bool { return all != nil && all.byName[name] != nil }
 	n.List(fmt.Sprintf("granted roles that do not exist in vhost '%s'", host), slices.DeleteFunc(slices.Clone(r.Roles), exists))
-	if name := a.missingRoleLocked(r.Roles); name != "" {
-		n.add("the user may enter no vhost while the granted role '%s' exists in none: create it, or remove it from the grants", name)
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 func (w *world) expectNotes(c Credentials, want ...string) {
@@ -24,8 +23,7 @@ func TestNotesShowWhatASourceSees(t *testing.T) {
 		grants := []config.Grant{{Match: config.Match{"groups": "shop"}}, {Match: config.Match{"group": "*"}}, {Roles: []string{"staff", "stuff"}}}
 		w.chain(link{config.LoginSource{Name: "idp", Grants: grants}, claims})
 		w.expectNotes(as("", "t"), `source 'idp' sees no group`, `source 'idp' sees groups: "/shop"`,
-			`ignored scopes, since they are for other vhosts: "a"`, `granted roles that do not exist in vhost '/': "stuff"`,
-			`the user may enter no vhost while the granted role 'stuff' exists in none: create it, or remove it from the grants`)
+			`ignored scopes, since they are for other vhosts: "a"`, `granted roles that do not exist in vhost '/': "stuff"`)
 
 		w.chain(link{config.LoginSource{Name: "dir", LDAP: &config.LDAPSource{}, Require: config.Match{"group": "*"}}, claims})
 		w.expectNotes(as("", "t"), `source 'dir' sees no group: the user's entry has no readable memberOf, and ldap.groupBase is not set`)
@@ -52,15 +50,4 @@ func TestNotesAreBounded(t *testing.T) {
 	if line := n.Lines[0]; len(line) > 5000 || !strings.HasSuffix(line, `x"... and 1980 more`) {
 		t.Errorf("%d bytes: %s", len(line), line)
 	}
-}
-
-func TestMissingRoleMayDeny(t *testing.T) {
-	inBubble(t, func(w *world) {
-		w.chain(link{config.LoginSource{Name: "dir", Grants: []config.Grant{{Roles: []string{"staff", "contractors"}}}}, &people{}})
-		if result := w.from(as("bob", "right")); result == "dir/bob" {
-			t.Error("a user enters without a granted role")
-		}
-		w.apply(wish(w.t, object.KindRole, "/", "contractors", object.RoleSpec{}))
-		w.expectFrom(as("bob", "right"), "dir/bob")
-	})
 }

@@ -39,7 +39,7 @@ func (a *Authority) identifyByPassword(ctx context.Context, c Credentials) (Prin
 		u, alone = a.find(c.User)
 	}
 	if alone && c.User == GuestName && subtle.ConstantTimeCompare([]byte(c.Password), []byte(GuestName)) == 1 {
-		return guestPrincipal(isLoopback(c.Peer)), nil
+		return guestPrincipal(a.isNear(c)), nil
 	}
 	p := a.verifier.proofOf(c.User, "", c.Password)
 	if !a.throttle.isWrong(c, u, p, time.Now()) {

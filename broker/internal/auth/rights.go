@@ -21,9 +21,6 @@ type rights struct {
 
 	mu     sync.Mutex
 	byHost map[string]compiledRights // guarded by mu
-	// missing is one of the Roles that no virtual host had at the Authority.roleVersion missingAt; both are guarded by mu.
-	missing   string
-	missingAt uint64
 }
 
 // storedRights are a part of the Identity in a session. The names of the fields are on disk.
@@ -120,12 +117,6 @@ func (a *Authority) permissionOfLocked(r *rights, host string) *permission {
 	now := compiledRights{roles: a.roles[host], keepsDots: a.keepsDots[host]}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.missingAt != a.roleVersion+1 {
-		r.missing, r.missingAt = a.missingRoleLocked(r.Roles), a.roleVersion+1
-	}
-	if r.missing != "" {
-		return nil
-	}
 	if c, ok := r.byHost[host]; ok && c.roles == now.roles && c.keepsDots == now.keepsDots {
 		return c.permission
 	}
@@ -146,21 +137,6 @@ func (a *Authority) permissionOfLocked(r *rights, host string) *permission {
 	}
 	r.byHost[host] = now
 	return now.permission
-}
-
-// missingRoleLocked returns one of some granted roles that no virtual host has; empty if there is none. Its users have no permission
-// meanwhile, since the role may be meant to deny.
-func (a *Authority) missingRoleLocked(granted []string) string {
-	for _, name := range granted {
-		exists := false
-		for _, all := range a.roles {
-			exists = exists || all.byName[name] != nil
-		}
-		if !exists {
-			return name
-		}
-	}
-	return ""
 }
 
 // credentialRole is the name under which refusals cite the topic rules of a credential.

@@ -49,7 +49,6 @@ func (a *Authority) setRole(host string, c catalog.Change) {
 		list: changed(before.list, c, compiled), withUsers: changed(before.withUsers, ofUsers, compiled), byName: before.byName,
 		exchange: a.config().MQTT.Exchange, version: before.version + 1, combinations: before.combinations,
 	}
-	a.roleVersion++
 	set(after.byName, name, added, added != nil)
 	set(a.roles, host, after, len(after.list) > 0)
 }

@@ -296,7 +296,7 @@ func (s *scramSteps) proven(err error) (Principal, error) {
 	case s.real && err != nil:
 		return Principal{}, err
 	case u == nil && s.real && alone && s.guest():
-		return guestPrincipal(isLoopback(s.credentials.Peer)), nil
+		return guestPrincipal(s.authority.isNear(s.credentials)), nil
 	case u == nil:
 		return Principal{}, errors.New("there is no such user")
 	case !has:

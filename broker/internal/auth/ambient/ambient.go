@@ -108,13 +108,20 @@ func isOwnName(host string, peer netip.Addr) bool {
 	host = strings.TrimSuffix(strings.ToLower(host), ".")
 	address, err := netip.ParseAddr(host)
 	switch {
-	case host == "" || isLoopbackName(host) || address.IsUnspecified() || strings.EqualFold(host, machine()):
+	case host == "" || isLoopbackName(host) || address.IsUnspecified() || strings.EqualFold(host, machine()) || slices.Contains(hostAliases, host):
 		return true
 	case peer.IsLoopback():
 		return false
+	case err == nil: // a runtime may have relayed a request to a public address of the host
+		return address.IsPrivate() || Sender{Peer: address}.InOwnNetwork()
 	}
-	return err == nil || !strings.Contains(host, ".") || slices.ContainsFunc(privateDomains, func(domain string) bool { return strings.HasSuffix(host, domain) })
+	dot := strings.LastIndexByte(host, '.')
+	isComposeNetwork := strings.Contains(host[dot+1:], "_") // no top-level domain has an underscore
+	return dot < 0 || isComposeNetwork || slices.ContainsFunc(privateDomains, func(domain string) bool { return strings.HasSuffix(host, domain) })
 }
+
+// hostAliases are the names under which containers, emulators and the machine itself reach its loopback interface.
+var hostAliases = []string{"host.docker.internal", "host.containers.internal", "localhost.localdomain", "10.0.2.2"}
 
 func isLoopbackName(host string) bool {
 	a, err := netip.ParseAddr(host)

@@ -17,7 +17,7 @@ func (d *Draft) lockout(before, wanted *object.Object) string {
 		return ""
 	}
 	for name := range d.admins {
-		if name != before.Name && hasPassword(d.get(object.Key{Kind: object.KindUser, Name: name})) && !d.isBanned(name) {
+		if name != before.Name && hasPassword(d.get(object.Key{Kind: object.KindUser, Name: name})) {
 			return ""
 		}
 	}
@@ -42,9 +42,3 @@ func (d *Draft) refuseLockout(before, wanted *object.Object) (_ object.Result, r
 }
 
 func hasPassword(user *object.Object) bool { return Stored[object.UserSpec](user).PasswordHash != "" }
-
-// isBanned reports whether a ban keeps a user out from all addresses.
-func (d *Draft) isBanned(user string) bool {
-	ban := d.get(object.Key{Kind: object.KindBan, Name: object.BanTarget{User: user}.Name()})
-	return ban != nil && !Stored[object.BanSpec](ban).Expired(d.with.Now())
-}

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	proxyproto "github.com/pires/go-proxyproto"
-
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 )
 
 // trusted are the networks of load balancers and HTTP proxies that are trusted about the addresses of their clients.
@@ -47,14 +45,10 @@ func (t trusted) unwrap(conn net.Conn, timeout time.Duration) net.Conn {
 	return proxyproto.NewConn(conn, proxyproto.WithPolicy(proxyproto.USE), proxyproto.SetReadHeaderTimeout(timeout), proxyproto.ValidateHeader(validate))
 }
 
-// ignoreLocal keeps the balancer's address for a client on the balancer's own machine: a loopback address or a Unix socket has
-// rights of its own, so no header can claim one. A client whose address is unknown does not get a balancer's loopback address either.
+// ignoreLocal gives the unspecified address to a client whose address is unknown, or on the balancer's own machine. A loopback address, a
+// Unix socket and the balancer's address have rights of their own, which no header can claim.
 func ignoreLocal(h *proxyproto.Header, balancer net.Conn) {
-	source, _, ok := h.IPs()
-	switch {
-	case h.SourceAddr != nil && (!ok || source.IsLoopback()):
-		h.Command = proxyproto.LOCAL
-	case h.SourceAddr == nil && endpoint.Peer(balancer).IsLoopback():
+	if source, _, ok := h.IPs(); !ok || source.IsLoopback() {
 		h.Command, h.SourceAddr, h.DestinationAddr = proxyproto.PROXY, &net.TCPAddr{IP: net.IPv4zero}, balancer.LocalAddr()
 	}
 }
@@ -79,7 +73,8 @@ func (t trusted) clientOf(r *http.Request) (client netip.Addr, ok bool) {
 	if !t.has(r.RemoteAddr) {
 		return client, false
 	}
-	for _, hop := range slices.Backward(hopsOf(r.Header)) {
+	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",") // a proxy passes its clients' other headers on unchanged
+	for _, hop := range slices.Backward(hops) {
 		a, err := parseHop(hop)
 		if err != nil || a.Unmap().IsLoopback() {
 			break
@@ -90,27 +85,6 @@ func (t trusted) clientOf(r *http.Request) (client netip.Addr, ok bool) {
 		}
 	}
 	return client, ok
-}
-
-// hopsOf returns the addresses in the first of X-Forwarded-For, Forwarded (RFC 7239) and X-Real-IP that a request has.
-func hopsOf(h http.Header) (hops []string) {
-	elements := func(name string) []string { return strings.Split(strings.Join(h.Values(name), ","), ",") }
-	switch {
-	case h.Values("X-Forwarded-For") != nil:
-		return elements("X-Forwarded-For")
-	case h.Values("Forwarded") == nil:
-		return elements("X-Real-Ip")
-	}
-	for _, element := range elements("Forwarded") {
-		hop := ""
-		for pair := range strings.SplitSeq(element, ";") {
-			if name, value, _ := strings.Cut(strings.TrimSpace(pair), "="); strings.EqualFold(name, "for") {
-				hop = value
-			}
-		}
-		hops = append(hops, hop)
-	}
-	return hops
 }
 
 // parseHop reads an address with or without quotes, brackets and a port.

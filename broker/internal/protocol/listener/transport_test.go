@@ -27,7 +27,7 @@ import (
 )
 
 // TestProxyProtocol: a trusted balancer's word counts, with both versions, and its connections without a header are its
-// own, as are those that claim to be local. From elsewhere a header is the client's bytes.
+// own, and those that claim to be local have no address. From elsewhere a header is the client's bytes.
 func TestProxyProtocol(t *testing.T) {
 	const version2 = "\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c\xc0\x00\x02\x07\x7f\x00\x00\x01\x12\x34\x07\x5b"
 	for _, c := range []struct{ network, header, peer, read string }{
@@ -36,9 +36,9 @@ func TestProxyProtocol(t *testing.T) {
 		{"127.0.0.0/8", version2, "192.0.2.7:4660", "ping"},
 		{"127.0.0.0/8", "", "", "ping"},
 		{"127.0.0.0/8", "PROXY UNKNOWN\r\n", "0.0.0.0:0", "ping"},
-		{"127.0.0.0/8", "PROXY TCP4 127.0.0.9 127.0.0.1 4660 1883\r\n", "", "ping"},
-		{"127.0.0.0/8", "PROXY TCP6 ::1 ::1 4660 1883\r\n", "", "ping"},
-		{"127.0.0.0/8", "\r\n\r\n\x00\r\nQUIT\n\x21\x31\x00\xd8" + strings.Repeat("s", 216), "", "ping"}, // from a Unix socket
+		{"127.0.0.0/8", "PROXY TCP4 127.0.0.9 127.0.0.1 4660 1883\r\n", "0.0.0.0:0", "ping"},
+		{"127.0.0.0/8", "PROXY TCP6 ::1 ::1 4660 1883\r\n", "0.0.0.0:0", "ping"},
+		{"127.0.0.0/8", "\r\n\r\n\x00\r\nQUIT\n\x21\x31\x00\xd8" + strings.Repeat("s", 216), "0.0.0.0:0", "ping"}, // from a Unix socket
 		{"192.0.2.0/24", "PROXY TCP4 192.0.2.7 127.0.0.1 4660 1883\r\n", "", "PROX"},
 	} {
 		s, e := withHub(t, 10)
@@ -190,11 +190,11 @@ func TestForwardedAddress(t *testing.T) {
 	}
 }
 
-func TestOtherHeadersOfProxies(t *testing.T) {
+func TestOtherHeadersNameNoClient(t *testing.T) {
 	for name, value := range map[string]string{"Forwarded": `for=198.51.100.1, proto=https;For="[2001:db8::7]:4711"`, "X-Real-IP": "2001:db8::7"} {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Header.Set(name, value)
-		if client, _ := newTrusted([]string{"192.0.2.0/24"}).clientOf(r); client.String() != "2001:db8::7" {
+		if client, ok := newTrusted([]string{"192.0.2.0/24"}).clientOf(r); ok {
 			t.Errorf("%s: the client is %v", name, client)
 		}
 	}
