@@ -99,12 +99,20 @@ type Object struct {
 	// Ref names the owner's resource for which the object stands, such as "namespace/name".
 	Ref  string          `json:"ref,omitempty"`
 	Spec json.RawMessage `json:"spec"`
-	// Authors identify the clients whose rights a binding or a policy rests on. The broker sets them, and an administrator's object has none.
+	// Authors identify the clients whose rights a binding, or an object that forwards messages, rests on. The broker sets them, and an administrator's object has none.
 	Authors []string `json:"authors,omitempty"`
 	// Revision is the revision of the broker's metadata that wrote the object last; zero in a request.
 	Revision uint64 `json:"revision,omitempty"`
 	// ID is given at creation and never reused: an object that was deleted and made again has another. Zero in a request.
 	ID uint64 `json:"id,omitempty"`
+}
+
+// Author returns the first of the Authors; empty for none.
+func (o *Object) Author() string {
+	if len(o.Authors) == 0 {
+		return ""
+	}
+	return o.Authors[0]
 }
 
 // DefaultVirtualHost is the one that every broker has from its first start.

@@ -317,6 +317,12 @@ func (a *Access) MayAnything(action Action) bool {
 	return false
 }
 
+// MayAnythingHere is MayAnything for the peer's own virtual host.
+func (a *Access) MayAnythingHere(action Action) bool {
+	p := a.permission()
+	return p != nil && p.mayAnything(action)
+}
+
 func (p *permission) mayAnything(action Action) bool {
 	if p == everything || len(p.roles) > 0 || p.rights != nil {
 		return true

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unique"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
 // An Identity is the stored form of a Principal: the owner of something that outlives a connection, such as an MQTT session.
@@ -184,10 +186,33 @@ func (a *Authority) AccessOf(i Identity, host, clientID string) *Access {
 	case p.kind == external || p.kind == device:
 		p.login = newLogin(home, terms{rights: noRights})
 	}
-	if s := a.standing(p); !s.admitted && !s.expired && !s.disabled || a.isRenamed(p, s) {
+	if s := a.standing(p); !s.admitted && !s.expired && !s.disabled {
 		return nil
 	}
 	return &Access{authority: a, principal: p, host: host, clientID: clientID, away: true, presumes: true}
+}
+
+// AsEnabled returns the rights that a result of AccessOf, which may be nil, has while its user is not disabled.
+func (a *Access) AsEnabled() *Access {
+	if a == nil {
+		return nil
+	}
+	c := *a
+	c.principal.asEnabled = true
+	return &c
+}
+
+// Is reports whether an identity is the peer's. An external user stays the same when its source gains or loses its default prefix.
+func (a *Access) Is(i Identity) bool {
+	if a.principal.kind != external {
+		return i.Peer() == a.Identity()
+	}
+	p, source := i.principal()
+	prefix, own := source+config.SourceSeparator, a.principal.name
+	if p.kind != external || source != a.LoginSource() {
+		return false
+	}
+	return p.name == own || (prefix+p.name == own || p.name == prefix+own) && a.authority.isRenamed(p, a.authority.standing(a.principal))
 }
 
 // IsJudgedAway reports whether AccessOf has all rights of an identity without the terms of a login. The rights of other peers come with

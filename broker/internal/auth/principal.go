@@ -15,12 +15,13 @@ import (
 //
 // Decisions do not know the kinds of principals. They read a standing.
 type Principal struct {
-	name     string       // empty for anonymous clients
-	id       uint64       // of the user in the catalogue
-	login    *login       // nil unless an entry of auth.sources has admitted the peer
-	scope    *entityScope // of the kind entityKey; nil while its peer is away
-	kind     kind
-	loopback bool // where the rule of the kind depends on the peer's address
+	name      string       // empty for anonymous clients
+	id        uint64       // of the user in the catalogue
+	login     *login       // nil unless an entry of auth.sources has admitted the peer
+	scope     *entityScope // of the kind entityKey; nil while its peer is away
+	kind      kind
+	loopback  bool // where the rule of the kind depends on the peer's address
+	asEnabled bool // see Access.AsEnabled
 }
 
 // A kind is the rule by which a principal may come in.
@@ -97,7 +98,7 @@ var guestTags = []string{catalog.TagAdministrator}
 
 func (a *Authority) standingLocked(p Principal) standing {
 	s := a.standingByKindLocked(p)
-	if s.admitted && s.user != nil && s.user.disabled {
+	if s.admitted && s.user != nil && s.user.disabled && !p.asEnabled {
 		s.admitted, s.disabled = false, true
 	}
 	if p.login == nil || p.kind == device {

@@ -8,11 +8,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
-	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A binding, or a policy that forwards messages, outlives the connection that has made it. It rests on the rights of its authors, unless an
-// administrator has made it.
+// A binding outlives the connection that has made it. It rests on the rights of its authors, unless an administrator has made it.
 //
 // A binding is suspended while none of its authors could make it, and one of them would gain by it: it could read the messages at the
 // destination, or send its own through the source. Otherwise the binding goes on, so that the end of a user who has only set up the
@@ -90,22 +88,12 @@ func readsDestination(access *auth.Access, b routerBinding, author string) bool 
 	return isPrivate(b.Target, author) || access.Read(auth.OnQueue, b.Target.Name()) == nil
 }
 
-// accessOfAuthor returns the rights of an author; nil if its user is gone.
+// accessOfAuthor returns the rights of an author; nil if its user is gone. Disabling a user changes no route.
 func (v *VirtualHost) accessOfAuthor(author string) *auth.Access {
-	return v.hub.authority.AccessOf(auth.Identity(author), v.Name(), "")
+	return v.hub.authority.AccessOf(auth.Identity(author), v.Name(), "").AsEnabled()
 }
 
-// authorMayForward implements policy.Set.MayForward. An author that cannot enter the virtual host gains nothing by its policy.
-func (v *VirtualHost) authorMayForward(author string, kind object.Kind, name string) bool {
-	resource := auth.OnQueue
-	if kind == object.KindExchange {
-		resource = auth.OnExchange
-	}
-	access := v.accessOfAuthor(author)
-	return access == nil || access.Revoked() || access.Read(resource, name) == nil
-}
-
-// reviewTopology judges the bindings and policies whose authors' rules have changed since the last call.
+// reviewTopology judges the bindings and the forwarding whose authors' rules have changed since the last call.
 func (v *VirtualHost) reviewTopology() {
 	former, rules := v.authorRules, make(map[string]auth.Rules, len(v.authorRules))
 	hasChanged := func(author string) bool {
@@ -126,11 +114,7 @@ func (v *VirtualHost) reviewTopology() {
 			v.Exchanges.reviewBindings(authors)
 		}
 	}
-	v.configuring.Lock()
-	defer v.configuring.Unlock()
-	if effect, some := v.policies.Review(hasChanged); some {
-		v.configureLocked(effect)
-	}
+	v.reviewForwarders(hasChanged)
 	v.authorRules = rules
 }
 
@@ -165,7 +149,7 @@ func (xs *Exchanges) mayReadOwnBindings(access *auth.Access, q *Queue) error {
 	visited := make(map[string]bool)
 	for todo := xs.host.router.BindingsOf(q); len(todo) > 0; todo = todo[1:] {
 		b := todo[0]
-		if slices.Equal(b.Authors.Names(), []string{string(author)}) {
+		if slices.Contains(b.Authors.Names(), string(author)) && !xs.hasEntitledAuthor(b) {
 			if err := xs.mayReadIn(xs.host.router, access, b.Source, b.Key); err != nil {
 				return errcode.Wrapf(errcode.CodeOf(err), err, "%v, which it has bound to '%s': delete the queue, or have an administrator remove or "+
 					"repeat that binding", err, bindingOf(b).Destination)
@@ -177,6 +161,14 @@ func (xs *Exchanges) mayReadOwnBindings(access *auth.Access, q *Queue) error {
 		}
 	}
 	return nil
+}
+
+// hasEntitledAuthor reports whether one of a binding's authors is known to have the right to read its source.
+func (xs *Exchanges) hasEntitledAuthor(b routerBinding) bool {
+	return slices.ContainsFunc(b.Authors.Names(), func(author string) bool {
+		access := xs.host.accessOfAuthor(author)
+		return access != nil && !access.DependsOnCertificate() && xs.mayReadIn(xs.host.router, access, b.Source, b.Key) == nil
+	})
 }
 
 // SuspendedBindings returns how many bindings are suspended, since their authors lack a permission.

@@ -80,12 +80,8 @@ func (xs *Exchanges) Bind(ctx context.Context, access *auth.Access, b Binding) e
 		authors = authorsOf(access, q)
 	}
 	if declared {
-		o, err := object.New(object.KindBinding, xs.host.Name(), b.spec().Name(), b.spec())
-		if err != nil {
-			return err
-		}
-		o.Authors = xs.hub.storable(authors)
-		if err := xs.hub.editor().applyOne(ctx, xs.bindingRecorder(access, b, q), object.Change{Object: o}); err != nil {
+		key := object.Key{Kind: object.KindBinding, VirtualHost: xs.host.Name(), Name: b.spec().Name()}
+		if err := xs.hub.editor().declare(ctx, xs.bindingRecorder(access, b, q), key, b.spec(), authors); err != nil {
 			return err
 		}
 		if _, there := xs.host.router.Exchange(b.Source); !there && !xs.host.router.KeepsAbandoned() { // the exchange was deleted meanwhile with its last transient binding

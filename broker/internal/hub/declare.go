@@ -25,6 +25,8 @@ type QueueDeclaration struct {
 	Implicit bool
 	Origin   uint64 // the declaring connection
 	Gone     func() // for a new transient queue: called after its removal. It must not call the hub
+
+	authors []string
 }
 
 // declareAttempts is how often a declaration makes a queue that other clients delete at once, before it fails.
@@ -76,6 +78,9 @@ func (qs *Queues) declare(ctx context.Context, access *auth.Access, d QueueDecla
 		}
 		if err := qs.host.admit(object.KindQueue, d.Name, d.Spec.Arguments); err != nil {
 			return nil, err
+		}
+		if queueForwards(d.Spec.Arguments, "x-") {
+			d.authors = forwardersOf(access)
 		}
 		if q, err := qs.make(ctx, access.Recorder(), d); q != nil || err != nil {
 			return q, err
@@ -193,6 +198,7 @@ func (qs *Queues) makeInMemory(d QueueDeclaration, announce func(*Queue)) (*Queu
 			announce(q)
 		}
 		qs.addLocked(q)
+		qs.setAuthors(q, d.authors)
 		qs.host.router.Post(func(r *routerTable) { r.AddQueue(d.Name, q) })
 	})
 	if faster {
@@ -210,6 +216,7 @@ func (qs *Queues) makeInCatalogue(ctx context.Context, record auth.Recorder, d Q
 	if err != nil {
 		return nil, err
 	}
+	o.Authors = qs.hub.storable(d.authors)
 	r := qs.hub.editor().clientRequest(object.Change{Object: o})
 	results, err := qs.hub.node.Submit(ctx, r)
 	recordChange(record, object.Change{Object: o}, results, err)

@@ -54,8 +54,13 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 	if err := xs.host.admit(object.KindExchange, d.Name, d.Spec.Arguments); err != nil {
 		return err
 	}
+	var authors []string
+	if d.Spec.Arguments[object.AlternateExchange] != nil {
+		authors = forwardersOf(access)
+	}
 	if xs.hub.node.Catalogues(d.Spec.Durable) {
-		err := xs.hub.editor().declare(ctx, recorderIf(d.Spec.Durable, access), object.KindExchange, xs.host.Name(), d.Name, d.Spec)
+		key := object.Key{Kind: object.KindExchange, VirtualHost: xs.host.Name(), Name: d.Name}
+		err := xs.hub.editor().declare(ctx, recorderIf(d.Spec.Durable, access), key, d.Spec, authors)
 		if err == nil || xs.host.IsOutage(err) {
 			return err
 		}
@@ -72,6 +77,9 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 	xs.host.Queues.claimName(object.KindExchange, d.Name, func() { err = xs.host.router.Declare(d.Name, d.Spec) })
 	if err != nil {
 		return routerError(err)
+	}
+	for _, author := range authors {
+		xs.setAuthor(d.Name, author)
 	}
 	xs.followPolicies(d.Name, d.Spec)
 	return nil

@@ -12,7 +12,7 @@ import (
 
 // Messages reach an exchange without a publisher when they die in a queue, when an exchange with an alternate cannot
 // route them, and by bindings between exchanges. The user who declares such a path is responsible for it, and needs
-// the permissions of a publisher for every topic that it can carry. For bindings and policies see also author.go.
+// the permissions of a publisher for every topic that it can carry. They stay needed: see author.go and forwarder.go.
 
 // everyTopic is the filter of messages whose routing keys are not known.
 const everyTopic = "#"
@@ -128,16 +128,21 @@ func (h *Hub) AuthorsOfPolicy(access *auth.Access, o object.Object) []string {
 	if !forwards(p) {
 		return nil
 	}
-	return h.storable([]string{string(access.Owner().WithoutExpiry())})
+	return h.storable(forwardersOf(access))
 }
 
 func forwards(p object.PolicySpec) bool {
+	return queueForwards(p.Definition, "") || p.Definition[object.AlternateExchange] != nil
+}
+
+// queueForwards reports whether settings, whose names have a prefix, say where a queue's messages go.
+func queueForwards(a object.Arguments, prefix string) bool {
 	for _, t := range queueTargets {
-		if p.Definition[t.exchange] != nil || p.Definition[t.key] != nil {
+		if len(a) > 0 && (a[prefix+t.exchange] != nil || a[prefix+t.key] != nil) {
 			return true
 		}
 	}
-	return p.Definition[object.AlternateExchange] != nil
+	return false
 }
 
 // mayBindExchange reports whether a user may have an exchange forward its messages to another one. The key of the binding

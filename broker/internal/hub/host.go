@@ -41,6 +41,7 @@ type VirtualHost struct {
 
 	authorRules map[string]auth.Rules // at the last reviewTopology, which owns it
 
+	hasDiverters  atomic.Bool   // an exchange with an author was declared since the start
 	configuring   sync.Mutex    // held while queues and exchanges get new settings from the policies
 	policyChanges atomic.Uint64 // see Queues.makeInMemory
 	connections   atomic.Int64  // counted by Connect
@@ -63,7 +64,6 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	}
 	v.Exchanges.hub, v.Exchanges.host = h, v
 	v.Queues.init(v)
-	v.policies.MayForward = v.authorMayForward
 	v.router.CountIn(v.objects)
 	if h.node.Catalogues(false) { // then the catalogue alone knows an exchange's last binding
 		v.router.KeepAbandoned()

@@ -142,9 +142,14 @@ func (xs *Exchanges) install(c catalog.Change, o *object.Object) error {
 	case c.Before == nil:
 		xs.expect(spec)
 		xs.postChange(c, func(r *routerTable) error { return r.Declare(o.Name, spec) })
+		xs.setAuthor(o.Name, o.Author())
 		xs.followPolicies(o.Name, spec)
 	default:
 		xs.host.router.Post(func(r *routerTable) { r.SetArguments(o.Name, spec.Arguments) })
+		if o.Author() != c.Before.Author() {
+			xs.setAuthor(o.Name, o.Author())
+			xs.followPolicies(o.Name, spec)
+		}
 	}
 	return nil
 }
@@ -174,6 +179,7 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 	case c.After != nil: // its object has changed
 		before := queueSize(q)
 		q.SetSpec(spec)
+		qs.setAuthors(q, o.Authors)
 		qs.host.objects.Add(queueSize(q) - before)
 		q.Unwrap().Reconfigure()
 	}
@@ -192,6 +198,7 @@ func (qs *Queues) addDeclared(o *object.Object, spec object.QueueSpec, life *cat
 	qs.mu.Lock()
 	qs.outrankLocked(qs.byName[o.Name]) // an ephemeral queue that the leader of the metadata did not know
 	qs.addLocked(q)
+	qs.setAuthors(q, o.Authors)
 	qs.mu.Unlock()
 	qs.host.router.Post(func(r *routerTable) { r.AddQueue(o.Name, q) })
 	q.Unwrap().Removal().BeginExpiry() // or VirtualHost.serve does
@@ -241,11 +248,12 @@ func (xs *Exchanges) installBinding(c catalog.Change, o *object.Object) error {
 }
 
 // declare applies one declaration of a client; the object then has no owner.
-func (h editor) declare(ctx context.Context, record auth.Recorder, kind object.Kind, vhost, name string, spec any) error {
-	o, err := object.New(kind, vhost, name, spec)
+func (h editor) declare(ctx context.Context, record auth.Recorder, k object.Key, spec any, authors []string) error {
+	o, err := object.New(k.Kind, k.VirtualHost, k.Name, spec)
 	if err != nil {
 		return err
 	}
+	o.Authors = h.storable(authors)
 	return h.applyOne(ctx, record, object.Change{Object: o})
 }
 

@@ -2,7 +2,6 @@ package hub
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -23,11 +22,7 @@ func (p pendingPolicies) follow() {
 func (v *VirtualHost) followPolicies(changes []catalog.Change) {
 	v.configuring.Lock()
 	defer v.configuring.Unlock()
-	v.configureLocked(v.policies.Apply(changes))
-}
-
-// configureLocked gives their present settings to the queues and exchanges that an effect concerns.
-func (v *VirtualHost) configureLocked(effect policy.Effect) {
+	effect := v.policies.Apply(changes)
 	v.policyChanges.Add(1) // first: a queue that the list lacks finds the number changed
 	for _, q := range v.Queues.Append(nil) {
 		if effect.Queue(q.Name(), q.Spec().Arguments) {
@@ -48,6 +43,6 @@ func (xs *Exchanges) followPolicies(name string, spec object.ExchangeSpec) {
 		return // the default exchange never has one
 	}
 	xs.hub.unknown.warn(xs.hub.logger, catalog.UnknownExchangeArguments(spec.Arguments), "vhost", xs.host.Name(), "exchange", name)
-	alternate, _, _ := xs.host.policies.Exchange(name, spec.Arguments).Arguments.Text(object.AlternateExchange)
-	xs.host.router.Post(func(r *routerTable) { r.SetAlternate(name, alternate) })
+	applied := xs.host.policies.Exchange(name, spec.Arguments)
+	xs.host.router.Post(func(r *routerTable) { r.SetAlternate(name, xs.permittedAlternate(r, name, spec, applied)) })
 }

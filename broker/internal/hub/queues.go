@@ -26,6 +26,7 @@ type Queues struct {
 	exclusive map[uint64]map[*Queue]struct{}   // the exclusive ones among them, by their connection
 	watchers  map[*Queue]map[*watcher]struct{} // see OnRemoved; only queues that have any
 	outranked map[string][]*Queue              // proxies whose name another queue has; see proxy.go
+	authors   sync.Map                         // has the author of each *Queue that forwards and has one; see forwarder.go
 	replies   int                              // number of queues for direct replies
 }
 
@@ -89,6 +90,7 @@ func (qs *Queues) removeLocked(q *Queue) {
 		delete(qs.exclusive, q.ExclusiveTo())
 	}
 	qs.listed.remove(q)
+	qs.authors.Delete(q)
 	qs.host.objects.Add(-queueSize(q))
 	qs.hub.Stats().Churn.QueuesDeleted.Add(1)
 }

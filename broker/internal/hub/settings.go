@@ -24,7 +24,8 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 	if parent := q.Unwrap().Parent(); parent != nil {
 		return qs.subQueueSettings(client.QueueOf(parent))
 	}
-	a := qs.PoliciesOf(q).Arguments
+	applied := qs.PoliciesOf(q)
+	a := applied.Arguments
 	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, qs.hub.Configuration()), Timeout: -1}
 	if !q.Spec().Durable { // a cluster logs it, and a cluster of one ends it with the process
 		s.Durability = journal.None
@@ -32,7 +33,7 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 	strategy, _, _ := a.Text(object.DeadLetterStrategy)
 	s.PersistsAll, s.AtMostOnce = arguments.IsQuorum(a), strategy == object.AtMostOnce
 	qs.addWorkSettings(&s, q, a)
-	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, a, &s)
+	s.DeadLetter = qs.host.publishers.DeadLetterExchange(q, qs.withPermittedTargets(q, applied), &s)
 	if ms, ok, _ := a.Int("x-consumer-timeout"); ok {
 		s.Timeout = min(ms, object.MaxMillis) // clients write the largest number for "never", which timers cannot hold
 	}

@@ -250,35 +250,69 @@ func TestBindingsRestOnTheirAuthors(t *testing.T) {
 	root.expect("own", "orphan")
 }
 
-func TestPolicyForwardsOnlyWhatItsAuthorMayRead(t *testing.T) {
+func TestForwardingRestsOnItsAuthor(t *testing.T) {
 	b := start(t, noSources)
 	b.addUser("app")
 	b.permit("app", ".*", "^own")
-	b.applyAs(basic("app", "app"), `{"kind": "Policy", "vhost": "/", "name": "copy", "spec": {"pattern": "later", "applyTo": "queues", "definition": {"dead-letter-exchange": "amq.fanout"}}}`)
-	b.channel("root", "secret").queues("own-later", "secret-later")
-	await := func(want int) {
+	b.applyAs(basic("app", "app"), `{"kind": "Policy", "vhost": "/", "name": "copy",
+		"spec": {"pattern": "later", "applyTo": "queues", "definition": {"message-ttl": 0, "dead-letter-exchange": "amq.fanout"}}}`)
+	root, app := b.channel("root", "secret"), b.channel("app", "app")
+	root.queues("own-later", "secret-later", "target")
+	check(t, root.QueueBind("target", "", "amq.fanout", false, nil))
+	arrived := process.Must(root.Consume("target", "", true, false, false, false, nil))
+	expect := func(want string) {
 		t.Helper()
-		eventually(t, fmt.Sprint("the policy applies to ", want, " queues"), func() bool {
-			_, body := b.request(http.MethodGet, "/v1/queues", asRoot, "")
-			return strings.Count(body, `"policy":"copy"`) == want
-		})
+		if m := process.Receive(t, want, arrived); string(m.Body) != want {
+			t.Errorf("%q is forwarded, want %q", m.Body, want)
+		}
 	}
-	await(1)
+	root.send("", "secret-later", "secret")
+	root.send("", "own-later", "permitted")
+	expect("permitted")
 	b.permit("app", ".*", ".*")
-	await(2)
-	b.permit("app", ".*", "^own")
-	await(1)
+	expect("secret") // it was kept
 
+	process.Must(app.QueueDeclare("own", true, false, false, false, amqp091.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "amq.fanout"}))
+	check(t, app.ExchangeDeclare("own", "fanout", true, false, false, false, amqp091.Table{"alternate-exchange": "amq.fanout"}))
+	b.permit("app", "^(own|amq.default)$", ".*")
+	b.Restart()
+	root, app = b.channel("root", "secret"), b.channel("app", "app")
+	process.Must(root.QueuePurge("target", false)) // the kill may have undone the last settlements
+	arrived = process.Must(root.Consume("target", "", true, false, false, false, nil))
+	app.send("", "own", "dead letter")
+	app.send("own", "", "unroutable")
+	root.send("amq.fanout", "", "last")
+	expect("last")
+	b.permit("app", ".*", ".*")
+	expect("dead letter")
+}
+
+func TestSubscriptionKeepsItsMessagesWithoutItsRight(t *testing.T) {
+	b := start(t, noSources)
+	b.addUser("app")
 	root := b.channel("root", "secret")
-	root.queues("own")
-	check(t, root.QueueBind("own", "", "amq.fanout", false, nil))
-	for _, queue := range []string{"secret-later", "own-later"} {
-		root.send("", queue, queue)
-		m, _, err := root.Get(queue, false)
-		check(t, errors.Join(err, m.Reject(false)))
-	}
-	if m := process.Receive(t, "a dead letter", process.Must(root.Consume("own", "", true, false, false, false, nil))); string(m.Body) != "own-later" {
-		t.Errorf("the policy has forwarded %q", m.Body)
+	c := process.Must(amqp.Dial(b.Soon(), "amqp://"+b.Address("amqp"), &amqp.ConnOptions{ContainerID: "c", SASLType: amqp.SASLTypePlain("app", "app")}))
+	session := process.Must(c.NewSession(b.Soon(), nil))
+	for name, capabilities := range map[string][]string{"alone": nil, "together": {"shared"}} {
+		attach := func() (*amqp.Receiver, error) {
+			return session.NewReceiver(b.Soon(), "/exchanges/amq.topic/"+name, &amqp.ReceiverOptions{
+				Name: name, SourceDurability: amqp.DurabilityUnsettledState, SourceExpiryPolicy: amqp.ExpiryPolicyNever, SourceCapabilities: capabilities,
+			})
+		}
+		link := process.Must(attach())
+		root.send("amq.topic", name, "kept")
+		process.Must(link.Receive(b.Soon(), nil))
+		b.permit("app", ".*", "^amqp-")
+		if _, err := link.Receive(b.Soon(), nil); !errors.As(err, new(*amqp.LinkError)) {
+			t.Fatalf("%s: the link ends with %v", name, err)
+		}
+		if _, err := attach(); err == nil {
+			t.Errorf("%s: the link is attached without the right", name)
+		}
+		b.permit("app", ".*", ".*")
+		link = process.Must(attach())
+		check(t, link.AcceptMessage(b.Soon(), process.Must(link.Receive(b.Soon(), nil))))
+		check(t, link.Close(b.Soon()))
 	}
 }
 

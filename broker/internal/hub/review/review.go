@@ -40,7 +40,7 @@ type answers struct {
 	revision, cacheDrop uint64
 }
 
-// A Set has the uses of one node. Its methods are safe for concurrent use, but only one goroutine calls Review, and one AskAgain.
+// A Set has the uses of one node. Its methods are safe for concurrent use, but only one goroutine calls Review.
 type Set struct {
 	authority *auth.Authority
 	running   *crash.Group
@@ -49,11 +49,15 @@ type Set struct {
 	mu        sync.Mutex
 	all       map[*watched]struct{} // guarded by mu
 	delegated map[*watched]struct{} // guarded by mu; those of all whose rights a server decides
+	asking    map[string]bool       // guarded by mu; the login sources whose servers are being asked
 }
 
 // New returns an empty set, whose goroutines belong to a group.
 func New(authority *auth.Authority, running *crash.Group) *Set {
-	return &Set{authority: authority, running: running, all: make(map[*watched]struct{}), delegated: make(map[*watched]struct{})}
+	return &Set{
+		authority: authority, running: running,
+		all: make(map[*watched]struct{}), delegated: make(map[*watched]struct{}), asking: make(map[string]bool),
+	}
 }
 
 // Watch adds a use that has just been permitted, until release is called. Release is idempotent.
@@ -107,28 +111,58 @@ func (s *Set) Review() {
 	}
 }
 
-// maxQuestions bounds the checks of AskAgain that wait for servers at one time.
+// AskAgain begins to end the uses that their servers no longer allow. It skips a login source while an earlier round asks that.
+func (s *Set) AskAgain() {
+	bySource := make(map[string][]*watched)
+	for _, w := range s.list(s.delegated) {
+		source := w.Access.LoginSource()
+		bySource[source] = append(bySource[source], w)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for source, uses := range bySource {
+		if s.asking[source] {
+			continue
+		}
+		s.asking[source] = true
+		s.running.Go(func() { // ends at the first question without an answer
+			s.ask(uses)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			delete(s.asking, source)
+		})
+	}
+}
+
+// maxQuestions bounds the checks that wait for one source's server at a time.
 const maxQuestions = 8
 
-// AskAgain ends the uses that their servers no longer allow. A use goes on while its server gives no answer.
-func (s *Set) AskAgain() {
-	var asking crash.Group
+// ask checks the uses of one source whose answers are outdated. They go on while the server gives no answer.
+func (s *Set) ask(uses []*watched) {
+	var questions crash.Group
+	defer questions.Wait()
+	var failed atomic.Bool
 	slots := make(chan struct{}, maxQuestions)
-	for _, w := range s.list(s.delegated) {
+	for _, w := range uses {
 		now := s.answersOf(w.Access)
 		if now == w.asked {
 			continue
 		}
 		slots <- struct{}{}
-		asking.Go(func() { // ends with the source's timeout, or with the peer's connection
+		if failed.Load() {
+			return
+		}
+		questions.Go(func() { // ends with the source's timeout, or with the peer's connection
 			defer func() { <-slots }()
-			if err := w.Check(w.Access); !errors.Is(err, auth.ErrBusy) {
-				w.asked = now
-				s.endFor(w, err)
+			err := w.Check(w.Access)
+			if errors.Is(err, auth.ErrBusy) {
+				failed.Store(true)
+				return
 			}
+			w.asked = now
+			s.endFor(w, err)
 		})
 	}
-	asking.Wait()
 }
 
 func (s *Set) answersOf(a *auth.Access) answers {

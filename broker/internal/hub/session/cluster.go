@@ -33,7 +33,7 @@ func (r *Registry) openInCluster(ctx context.Context, o OpenOptions, held *clien
 	if err := r.o.Host.LogClaim(ctx, held, o.ClientID, try); err != nil {
 		return nil, false, err
 	}
-	if err := r.evict(ctx, o.ClientID); err != nil {
+	if err := r.evict(ctx, o.ClientID, o.Access); err != nil {
 		return nil, false, err
 	}
 	logged, present, err := r.open(ctx, o, held)

@@ -21,7 +21,7 @@ import (
 
 // openUncontested opens an ephemeral session without the log. It returns nil if the log must decide about the client id.
 func (r *Registry) openUncontested(ctx context.Context, o OpenOptions, held *client.Claim) (*Session, error) {
-	if err := r.evict(ctx, o.ClientID); err != nil || r.isLogged(o.ClientID) {
+	if err := r.evict(ctx, o.ClientID, o.Access); err != nil || r.isLogged(o.ClientID) {
 		return nil, err
 	}
 	s, err := r.openEphemeral(ctx, o, held, nil)

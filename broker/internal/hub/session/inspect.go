@@ -68,7 +68,7 @@ func (r *Registry) endEphemeral(ctx context.Context, c *Client) error {
 		return err
 	}
 	defer held.Release()
-	return r.evict(ctx, c.ClientID())
+	return r.evict(ctx, c.ClientID(), nil)
 }
 
 // IsPersistent reports whether the session can outlive its connection.

@@ -22,11 +22,13 @@ const (
 
 // admitNewcomer returns an error if the client id has a session of another user. It comes before the claim, which ends a connection.
 func (r *Registry) admitNewcomer(ctx context.Context, o OpenOptions) error {
-	if !r.Lookup(o.ClientID).excludes(o.Access) {
+	known := r.Lookup(o.ClientID)
+	isUnknown := known == nil && r.o.Host.Store().HasClaims() && r.o.Host.IsClaimLogged(o.ClientID)
+	if !isUnknown && !known.excludes(o.Access) {
 		return nil
 	}
 	store := r.o.Host.Store()
-	if err := store.CatchUp(ctx, store.ShardFor(r.o.Host.Name(), o.ClientID)); err != nil { // the session may have ended on another node
+	if err := store.CatchUp(ctx, store.ShardFor(r.o.Host.Name(), o.ClientID)); err != nil { // the session may have begun or ended on another node
 		return err
 	}
 	for waited := time.Duration(0); ; waited += leavePollInterval {
@@ -51,7 +53,7 @@ func (c *Client) excludes(access *auth.Access) bool {
 // isOwnedBy reports whether a client is the session's owner. Among devices, policies decide who may have a client id.
 func (c *Client) isOwnedBy(access *auth.Access) bool {
 	owner := c.Identity()
-	return owner.Peer() == access.Identity() || owner.IsDevice() && access.IsDevice()
+	return access.Is(owner) || owner.IsDevice() && access.IsDevice()
 }
 
 // continues reports whether a client may continue the session: as its owner, or, when the owner can no longer

@@ -152,13 +152,17 @@ func (r *Registry) proxyOfLocked(clientID string) *Client {
 const evictionTimeout = 10 * time.Second
 
 // evict has other nodes end their ephemeral sessions of a client id, and waits until they have, or have lost their leases.
-func (r *Registry) evict(ctx context.Context, clientID string) error {
+// For a newcomer, which may be nil, it fails at a session of another user.
+func (r *Registry) evict(ctx context.Context, clientID string, newcomer *auth.Access) error {
 	if r.proxyOf(clientID) == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, evictionTimeout)
 	defer cancel()
 	for c, gone := r.watchProxy(clientID); c != nil; c, gone = r.watchProxy(clientID) {
+		if newcomer != nil && c.excludes(newcomer) {
+			return errOtherOwner
+		}
 		c.ref().AskToYield()
 		select {
 		case <-gone:

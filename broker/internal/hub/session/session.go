@@ -282,8 +282,13 @@ func (s *Session) Resume() {
 	}
 }
 
-// OnStop sets a function that is called when the connection's hold ends.
-func (s *Session) OnStop(f func()) { s.consumer.OnStop(f) }
+// OnStop sets an idempotent function that is called when the connection's hold ends.
+func (s *Session) OnStop(f func()) {
+	s.consumer.OnStop(f)
+	if s.displaced.Load() { // its consumer may have been closed before
+		f()
+	}
+}
 
 // SetFlow adds the session's consumer to a flow.
 func (s *Session) SetFlow(f *queue.Flow) { s.consumer.SetFlow(f) }

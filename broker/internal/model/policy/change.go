@@ -15,7 +15,6 @@ type Effect struct {
 	before, after rankings
 	changed       *ranking // the former and the new version of each changed policy
 	defaults      *ranking // the same of topic policies
-	authored      *ranking // the same of policies whose authors decide where they apply, without that condition
 }
 
 // Update applies an object of kind Policy or OperatorPolicy that was created, changed or, unless there, deleted.
@@ -32,13 +31,13 @@ func (s *Set) Apply(changes []catalog.Change) Effect {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	before := s.load()
-	e := Effect{before, rankings{before.users.clone(), before.operators.clone()}, newRanking(), newRanking(), newRanking()}
+	e := Effect{before, rankings{before.users.clone(), before.operators.clone()}, newRanking(), newRanking()}
 	for _, c := range changes {
 		switch c.Object().Kind {
 		case object.KindPolicy:
-			s.update(e, e.after.users, c)
+			e.update(e.after.users, c)
 		case object.KindOperatorPolicy:
-			s.update(e, e.after.operators, c)
+			e.update(e.after.operators, c)
 		case object.KindTopicPolicy:
 			e.defaults.collect(defaultsOf(c.Before))
 			e.defaults.collect(defaultsOf(c.After))
@@ -48,46 +47,14 @@ func (s *Set) Apply(changes []catalog.Change) Effect {
 	return e
 }
 
-func (s *Set) update(e Effect, r *ranking, c catalog.Change) {
+func (e Effect) update(r *ranking, c catalog.Change) {
 	name := c.Object().Name
-	e.note(r.byName[name])
-	delete(r.byName, name)
-	if c.After == nil {
-		return
+	e.changed.collect(r.byName[name])
+	if delete(r.byName, name); c.After != nil {
+		spec := catalog.Stored[object.PolicySpec](c.After)
+		r.byName[name] = &policy{name: name, priority: spec.Priority, pattern: pattern.Stored(spec.Pattern), applyTo: spec.ApplyTo, definition: spec.Definition, author: c.After.Author()}
+		e.changed.collect(r.byName[name])
 	}
-	spec := catalog.Stored[object.PolicySpec](c.After)
-	p := &policy{name: name, priority: spec.Priority, pattern: pattern.Stored(spec.Pattern), applyTo: spec.ApplyTo, definition: spec.Definition}
-	if len(c.After.Authors) > 0 && s.MayForward != nil {
-		p.author = c.After.Authors[0]
-		p.mayForward = func(kind object.Kind, name string) bool { return s.MayForward(p.author, kind, name) }
-	}
-	r.byName[name] = p
-	e.note(p)
-}
-
-// note adds a version of a changed policy, which may be nil.
-func (e Effect) note(p *policy) {
-	e.changed.collect(p)
-	if p != nil && p.author != "" {
-		e.authored.collect(&policy{pattern: p.pattern, applyTo: p.applyTo})
-	}
-}
-
-// Review returns the effect that a change of rights may have. It calls hasChanged for the author of each policy that has one, and
-// reports whether there is an effect.
-func (s *Set) Review(hasChanged func(author string) bool) (_ Effect, some bool) {
-	now := s.load()
-	e := Effect{now, now, newRanking(), newRanking(), newRanking()}
-	if now.users == nil {
-		return e, false
-	}
-	for _, p := range now.users.byName {
-		if p.author != "" && hasChanged(p.author) {
-			e.note(p)
-			some = true
-		}
-	}
-	return e, some
 }
 
 // defaultsOf returns the queues to which a topic policy gives defaults; nil if there are none, or no such policy.
@@ -129,9 +96,6 @@ func (e Effect) Queue(name string, own object.Arguments) bool {
 func (e Effect) Exchange(name string) bool { return e.replaces(name, exchangeKinds) }
 
 func (e Effect) replaces(name string, kinds []object.ApplyTo) bool {
-	if e.authored.find(name, kinds) != nil {
-		return true
-	}
 	differs := func(before, after *ranking) bool { return before.find(name, kinds) != after.find(name, kinds) }
 	return e.changed.find(name, kinds) != nil && (differs(e.before.users, e.after.users) || differs(e.before.operators, e.after.operators))
 }

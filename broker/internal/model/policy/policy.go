@@ -7,7 +7,6 @@ package policy
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -17,10 +16,6 @@ import (
 
 // Set is the policies of one virtual host. Its methods are safe for concurrent use.
 type Set struct {
-	// MayForward reports whether the author of a policy may have the messages of a queue or an exchange forwarded. Otherwise the policy
-	// does not match that name. It is set before the first change; nil allows all.
-	MayForward func(author string, kind object.Kind, name string) bool
-
 	changing sync.Mutex
 	current  atomic.Pointer[rankings] // nil: none
 }
@@ -42,21 +37,7 @@ type policy struct {
 	pattern    *pattern.Pattern
 	applyTo    object.ApplyTo
 	definition object.Arguments
-	author     string                                   // empty for none
-	mayForward func(kind object.Kind, name string) bool // nil allows all
-}
-
-// matches reports whether a policy can apply to a name, which takes some kinds of policies.
-func (p *policy) matches(name string, kinds []object.ApplyTo) bool {
-	switch {
-	case !p.pattern.Match(name) || !slices.Contains(kinds, p.applyTo):
-		return false
-	case p.mayForward == nil:
-		return true
-	case slices.Contains(kinds, object.ApplyToExchanges):
-		return p.mayForward(object.KindExchange, name)
-	}
-	return p.mayForward(object.KindQueue, name)
+	author     string // empty for none
 }
 
 // The policies that can apply to each kind of object.
@@ -77,6 +58,7 @@ func queueKinds(own object.Arguments) []object.ApplyTo {
 // Applied is the policies that apply to a queue or an exchange.
 type Applied struct {
 	Policy, Operator string           // their names; empty for none
+	Author           string           // of Policy; empty for none
 	Arguments        object.Arguments // with those of the object itself; not to be changed
 }
 
@@ -92,7 +74,7 @@ func (s *Set) Queue(name string, own, defaults object.Arguments) Applied {
 	a := Applied{Arguments: make(object.Arguments)}
 	maps.Copy(a.Arguments, own)
 	if user != nil {
-		a.Policy = user.name
+		a.Policy, a.Author = user.name, user.author
 		user.apply(a.Arguments, own)
 	}
 	for k, v := range defaults {
@@ -143,13 +125,25 @@ func (s *Set) Exchange(name string, own object.Arguments) Applied {
 	if p == nil {
 		return Applied{Arguments: own}
 	}
-	a := Applied{Policy: p.name, Arguments: own}
+	a := Applied{Policy: p.name, Author: p.author, Arguments: own}
 	if alternate, ok := p.definition[object.AlternateExchange]; ok && own[object.AlternateExchange] == nil {
 		a.Arguments = make(object.Arguments, len(own)+1)
 		maps.Copy(a.Arguments, own)
 		a.Arguments[object.AlternateExchange] = alternate
 	}
 	return a
+}
+
+// Authors returns the authors of the policies that have one, in any order and perhaps repeated.
+func (s *Set) Authors() (all []string) {
+	if users := s.load().users; users != nil {
+		for _, p := range users.byName {
+			if p.author != "" {
+				all = append(all, p.author)
+			}
+		}
+	}
+	return all
 }
 
 // Clone returns a set with the same policies, which changes independently.

@@ -74,7 +74,7 @@ func (l list) find(name string, kinds []object.ApplyTo, winner *policy) *policy 
 		if winner != nil && winner.compare(p) <= 0 {
 			break
 		}
-		if p.matches(name, kinds) {
+		if p.pattern.Match(name) && slices.Contains(kinds, p.applyTo) {
 			return p
 		}
 	}

@@ -69,6 +69,25 @@ func (t *Table[T]) Suspend(b Binding[T], suspended bool) bool {
 	return found != nil && found.bound.authors == b.Authors && t.setSuspended(found, suspended)
 }
 
+// SetAuthor sets the client whose rights the alternate in an exchange's arguments rests on. It ignores an exchange that does not exist.
+func (t *Table[T]) SetAuthor(exchange, author string) {
+	t.lock()
+	defer t.unlock()
+	if x := t.exchanges[exchange]; x != nil {
+		x.author = author
+	}
+}
+
+// AuthorOf returns the author of an exchange; empty for none.
+func (t *Table[T]) AuthorOf(exchange string) string {
+	t.rlock()
+	defer t.runlock()
+	if x := t.exchanges[exchange]; x != nil {
+		return x.author
+	}
+	return ""
+}
+
 // AllAuthors returns the different authors of all bindings.
 func (t *Table[T]) AllAuthors() []*Authors {
 	t.rlock()

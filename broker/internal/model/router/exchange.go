@@ -12,6 +12,7 @@ type exchange[T comparable] struct {
 	endpoint[T]
 	spec      object.ExchangeSpec
 	alternate string               // empty for none
+	author    string               // see SetAuthor
 	index     index[T]             // of the bindings that begin here
 	out       int                  // how many there are
 	onward    list[T]              // the ones that end at an exchange
@@ -80,8 +81,9 @@ func (x *exchange[T]) byKey() bool {
 
 // Exchange is an exchange with its name.
 type Exchange struct {
-	Name string
-	Spec object.ExchangeSpec
+	Name   string
+	Spec   object.ExchangeSpec
+	Author string
 }
 
 // Exchange returns the exchange of a name. Its arguments are not to be changed.
@@ -99,7 +101,7 @@ func (t *Table[T]) Exchanges() []Exchange {
 	t.rlock()
 	out := make([]Exchange, 0, len(t.exchanges))
 	for _, x := range t.exchanges {
-		out = append(out, Exchange{Name: x.name, Spec: x.spec})
+		out = append(out, Exchange{Name: x.name, Spec: x.spec, Author: x.author})
 	}
 	t.runlock()
 	slices.SortFunc(out, func(a, b Exchange) int { return strings.Compare(a.Name, b.Name) })

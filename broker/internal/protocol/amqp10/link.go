@@ -141,9 +141,13 @@ func (s *session) handleDetach(f *frame.Frame) error {
 		s.outgoing.Delete(p.Handle)
 		s.conn.Account().Add(-handleBytes)
 		detachSent := l.detached || l.isGone()
-		l.leave(detachCause(&p))
+		cause := detachCause(&p)
+		if l.isDenied() || l.detached { // the peer only answers the broker's detach, and does not end its subscription
+			cause = terminus.Failed
+		}
+		l.leave(cause)
 		reply := frame.Detach{Handle: p.Handle, Closed: p.Closed}
-		if p.Closed {
+		if cause == terminus.Closed {
 			reply.Error = l.leaveShared()
 		}
 		if l.hub != nil {

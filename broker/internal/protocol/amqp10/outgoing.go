@@ -365,6 +365,12 @@ func (l *outgoing) deleted() *frame.Detach {
 	return &frame.Detach{Handle: l.handle, Closed: true, Error: &frame.Error{Condition: frame.ResourceDeleted, Description: "the queue was deleted"}}
 }
 
+func (l *outgoing) isDenied() bool {
+	l.session.mu.Lock()
+	defer l.session.mu.Unlock()
+	return l.denied
+}
+
 func (l *outgoing) isGone() bool {
 	l.session.mu.Lock()
 	defer l.session.mu.Unlock()

@@ -959,7 +959,7 @@ func TestTransactionsAreNotRemembered(t *testing.T) {
 	b.are("after the commit", map[string]int{"q": 1})
 }
 
-// TestSubscriptionBelongsToItsUser: another user with the same container-id and link name has a subscription of its own, and
+// TestSubscriptionBelongsToItsUser: another user with the same container-id and link name is refused, and
 // no client gets messages of a topic that it may not read.
 func TestSubscriptionBelongsToItsUser(t *testing.T) {
 	b := start(t, defaults())
@@ -988,10 +988,15 @@ func TestSubscriptionBelongsToItsUser(t *testing.T) {
 	if d := expect[*frame.Detach](p); d.Error == nil || d.Error.Condition != frame.NotFound {
 		t.Errorf("detach %+v", d)
 	}
-	p.attachTo("sub", 0, source, false, nil)
-	publish("for bob")
-	p.credit(0, 0, 10, false)
-	if d := p.deliveries(1)[0]; bodyOf(t, d.Payload) != "for bob" {
+	p.send(0, &frame.Attach{Name: "sub", Handle: 3, Role: frame.Receiver, Source: source})
+	expect[*frame.Attach](p)
+	if d := expect[*frame.Detach](p); d.Error == nil || d.Error.Condition != frame.ResourceLocked {
+		t.Errorf("detach %+v", d)
+	}
+	owner := b.asUser("ann", "c")
+	owner.attachTo("sub", 0, source, false, nil)
+	owner.credit(0, 0, 10, false)
+	if d := owner.deliveries(1)[0]; bodyOf(t, d.Payload) != "for ann" {
 		t.Errorf("the first delivery is %q", bodyOf(t, d.Payload))
 	}
 

@@ -180,7 +180,7 @@ func (s Space) findDurable(d Durable, users *auth.Authority) (*hub.Queue, error)
 		return nil, err
 	}
 	text, _, _ := q.Spec().Arguments.Text(hub.SubscriberArgument)
-	if user := auth.Identity(text); user == s.Access.Identity() || text != "" && users.AccessOf(user, s.Host.Name(), "") == nil {
+	if user := auth.Identity(text); s.Access.Is(user) || text != "" && users.AccessOf(user, s.Host.Name(), "") == nil {
 		return q, nil
 	}
 	if s.Access.Read(auth.OnQueue, q.Name()) != nil || s.Access.Configure(auth.OnQueue, q.Name()) != nil {

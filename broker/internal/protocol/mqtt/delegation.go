@@ -40,7 +40,7 @@ func (c *connection) askAboutSession() error {
 		return nil
 	}
 	stored := c.Host.Sessions().Lookup(c.clientID)
-	if stored == nil || stored.Identity().Peer() != c.Access.Identity() {
+	if stored == nil || !c.Access.Is(stored.Identity()) {
 		return nil
 	}
 	_, _, err := c.refusedAmong(c.Access, stored.List())

@@ -22,6 +22,11 @@ func (s Subscriber) durableQueue() string {
 // the client may have changed the subscription. It calls onReplace before it deletes a queue that cannot be used again.
 func (s Subscriber) EnsureDurable(n Node, source *frame.Source, onReplace func()) (queue string, err error) {
 	queue = s.durableQueue()
+	for _, part := range n.parts() { // before a queue is replaced for it
+		if err := s.Host.Exchanges.MayRead(s.Access, hub.Binding{Source: part.Exchange, Key: part.Key}); err != nil {
+			return "", err
+		}
+	}
 	if err := s.declareDurable(queue, source, onReplace); err != nil {
 		return "", err
 	}
@@ -66,7 +71,7 @@ func (s Subscriber) FindDurable() (queue string, source *frame.Source, err error
 func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace func()) error {
 	spec := object.QueueSpec{
 		Durable:   source.Durable != frame.DurabilityNone || source.ExpiryPolicy == frame.ExpireNever,
-		Arguments: object.Arguments{userArgument: string(s.Access.Identity())},
+		Arguments: object.Arguments{hub.SubscriberArgument: string(s.Access.Identity())},
 	}
 	// After a restart, or the loss of its node in a cluster, only the queue's expiry ends the subscription.
 	if (spec.Durable || s.Host.HasClaims()) && source.ExpiryPolicy != frame.ExpireNever {
@@ -74,6 +79,9 @@ func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace 
 	}
 	q, err := s.Host.Queues.Get(name, s.Origin)
 	if err == nil {
+		if s.isForeign(q) {
+			return fault.Link(frame.ResourceLocked, "the subscription %q of container %q belongs to another user", s.Link, s.Container)
+		}
 		old := q.Spec()
 		had, _, _ := old.Arguments.Int("x-expires")
 		want, _, _ := spec.Arguments.Int("x-expires")
@@ -97,14 +105,16 @@ func (s Subscriber) declareDurable(name string, source *frame.Source, onReplace 
 	return err
 }
 
-// userArgument names the user of a subscription that outlives its link, in the arguments of its queue, to which it means nothing.
-const userArgument = "user"
+// isForeign reports whether the queue of a subscription belongs to another user, which still exists.
+func (s Subscriber) isForeign(q *hub.Queue) bool {
+	user, _, _ := q.Spec().Arguments.Text(hub.SubscriberArgument)
+	return !s.Access.Is(auth.Identity(user)) && s.Authority.Protects(auth.Identity(user), s.Host.Name())
+}
 
 // mayResume reports whether the user of the connection may continue with a subscription that outlived its link: as its
 // user, or when that is gone, and only while it may read the sources of the queue's bindings.
 func (s Subscriber) mayResume(q *hub.Queue) (bool, error) {
-	user, _, _ := q.Spec().Arguments.Text(userArgument)
-	if as := auth.Identity(user); as != s.Access.Identity() && s.Authority.AccessOf(as, s.Host.Name(), "") != nil {
+	if s.isForeign(q) {
 		return false, nil
 	}
 	if s.Access.IsDelegated() { // the end of the subscription presumes this right

@@ -147,6 +147,9 @@ func (c *Client) Find(a Address, right sas.Right) (*namespace.Entity, error) {
 		err = access.Write(on, e.Name)
 	case sas.Listen:
 		err = access.Read(on, e.Name)
+		if err == nil && on == auth.OnQueue {
+			err = c.Namespace.Host.Queues.MayRead(access, e.Name)
+		}
 	default:
 		err = access.See(on, e.Name)
 	}
