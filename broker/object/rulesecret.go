@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -46,8 +47,17 @@ func (s *RuleSpec) HideSecrets() {
 		e.hideSecrets()
 		return nil
 	})
+	s.Annotations = maps.Clone(s.Annotations)
+	for key, note := range s.Annotations {
+		if strings.HasPrefix(key, ActionAnnotation) { // a dialect may keep a second URL of a webhook there
+			s.Annotations[key] = HideURL(note)
+		}
+	}
 	s.Sealed = ""
 }
+
+// ActionAnnotation begins the annotation of a rule that is about one action, whose number follows.
+const ActionAnnotation = "action:"
 
 // RestoreSecrets is LinkSpec.RestoreSecrets. Each webhook gets the secrets of the stored webhook that it continues.
 func (s *RuleSpec) RestoreSecrets(stored RuleSpec) error {

@@ -61,7 +61,7 @@ func (s *Server) backupFiles(withKeys bool) (files map[string]string, lacks []st
 		}
 		files[encryptionKeyName(key)] = string(key) + "\n"
 	}
-	if !slices.ContainsFunc(slices.Collect(maps.Keys(files)), isEncryptionKey) && s.hub.Secrets().NeedKey() {
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(files)), isEncryptionKey) && s.hub.Secrets().NeedKey() || s.hub.Secrets().LackKey() {
 		lacks = slices.Insert(lacks, 0, encryptionKeyFile)
 	}
 	return files, lacks, nil
@@ -110,7 +110,7 @@ func (s *Server) warnOfLacks(context.Context) error {
 	r, err := readRestoreRecord(dir)
 	missing := slices.DeleteFunc(r.Lacks, func(name string) bool {
 		if name == encryptionKeyFile {
-			return s.encryption.exist()
+			return s.encryption.exist() && !s.hub.Secrets().LackKey()
 		}
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err == nil

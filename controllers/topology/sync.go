@@ -178,7 +178,7 @@ func (r *Reconciler) compare(s *scope) []*entry {
 		switch {
 		case !e.deleting && have == (object.Sum{}) && isOnce(e.object) && e.given(s.incarnation): // not even new secrets start it again
 			e.decide(condition.OK(condition.Synced, ""))
-		case e.deleting, e.newSecrets(), have == e.sum && e.resend:
+		case e.deleting, e.newSecrets(), have == e.sum && e.resend && e.mayResend():
 			asked = append(asked, e)
 		case have == e.sum:
 			e.decide(condition.OK(condition.Synced, ""))
@@ -187,6 +187,16 @@ func (r *Reconciler) compare(s *scope) []*entry {
 		}
 	}
 	return asked
+}
+
+// mayResend reports whether secrets that may have changed in the broker are sent again. Those of a link or a rule include its paths and
+// headers, so its drift policy decides.
+func (e *entry) mayResend() bool {
+	if _, isRunner := e.object.(v1alpha1.Runner); !isRunner {
+		return true
+	}
+	policy := driftPolicyOf(e.object)
+	return e.secret.version != "" && !isOnce(e.object) && policy != v1alpha1.DriftIgnore && policy != v1alpha1.DriftReport
 }
 
 // newSecrets reports whether a user's password or a link's secrets must be sent: digests do not include them.

@@ -48,9 +48,15 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 	m.verifyAt = time.Now().Add(r.options.Refresh)
 	r.index.mu.Lock()
 	defer r.index.mu.Unlock()
+	wasWatched := m.verified
 	m.verified = true
-	// Digests include neither passwords nor their bindings.
-	m.touchAll(r.index, func(u *record) bool { return int(u.id.kind) == userKind && !u.taken })
+	// Digests include neither passwords nor their bindings, nor the secrets of links and rules.
+	m.touchAll(r.index, func(u *record) bool {
+		isUser := int(u.id.kind) == userKind
+		isUnseen := !wasWatched && !isUser && hasSecrets(int(u.id.kind)) && !u.taken
+		u.resend = u.resend || isUnseen
+		return isUser && !u.taken || isUnseen
+	})
 	return nil
 }
 

@@ -33,6 +33,21 @@ func (s Secrets) NeedKey() bool {
 	return slices.ContainsFunc(all, func(o object.Object) bool { return bytes.Contains(o.Spec, []byte(sealing.Prefix)) })
 }
 
+// LackKey reports whether a link or a rule has secrets that none of the node's keys opens.
+func (s Secrets) LackKey() bool {
+	return slices.ContainsFunc(s.holders(), func(o object.Object) bool {
+		_, err := s.Open(o)
+		return err != nil
+	})
+}
+
+// holders returns the objects that can have secrets.
+func (s Secrets) holders() []object.Object {
+	links, _ := s.hub.metadata.List("", object.KindLink)
+	rules, _ := s.hub.metadata.List("", object.KindRule)
+	return append(links, rules...)
+}
+
 // SealStored seals the plain secrets of the catalogue if this node leads, and reports whether none is left.
 func (s Secrets) SealStored(ctx context.Context) (isSealed bool, err error) {
 	if s.hasPlain() && s.hub.node.IsMetadataLeader() {
@@ -44,9 +59,7 @@ func (s Secrets) SealStored(ctx context.Context) (isSealed bool, err error) {
 }
 
 func (s Secrets) hasPlain() bool {
-	links, _ := s.hub.metadata.List("", object.KindLink)
-	rules, _ := s.hub.metadata.List("", object.KindRule)
-	return slices.ContainsFunc(append(links, rules...), func(o object.Object) bool { return catalog.HasPlainSecrets(&o) })
+	return slices.ContainsFunc(s.holders(), func(o object.Object) bool { return catalog.HasPlainSecrets(&o) })
 }
 
 // prepare returns changes that the leader can store with their secrets. It leaves invalid changes to the catalogue.

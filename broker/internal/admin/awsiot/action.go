@@ -89,7 +89,7 @@ func (l headerList) MarshalJSON() ([]byte, error) {
 
 // actionNote and the index of an action are the key of an annotation. That has the one field of the action that has no effect, and which
 // tools compare: the role, or the URL for the confirmation.
-const actionNote = "action:"
+const actionNote = object.ActionAnnotation
 
 type notes struct {
 	all map[string]string
@@ -111,7 +111,7 @@ func (n notes) set(text string) {
 // translate gives an action the name that the reports of failures have in AWS.
 func (a ruleAction) translate(n notes) object.RuleAction {
 	if h := a.HTTP; h != nil {
-		n.set(h.Confirmation)
+		n.set(object.HideURL(h.Confirmation))
 		return object.RuleAction{Name: "HttpAction", Webhook: &object.RuleWebhook{URL: h.URL, LinkWebhook: object.LinkWebhook{Headers: h.Headers}}}
 	}
 	r := cmp.Or(a.Republish, new(republishAction))

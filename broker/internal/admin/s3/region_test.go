@@ -16,8 +16,9 @@ import (
 // A recorder answers the requests for any host from a store, without a network.
 type recorder struct {
 	store
-	requests []*http.Request
-	uploaded bytes.Buffer
+	requests  []*http.Request
+	uploaded  bytes.Buffer
+	hasFailed bool
 }
 
 func (s *recorder) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -25,6 +26,11 @@ func (s *recorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	if r.Body == nil {
 		r.Body = http.NoBody
+	}
+	if r.Method == http.MethodPut && !s.hasFailed { // the first upload fails after its last byte
+		s.hasFailed = true
+		_, err := io.Copy(io.Discard, r.Body)
+		return &http.Response{StatusCode: http.StatusServiceUnavailable, Header: http.Header{}, Body: http.NoBody}, err
 	}
 	if r.Method == http.MethodPut {
 		r.Body = io.NopCloser(io.TeeReader(r.Body, &s.uploaded))

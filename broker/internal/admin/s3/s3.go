@@ -5,10 +5,13 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -16,7 +19,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -140,37 +142,58 @@ func (p *Place) Put(ctx context.Context, name string, from io.Reader, atMost int
 	if p.name != "" {
 		return Object{}, fmt.Errorf("%s is the name of one backup: leave it out, each gets a name of its own", p)
 	}
-	// Every store checks Content-MD5, and buckets with Object Lock refuse parts without a checksum.
-	o := minio.PutObjectOptions{PartSize: partSize(atMost), ContentType: "application/zstd", SendContentMd5: true}
-	if s3utils.IsGoogleEndpoint(*p.client.EndpointURL()) {
-		o.SendContentMd5 = false // the client sends one request there, whose headers precede the content
-	}
+	o := minio.PutObjectOptions{ContentType: "application/zstd"}
 	if backup.IsEncryptedName(name) {
 		o.ContentType = "application/octet-stream"
 	}
 	if archive, ok := from.(interface{ Damage() string }); ok {
 		from = io.MultiReader(from, atEnd(func() error { return p.mark(ctx, name, archive.Damage()) }))
 	}
-	counted := &counter{Reader: from}
 	// An io.ErrUnexpectedEOF of the reader would count as the end of the object.
-	from = rewording{io.NopCloser(counted), func(err error) error { return sourceError{fmt.Errorf("read the backup: %w", err)} }}
-	if _, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name, from, -1, o); err != nil {
+	from = rewording{io.NopCloser(from), func(err error) error { return sourceError{fmt.Errorf("read the backup: %w", err)} }}
+	size, err := p.upload(ctx, p.prefix+name, from, partSize(atMost), o)
+	if err != nil {
 		return Object{}, p.explain("upload to", err)
 	}
 	p.stored = name
-	return Object{Name: name, Bytes: counted.bytes.Load()}, nil
+	return Object{Name: name, Bytes: size}, nil
 }
 
-// A counter counts the bytes of an upload. The client does not count those of a single request.
-type counter struct {
-	io.Reader
-	bytes atomic.Int64
-}
-
-func (c *counter) Read(b []byte) (int, error) {
-	n, err := c.Reader.Read(b)
-	c.bytes.Add(int64(n))
-	return n, err
+// upload stores an object in parts, and returns its size. The client's own PutObject sends Google one request, which it repeats with the
+// rest of the stream after a failure.
+func (p *Place) upload(ctx context.Context, key string, from io.Reader, partBytes uint64, o minio.PutObjectOptions) (size int64, err error) {
+	id, err := p.client.NewMultipartUpload(ctx, p.bucket, key, o)
+	if err != nil {
+		return 0, err
+	}
+	defer func() {
+		if err != nil {
+			p.client.AbortMultipartUpload(ctx, p.bucket, key, id) //nolint:errcheck // the parts are no backup, and the first error counts
+		}
+	}()
+	var parts []minio.CompletePart
+	for buffer := make([]byte, partBytes); ; {
+		n, err := io.ReadFull(from, buffer)
+		isLast := err == io.EOF || err == io.ErrUnexpectedEOF
+		if err != nil && !isLast {
+			return 0, err
+		}
+		if n > 0 || len(parts) == 0 {
+			sum := md5.Sum(buffer[:n]) // every store checks it, and buckets with Object Lock refuse parts without a checksum
+			checked := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:])}
+			part, err := p.client.PutObjectPart(ctx, p.bucket, key, id, len(parts)+1, bytes.NewReader(buffer[:n]), int64(n), checked)
+			if err != nil {
+				return 0, err
+			}
+			parts = append(parts, minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag})
+			size += int64(n)
+		}
+		if isLast {
+			break
+		}
+	}
+	_, err = p.client.CompleteMultipartUpload(ctx, p.bucket, key, id, parts, minio.PutObjectOptions{})
+	return size, err
 }
 
 // mark stores the mark of a backup with a note of damage.

@@ -55,6 +55,8 @@ func checkSpec(kind object.Kind, spec []byte) error {
 	switch kind {
 	case object.KindUser, object.KindPermission, object.KindRole, object.KindTopicPolicy:
 		limit = maxAccessSpec
+	case object.KindLink, object.KindRule:
+		limit += sealedBytes(spec)
 	}
 	if len(spec) > limit {
 		return fmt.Errorf("spec of a %s is %d bytes long as JSON, the maximum is %d: shorten its arguments or lists", kind, len(spec), limit)

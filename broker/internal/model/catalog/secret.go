@@ -170,3 +170,12 @@ func (d *Draft) SealStored() error {
 // HadPlainSecrets reports whether any object has had plain secrets since the state was made or restored, so that its log or its
 // checkpoint has them too.
 func (s *State) HadPlainSecrets() bool { return s.hadPlainSecrets }
+
+// sealedBytes returns how much of an exported spec is its sealed form, which repeats a spec of at most maxSpec bytes in base 64.
+func sealedBytes(spec []byte) int {
+	var exported struct{ Sealed string }
+	if len(spec) <= maxSpec || json.Unmarshal(spec, &exported) != nil {
+		return 0
+	}
+	return min(len(exported.Sealed), 2*maxSpec)
+}
