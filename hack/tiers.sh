@@ -180,11 +180,10 @@ step_layers() { ## the order of imports, and the owners of goroutines
 step_injected-bugs() { ## the simulator and the hub's tests notice each bug of package bugs
   in_product -run 'InjectedBugs$' ./broker/internal/cluster/sim ./broker/internal/hub
 }
-step_race() { ## the race detector on storage, replication and the shards, without their slowest tests
+step_race() { ## the race detector on storage and replication, without their slowest tests
   local GOFLAGS="$GOFLAGS '-gcflags=all=-dwarf=false -l'"   # compiles faster, but allocates more
   with_race -skip='Allocations|PowerLoss|Churn$|AgainstModel$' \
     ./broker/internal/{storage/{journal,commit,raftgroup},cluster/transport,protocol/endpoint/outbox,platform/watchdog}
-  with_race -run='^Test(Failover|ModelUnderFaults|ClientsOutlastALeader)$' ./broker/internal/hub
 }
 step_race-long() { ## the race detector on all packages with goroutines
   # State machines, codecs and generators have none. The race detector would only slow their random tests down.
