@@ -371,7 +371,7 @@ func (d *collector) askPod(ctx context.Context, pod corev1.Pod) {
 	d.askNode(ctx, folder, a)
 }
 
-// askNode adds the state of one process. None of it needs a quorum.
+// askNode adds the state of one process. A member that has restarted without a quorum gives only a part.
 func (d *collector) askNode(ctx context.Context, folder string, a *cluster.Admin) {
 	files := map[string]func() ([]byte, error){
 		"ready.json":         func() ([]byte, error) { return encoded(a.Ready(ctx)) },

@@ -287,6 +287,9 @@ func (b *tenants) probeOf(route, vhost, name string) probe {
 	method, rest, _ := strings.Cut(route, " ")
 	path, parameters, _ := strings.Cut(rest, "?")
 	path = typedPaths.Replace(path)
+	if strings.HasPrefix(path, "/api/channels/") {
+		values["name"] = values["connection"] + " (1)"
+	}
 	p := probe{method: method, vhost: cmp.Or(vhost, "own")}
 	p.path = placeholders.ReplaceAllStringFunc(path, func(placeholder string) string {
 		if placeholder == "{vhost}" {

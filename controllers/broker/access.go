@@ -140,8 +140,9 @@ func services(ctx context.Context, s *scope) (wait, error) {
 			return wait{}, err
 		}
 	}
-	exposed := resource.Exposed(s.broker, isBalancer)
+	exposed, withheld := s.exposure(present, isBalancer)
 	clients, outside := resource.ClientService(s.broker, exposed), present
+	clients.Spec.Ports = slices.DeleteFunc(clients.Spec.Ports, func(p corev1.ServicePort) bool { return slices.Contains(withheld, p.Name) })
 	external := resource.ExternalService(s.broker, exposed)
 	if len(exposed) == 0 { // first, since the broker's own Service may take over its node ports
 		if err := s.close(ctx, external); err != nil {
@@ -177,6 +178,22 @@ func services(ctx context.Context, s *scope) (wait, error) {
 	}
 	s.external = urls
 	return wait{}, nil
+}
+
+// exposure returns the ports of the external Service, and those that the broker's own Service must lack. Where the spec leaves open what
+// may leave the cluster, the status asks for a decision.
+func (s *scope) exposure(own *corev1.Service, isBalancer bool) (exposed, withheld []string) {
+	exposed, withheld = resource.Exposed(s.broker, isBalancer), resource.Withheld(s.broker, own)
+	switch {
+	case len(withheld) > 0:
+		s.hold(&trouble{reason: condition.InvalidConfiguration, stuck: true, message: "spec.service.ports: add " + strings.Join(withheld, ", ") +
+			" to expose it on the load balancer, or remove the ports that must stay inside, which gives the load balancer another address"})
+		return nil, withheld
+	case len(exposed) == 0 && s.broker.Spec.Service.Type == corev1.ServiceTypeNodePort:
+		s.hold(&trouble{reason: condition.InvalidConfiguration, stuck: true,
+			message: "spec.service.ports: name the ports for clients outside: by default they are the listeners with TLS, and there are none"})
+	}
+	return exposed, nil
 }
 
 // adminService applies the Service of the admin API, or removes it if the spec has none.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
 )
 
@@ -181,7 +183,7 @@ func checkListeners(b *v1alpha1.MessageBroker) (err error) {
 		return err
 	case w != nil && (w.Ingress != nil || w.Gateway != nil) && !hasPort(b, PortWS):
 		return errors.New("listeners: ws is missing, to which webSocket.ingress and webSocket.gateway lead")
-	case leavesCluster(b.Spec.Service.Type) && len(Exposed(b, false)) == 0:
+	case b.Spec.Service.Type == corev1.ServiceTypeLoadBalancer && len(Exposed(b, false)) == 0:
 		return errors.New("service.ports: name the ports for clients outside: by default they are the listeners with TLS, and there are none")
 	}
 	return nil

@@ -93,6 +93,25 @@ func Exposed(b *v1alpha1.MessageBroker, isBalancer bool) (names []string) {
 	return names
 }
 
+// Withheld returns the new ports that a broker's own load balancer must not get, because the spec names all its present ports and not
+// these. Replacing the balancer for them would lose its address.
+func Withheld(b *v1alpha1.MessageBroker, own *corev1.Service) (names []string) {
+	c := b.Spec.Service
+	if own == nil || own.Spec.Type != corev1.ServiceTypeLoadBalancer || c.Type != corev1.ServiceTypeLoadBalancer {
+		return nil
+	}
+	for _, p := range portsOf(b) {
+		switch {
+		case slices.Contains(c.Ports, p.name):
+		case slices.ContainsFunc(own.Spec.Ports, func(has corev1.ServicePort) bool { return has.Name == p.name }):
+			return nil
+		default:
+			names = append(names, p.name)
+		}
+	}
+	return names
+}
+
 func leavesCluster(t corev1.ServiceType) bool {
 	return t == corev1.ServiceTypeNodePort || t == corev1.ServiceTypeLoadBalancer
 }
@@ -127,7 +146,7 @@ func External(b *v1alpha1.MessageBroker, names []string, addresses []corev1.Load
 func ClientService(b *v1alpha1.MessageBroker, exposed []string) *corev1.Service {
 	s := service(b, b.Name)
 	s.Spec.Type = corev1.ServiceTypeClusterIP
-	if len(exposed) == 0 {
+	if len(exposed) == 0 && b.Spec.Service.Type != corev1.ServiceTypeNodePort { // node ports are always in the external Service
 		expose(s, b)
 	}
 	for i, p := range s.Spec.Ports { // a Gateway may refuse a backend whose protocol it does not know, and Contour refuses tcp

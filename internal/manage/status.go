@@ -66,11 +66,11 @@ func (c *call) health(ctx context.Context, readyOnly bool) (h health, err error)
 		s, err := c.Client.Status(ctx)
 		if err == nil {
 			h.Status = &s
-			if m, err := c.Client.Members(ctx); err == nil {
-				h.Members = m.Members
-			}
 		} else if len(h.Problems) == 0 {
 			return h, err
+		}
+		if m, err := c.Client.Members(ctx); err == nil { // a member that has not caught up answers only this
+			h.Members = m.Members
 		}
 		if s.MemoryAlarm {
 			h.Problems = append(h.Problems, "memory alarm: publishers are blocked")

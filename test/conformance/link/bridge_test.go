@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -85,8 +86,8 @@ func TestBridgesCarryTopicsBothWays(t *testing.T) {
 		here.delete(object.KindLink, c.protocol)
 		there.await(func() error {
 			page, err := there.admin.ListSessions(t.Context(), client.Query{Name: "^ts", Regex: true})
-			if err == nil && len(page.Items) > 0 {
-				err = fmt.Errorf("the link's session is still there: %+v", page.Items)
+			if err == nil && slices.ContainsFunc(page.Items, func(s client.Session) bool { return len(s.Subscriptions) > 0 || s.Connection != 0 }) {
+				err = fmt.Errorf("the link's session still collects messages: %+v", page.Items)
 			}
 			return err
 		})

@@ -309,6 +309,7 @@ func (s *consumer) Cancelled(*hub.Consumer) {
 // Denied implements hub.WatchedSink. A client that knows no basic.cancel can only be told by the end of its connection.
 func (s *consumer) Denied(why error) {
 	c := s.channel.conn
+	defer crash.ContainCallback(c)
 	s.Cancelled(nil)
 	if s.tag == "" {
 		return // the next basic.get is refused

@@ -321,11 +321,15 @@ func (l *outgoing) appendTooLarge(dst []byte, size int) []byte {
 }
 
 // Cancelled detaches the link because its queue was deleted.
-func (l *outgoing) Cancelled(*hub.Consumer) { l.cancel(nil) }
+func (l *outgoing) Cancelled(*hub.Consumer) {
+	defer crash.ContainCallback(l.session.conn)
+	l.cancel(nil)
+}
 
 // Denied implements hub.WatchedSink. The link's unsettled deliveries return to their queue without waiting for the peer's detach.
 func (l *outgoing) Denied(why error) {
 	c := l.session.conn
+	defer crash.ContainCallback(c)
 	c.NoteDenial(why)
 	l.cancel(why)
 	c.runOnReader(func() {
@@ -338,7 +342,6 @@ func (l *outgoing) Denied(why error) {
 // cancel detaches the link from any goroutine. Denial is nil if its queue is gone.
 func (l *outgoing) cancel(denial error) {
 	s := l.session
-	defer crash.ContainCallback(s.conn)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l.gone {

@@ -214,6 +214,7 @@ func (k *source) Cancelled(*hub.Consumer) {
 // Denied implements hub.WatchedSink.
 func (k *source) Denied(why error) {
 	c := k.subscription.client
+	defer crash.ContainCallback(c)
 	c.NoteDenial(why)
 	c.later(func() { k.lost(why) })
 }

@@ -259,4 +259,7 @@ func (q *queueConsumer) Cancelled(*hub.Consumer) {
 }
 
 // Denied implements hub.WatchedSink.
-func (q *queueConsumer) Denied(why error) { q.connection.stopDenied(why) }
+func (q *queueConsumer) Denied(why error) {
+	defer crash.ContainCallback(q.connection)
+	q.connection.stopDenied(why)
+}
