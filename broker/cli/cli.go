@@ -332,6 +332,7 @@ func (f *flags) override(c config.Config) config.Config {
 		c.Listeners = f.listen
 	}
 	c.Auth.EncryptionKeyFile = cmp.Or(f.encryptionKeyFile, c.Auth.EncryptionKeyFile)
+	c.Auth.DefaultPasswords = cmp.Or(os.Getenv(ownPrefix+"PASSWORDS"), c.Auth.DefaultPasswords)
 	c = f.overrideDialect(c)
 	if name, password, ok := strings.Cut(f.user, ":"); ok {
 		first := config.BootstrapUser{Name: name, Password: password, Tags: []string{catalog.TagAdministrator}}

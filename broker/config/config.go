@@ -58,7 +58,7 @@ type Config struct {
 	Storage Storage `json:"storage,omitzero"`
 	Cluster Cluster `json:"cluster,omitzero"`
 	Health  Health  `json:"health,omitzero" live:"true"`
-	// Definitions is a file in the format of RabbitMQ's definitions.json, or a directory of such files, that is imported at every start.
+	// Definitions is a file in the format of RabbitMQ's definitions.json, or a directory of such files, whose new and changed entries are imported at the start.
 	Definitions string `json:"definitions,omitempty"`
 	// DrainSeconds is how long a stop waits for clients to disconnect.
 	DrainSeconds int `json:"drainSeconds,omitempty" live:"true"`
@@ -79,6 +79,8 @@ type TLS struct {
 	AdminWithoutCert bool `json:"adminWithoutCert,omitempty" hash:"set"`
 	// CRLFile has revocation lists of the authorities in ClientCAFile, in PEM or DER form. Certificates on them are refused.
 	CRLFile string `json:"crlFile,omitempty"`
+	// MaxIntermediates is how many intermediate authorities the chain of a client's certificate may have. The default is any number.
+	MaxIntermediates *uint8 `json:"maxIntermediates,omitempty" hash:"set"`
 	// MinVersion is the lowest version of TLS that clients may use: 1.2 or 1.3.
 	MinVersion string `json:"minVersion,omitempty"`
 	// CipherSuites are the cipher suites that clients may use, by the names of OpenSSL or IANA. A version of TLS for which the list has

@@ -79,6 +79,9 @@ func (d *document) put(o object.Object, one bool) error {
 			}
 		})
 	case object.KindGlobalParameter:
+		if IsRecord(o.Key) {
+			return nil
+		}
 		return put(o, func(s object.GlobalParameterSpec) {
 			d.GlobalParameters = append(d.GlobalParameters, parameter{Name: o.Name, Value: s.Value})
 		})

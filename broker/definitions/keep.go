@@ -214,3 +214,25 @@ func withTopicPermissions(list []object.TopicPermission, more ...object.TopicPer
 	}
 	return list
 }
+
+// Stated returns the objects as the file states them, and its restrictions of other objects. It must precede Keep.
+func (i *Imported) Stated() []object.Object {
+	stated := slices.Clone(i.Objects)
+	for _, r := range i.restrictions {
+		o := object.Object{Key: r.key, Spec: json.RawMessage("{}")}
+		r.apply(&o)
+		stated = append(stated, o)
+	}
+	return stated
+}
+
+// Select replaces each object by the result of a function, or leaves it out.
+func (i *Imported) Select(choose func(object.Object) (_ object.Object, isWanted bool)) {
+	objects, places := i.Objects, i.At
+	i.Objects, i.At = nil, nil
+	for n, o := range objects {
+		if chosen, isWanted := choose(o); isWanted {
+			i.Objects, i.At = append(i.Objects, chosen), append(i.At, places[n])
+		}
+	}
+}

@@ -34,7 +34,18 @@ func consequence(name string) string {
 // ofInstallation are the global parameters in which RabbitMQ keeps its own state. They mean nothing in another cluster.
 var ofInstallation = []string{"internal_cluster_id", "imported_definition_hash_value"}
 
+// RecordPrefix begins the names of the global parameters in which the broker records what it has imported at its start.
+const RecordPrefix = "turnstone.imported."
+
+// IsRecord reports whether an object is such a parameter. It concerns only this broker's files, so no list or export has it.
+func IsRecord(k object.Key) bool {
+	return k.Kind == object.KindGlobalParameter && strings.HasPrefix(k.Name, RecordPrefix)
+}
+
 func (i *importer) globalParameter(at string, p parameter) {
+	if strings.HasPrefix(p.Name, RecordPrefix) {
+		return
+	}
 	spec := object.GlobalParameterSpec{Value: p.Value}
 	if err := catalog.CheckGlobalParameter(p.Name, spec); err != nil {
 		i.skip(at, "%v", err)

@@ -62,7 +62,7 @@ func (t *fleetTrial) createThing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	statements, err := awsiot.ParsePolicy(firstPolicyText)
+	statements, err := awsiot.ParsePolicy(firstPolicyText, t.fleet)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,11 @@ import (
 const InitialPasswordFile = "initial-password"
 
 // A provisioner creates the objects that the start of a server asks for: its first users, its definitions and its declared objects.
-type provisioner struct{ server *Server }
+type provisioner struct {
+	server *Server
+	// firstRevision is the first revision that this start has written for its first users; zero if it has created none.
+	firstRevision uint64
+}
 
 // bootstrap creates the first users, as long as there is none. If there are users without an administrator among them, as
 // after an import, it creates the administrators alone: there would be no other way into the admin API. They have no owner,
@@ -90,6 +94,7 @@ func (p *provisioner) createUsers(ctx context.Context, users []config.BootstrapU
 		return err
 	}
 	changes = slices.DeleteFunc(changes, p.namesExistingHost)
+	p.firstRevision = p.server.hub.Catalog().Revision() + 1
 	if err := p.server.applyAll(ctx, "", changes); err != nil {
 		return fmt.Errorf("create the first users: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/reimport"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -18,7 +19,14 @@ import (
 // maxDefinitions bounds a file that is read as a whole.
 const maxDefinitions = 256 << 20
 
-// loadDefinitions imports the configured files. Items that cannot be imported are logged, and the broker starts.
+// A definitionsFile is a file that has been read.
+type definitionsFile struct {
+	name     string
+	text     []byte
+	imported *definitions.Imported // nil after an attempt, which changes it
+}
+
+// loadDefinitions imports what has changed in the configured files. Items that cannot be imported are logged, and the broker starts.
 func (p *provisioner) loadDefinitions(ctx context.Context) error {
 	if p.server.options.Config.Definitions == "" {
 		return nil
@@ -27,46 +35,89 @@ func (p *provisioner) loadDefinitions(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("definitions: %w", err)
 	}
-	var imports []func() error
+	var files []*definitionsFile
+	var stated []object.Object
 	for _, name := range names {
-		load, err := p.readDefinitions(ctx, name)
+		f, err := readDefinitions(name)
 		if err != nil {
 			return err
 		}
-		imports = append(imports, load)
+		files, stated = append(files, f), append(stated, f.imported.Stated()...)
 	}
-	return p.importWhenAvailable(ctx, func() error {
-		for _, load := range imports {
-			if err := load(); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	entries := reimport.EntriesOf(stated)
+	return p.importWhenAvailable(ctx, func() error { return p.importFiles(ctx, files, entries) })
 }
 
-// readDefinitions checks a file, and returns the function that imports it. That function can be called again after a failure.
-func (p *provisioner) readDefinitions(ctx context.Context, name string) (load func() error, err error) {
+func readDefinitions(name string) (f *definitionsFile, err error) {
 	if info, err := os.Stat(name); err == nil && info.Size() > maxDefinitions {
 		return nil, fmt.Errorf("definitions: %s is longer than %d bytes: import it in parts by the admin API", name, maxDefinitions)
 	}
-	file, err := os.ReadFile(name)
-	if err != nil {
+	f = &definitionsFile{name: name}
+	if f.text, err = os.ReadFile(name); err != nil {
 		return nil, fmt.Errorf("definitions: %w", err)
 	}
-	imported, err := definitions.Import(file, "")
-	if err != nil {
+	if f.imported, err = definitions.Import(f.text, ""); err != nil {
 		return nil, fmt.Errorf("definitions: %s: %w", name, err)
 	}
-	return func() (err error) {
-		if imported == nil { // an attempt changes it
-			if imported, err = definitions.Import(file, ""); err != nil {
+	return f, nil
+}
+
+// importFiles imports the entries that have changed. It can be called again after a failure.
+func (p *provisioner) importFiles(ctx context.Context, files []*definitionsFile, entries map[object.Key]reimport.Entry) error {
+	record, err := p.beginImport(ctx, "definitions", entries, func() bool {
+		before, revision := p.server.hub.Catalog().List("", "")
+		if p.firstRevision > 0 {
+			before, revision = slices.DeleteFunc(before, func(o object.Object) bool { return o.Revision >= p.firstRevision }), p.firstRevision-1
+		}
+		return reimport.WasImported(entries, before, revision)
+	})
+	if err != nil {
+		return err
+	}
+	selection := record.Select()
+	var refused []object.Key
+	for _, f := range files {
+		imported := f.imported
+		if f.imported = nil; imported == nil {
+			if imported, err = definitions.Import(f.text, ""); err != nil {
 				return err
 			}
 		}
-		defer func() { imported = nil }()
-		return p.importDefinitions(ctx, name, imported)
-	}, nil
+		management.KeepPresent(p.server.hub, imported)
+		hasNewLink := slices.ContainsFunc(imported.Objects, func(o object.Object) bool { return o.Kind.HasSecrets() && record.Changed(o.Key) })
+		imported.Select(func(o object.Object) (object.Object, bool) {
+			if _, isStated := entries[o.Key]; !isStated { // the user of links, or its permission
+				return o, hasNewLink
+			}
+			return selection.Due(o)
+		})
+		more, err := p.importDefinitions(ctx, f.name, imported)
+		if err != nil {
+			return err
+		}
+		refused = append(refused, more...)
+	}
+	for _, k := range refused {
+		record.Postpone(k)
+	}
+	return record.Commit(ctx)
+}
+
+// beginImport returns the record of a source. If there is none, wasImported tells whether an earlier version has imported the source.
+func (p *provisioner) beginImport(ctx context.Context, source string, entries map[object.Key]reimport.Entry, wasImported func() bool) (*reimport.Record, error) {
+	record, err := reimport.Open(p.server.hub, source, entries)
+	if err != nil {
+		return nil, err
+	}
+	isAdopted := !record.Exists() && wasImported()
+	if err := record.Begin(ctx, isAdopted); err != nil {
+		return nil, fmt.Errorf("%s: %w", source, err)
+	}
+	if isAdopted {
+		p.server.logger.Warn("the file counts as imported, since the broker has its users: only its later changes apply", "source", source,
+			"remedy", "to apply all of it, import it through the admin API")
+	}
+	return record, nil
 }
 
 // importWhenAvailable runs an import. One of several members starts first and imports when it can serve, since the others may need
@@ -102,10 +153,19 @@ func (p *provisioner) importWithQuorum(ctx context.Context, load func() error) {
 	}
 }
 
-func (p *provisioner) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) error {
-	report, err := management.ImportAtStart(ctx, p.server.hub, p.server.actor(viaConfiguration), imported)
+// importDefinitions applies the objects of a file, and returns the refused ones.
+func (p *provisioner) importDefinitions(ctx context.Context, name string, imported *definitions.Imported) (refused []object.Key, _ error) {
+	report, err := definitions.Apply(imported, false, func(changes []object.Change) ([]object.Result, error) {
+		results, err := management.ApplyAtStart(ctx, p.server.hub, p.server.actor(viaConfiguration), management.AnyOwner, changes)
+		for i, r := range results {
+			if r.Reason != "" {
+				refused = append(refused, changes[i].Key)
+			}
+		}
+		return results, err
+	})
 	if err != nil {
-		return fmt.Errorf("definitions: %s: %w", name, err)
+		return nil, fmt.Errorf("definitions: %s: %w", name, err)
 	}
 	if users, administrators := p.server.hub.Catalog().Users(); users > 0 && administrators == 0 && p.server.options.GeneratedUser.Name == "" {
 		report.Skipped = append(report.Skipped, definitions.Locked)
@@ -117,7 +177,7 @@ func (p *provisioner) importDefinitions(ctx context.Context, name string, import
 		p.server.logger.Info("definition was changed during the import", "file", name, "what", translated.What, "how", translated.Why)
 	}
 	p.server.logger.Info("definitions were imported", "file", name, "created", report.Created, "updated", report.Updated, "unchanged", report.Unchanged, "skipped", len(report.Skipped))
-	return nil
+	return refused, nil
 }
 
 // loadDynamicSecurity imports mqtt.dynamicSecurityFile, unless the broker has imported such a file before.
@@ -150,7 +210,7 @@ type Declared struct {
 	Objects []object.Object
 }
 
-// loadDeclared brings the declared objects into force. A refusal ends the start, since the objects are permissions.
+// loadDeclared brings the declared objects into force where their file has changed. A refusal ends the start, since the objects are permissions.
 func (p *provisioner) loadDeclared(ctx context.Context) error {
 	if p.server.options.Declared.Owner == "" {
 		return nil
@@ -160,13 +220,23 @@ func (p *provisioner) loadDeclared(ctx context.Context) error {
 
 func (p *provisioner) applyDeclared(ctx context.Context) error {
 	d := p.server.options.Declared
-	var changes []object.Change
-	wanted := make(map[object.Key]bool)
-	for _, o := range d.Objects {
-		changes, wanted[o.Key] = append(changes, object.Change{Object: o}), true
-	}
+	entries := reimport.EntriesOf(d.Objects)
 	present, _ := p.server.hub.Catalog().List(d.Owner, "")
-	for _, o := range slices.DeleteFunc(present, func(o object.Object) bool { return wanted[o.Key] }) {
+	record, err := p.beginImport(ctx, "declared", entries, func() bool { return len(present) > 0 })
+	if err != nil {
+		return err
+	}
+	var changes []object.Change
+	selection := record.Select()
+	for _, o := range d.Objects {
+		if due, isDue := selection.Due(o); isDue {
+			changes = append(changes, object.Change{Object: due})
+		}
+	}
+	for _, o := range present {
+		if _, isStated := entries[o.Key]; isStated {
+			continue
+		}
 		changes = append(changes, object.Change{Object: object.Object{Key: o.Key}, Delete: object.DeleteAlways})
 	}
 	results, err := management.ApplyAtStart(ctx, p.server.hub, p.server.actor(viaConfiguration), d.Owner, changes)
@@ -180,10 +250,15 @@ func (p *provisioner) applyDeclared(ctx context.Context) error {
 		case object.Refused:
 			if r.Reason == object.ReasonNotEmpty { // the broker must run for the messages to leave
 				p.server.logger.Warn("a link stays as it was, although its file has changed", "error", r.Message)
+				record.Postpone(r.Key)
+				continue
+			}
+			if _, isStated := entries[object.Key{Kind: object.KindUser, Name: r.Name}]; isStated && r.Kind == object.KindPermission && !p.server.hub.Authority().HasUser(r.Name) {
+				p.server.logger.Warn("a permission was not imported, since its user was deleted: give the user a new password in the file", "user", r.Name)
 				continue
 			}
 			return fmt.Errorf("%s: %s: %s", d.Owner, r.Key, r.Message)
 		}
 	}
-	return nil
+	return record.Commit(ctx)
 }

@@ -56,7 +56,7 @@ type Options struct {
 	PrintTo io.Writer
 	// Notify is called with true when every listener accepts or the node waits to join a cluster, and with false when the stop begins; nil is allowed.
 	Notify func(ready bool)
-	// Declared objects are brought into force at every start.
+	// Declared objects are brought into force at the start, where they have changed since the last one.
 	Declared Declared
 	// ControlSocket is the path of a socket on which the broker's own user needs no login; empty for none. A request there calls Stop,
 	// which ends the context of Run.

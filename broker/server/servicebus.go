@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/atom"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/reimport"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
@@ -59,8 +60,35 @@ func (p *provisioner) loadEmulatorConfig(ctx context.Context) error {
 		if err != nil {
 			return named(fmt.Errorf("%s is for serviceBus.virtualHost: %w", name, err))
 		}
-		return named(entities.Apply(ctx, namespace.Own(s.hub, host, s.actor(viaConfiguration).Topology(host.Name(), 0))))
+		return named(p.importEntities(ctx, entities, namespace.Own(s.hub, host, s.actor(viaConfiguration).Topology(host.Name(), 0))))
 	})
+}
+
+// importEntities applies the entities that have changed in the emulator's file.
+func (p *provisioner) importEntities(ctx context.Context, entities *atom.Config, ns namespace.Namespace) error {
+	keyOf := func(path string) object.Key {
+		return object.Key{VirtualHost: p.server.options.Config.ServiceBus.DefaultVirtualHost(), Name: path}
+	}
+	texts, err := entities.Texts()
+	if err != nil {
+		return err
+	}
+	entries := make(map[object.Key]reimport.Entry)
+	for path, text := range texts {
+		entries[keyOf(path)] = reimport.Entry{Settings: text}
+	}
+	record, err := p.beginImport(ctx, "emulator", entries, func() bool { return false }) // the file has no logins that could return
+	if err != nil {
+		return err
+	}
+	entities.Select(func(path string) bool { return record.Changed(keyOf(path)) })
+	if err := entities.Apply(ctx, ns); err != nil {
+		return err
+	}
+	for _, path := range entities.Unfinished() {
+		record.Postpone(keyOf(path))
+	}
+	return record.Commit(ctx)
 }
 
 // listenServiceBus opens the sb and sbs listeners. They serve when all ports are known, since a generated certificate names them.

@@ -58,7 +58,7 @@ func (a *Authority) isNear(from Credentials) bool {
 func errDefaultPassword(user string) error {
 	return fmt.Errorf("the password is a well-known default of user %q, which is accepted from loopback addresses only, or with "+
 		"auth.defaultPasswords: network from the broker's own networks, and not through a proxy, a foreign host name or a foreign page: "+
-		"set another password, or auth.defaultPasswords: always", user)
+		"set another password, or auth.defaultPasswords: always, or the variable TURNSTONE_DEFAULT_PASSWORDS=always", user)
 }
 
 // When guest creates the first user, and that is no administrator, guest becomes a user of the catalogue itself: no other user could

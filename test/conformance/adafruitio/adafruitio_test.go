@@ -40,6 +40,7 @@ var scenarios = map[string]func(*site){
 	"formats": formats, "wildcards": wildcards, "get": lastValues, "groups": groupTopics, "clock": timeTopics, "errors": errorTopics,
 	"isolation": isolation, "throttle": throttle, "rules": rules,
 	"feeds": feedRequests, "data": dataRequests, "pages": pages, "chart": charts, "members": groupRequests, "refusals": refusedRequests,
+	"heir": reusedName,
 }
 
 func TestOnOneNode(t *testing.T) { runScenarios(t, start(t, 1)) }

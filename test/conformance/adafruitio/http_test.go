@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 )
 
@@ -190,4 +191,20 @@ func refusedRequests(s *site) {
 	}
 	s.ask("GET dashboards", "").fails(http.StatusNotFound, "does not serve")
 	s.ask("GET feeds", "").ok(`[{"key": "a", "last_value": "1"}]`)
+}
+
+func reusedName(s *site) {
+	const feed = "GET feeds/diary"
+	replace := func(tags ...string) {
+		s.apply(change(object.KindUser, "", s.user, object.UserSpec{Password: key, Tags: tags}), change(object.KindPermission, "/", s.user, object.PermissionSpec{Write: ".*", Read: ".*"}))
+	}
+	s.ask("POST feeds/diary/data", "value=private").ok(`{"value": "private"}`)
+	s.apply(object.Change{Object: object.Object{Key: object.Key{Kind: object.KindUser, Name: s.user}}, Delete: object.DeleteAlways})
+	replace()
+	s.ask(feed, "").fails(http.StatusForbidden, "a former user")
+	s.ask("POST inherit", "").fails(http.StatusForbidden, "a former user")
+	replace("policymaker")
+	s.ask("POST inherit", "").ok("{}")
+	replace()
+	s.ask(feed, "").ok(`{"last_value": "private"}`)
 }

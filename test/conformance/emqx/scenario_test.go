@@ -21,7 +21,7 @@ const users = "/authentication/password_based%3Abuilt_in_database/users"
 func (b broker) runScenarios() {
 	for name, scenario := range map[string]func(broker){
 		"health": health, "publishing": publishing, "retained": retained, "clients": clients, "shared": shared, "bans": bans, "users": accounts,
-		"keys": keys, "rules": rules, "webhooks": webhooks, "traces": traces, "refusals": refusals,
+		"keys": keys, "rules": rules, "webhooks": webhooks, "traces": traces, "refusals": refusals, "access": accessRules,
 	} {
 		b.Run(name, func(t *testing.T) {
 			own := b
@@ -138,6 +138,32 @@ func accounts(b broker) {
 	b.call("DELETE "+users+"/meter", "", 204, "")
 	b.call("GET "+users+"/meter", "", 404, "")
 	b.call("PUT "+users+"/"+b.key, `{"password": "taken"}`, 404, "")
+}
+
+func accessRules(b broker) {
+	const sources, database = "/authorization/sources", "/authorization/sources/built_in_database/rules"
+	b.call("POST "+users, `{"user_id": "valve", "password": "one"}`, 201, "")
+	b.call("PUT /authorization/settings", `{"no_match": "deny"}`, 200, `{"no_match": "deny"}`)
+	b.call("POST "+sources, `{"type": "file", "rules": "{allow, {user, \"valve\"}, all, [\"f/1\"]}. {deny, all, all, [\"f/#\", \"v/#\"]}."}`, 204, "")
+	b.call("POST "+database+"/all", `{"rules": [{"topic": "v/${username}/#", "permission": "allow", "action": "all"}]}`, 204, "")
+	b.call("POST "+database+"/users", `[{"username": "valve", "rules": [{"topic": "v/valve/key", "permission": "deny", "action": "subscribe"}]}]`, 204, "")
+	b.call("POST "+database+"/clients", `[]`, 400, "client id")
+	b.await("GET "+database+"/all", `{"rules": [{"topic": "v/${username}/#"}]}`)
+	b.await("GET "+sources+"/file", `{"enable": true}`)
+	b.connect("back-end", "v/#")
+	valve := b
+	valve.user, valve.password = "valve", "one"
+	c := valve.connect("valve", "v/valve/state", "f/1")
+	for _, filter := range []string{"v/valve/key", "v/other/state", "f/2", "unmatched", "$share/g/unmatched"} {
+		if c.maySubscribe(filter) {
+			b.Errorf("the rules allow %s", filter)
+		}
+	}
+	b.call("DELETE "+database, "", 204, "")
+	b.call("DELETE "+sources+"/file", "", 204, "")
+	b.call("PUT /authorization/settings", `{"no_match": "allow"}`, 200, `{"no_match": "allow"}`)
+	valve.connect("valve", "unmatched")
+	b.call("DELETE "+users+"/valve", "", 204, "")
 }
 
 func (b broker) withKey(name, role string) broker {

@@ -7,6 +7,7 @@
 package activemq
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -59,6 +60,9 @@ func Import(path string, environment func(name string) (string, bool)) (*Importe
 	i.finishListeners()
 	i.finishForwards()
 	i.reportUnread(root)
+	if len(i.errs) > 0 {
+		return nil, errors.Join(i.errs...)
+	}
 	slices.SortFunc(i.out.Objects, func(a, b object.Object) int { return a.Compare(b.Key) })
 	return &i.out, foreign.Check(path, i.out.Config)
 }
@@ -71,6 +75,7 @@ type importer struct {
 	includes    int               // files that XInclude has read
 
 	out      Imported
+	errs     []error // of the security settings that cannot be applied
 	added    map[object.Key]bool
 	forwards map[string]*forward // by the queue's name
 
@@ -87,6 +92,11 @@ func (i *importer) skip(at any, format string, args ...any) { note(&i.out.Skippe
 
 func (i *importer) translate(at any, format string, args ...any) {
 	note(&i.out.Translated, at, format, args)
+}
+
+// refuse reports a security setting that cannot be applied, which ends the import.
+func (i *importer) refuse(e *element, name string, why any) {
+	i.errs = append(i.errs, fmt.Errorf("%s %s restricts access and cannot be applied: %v", e.place(), name, why))
 }
 
 // note adds an item to a report, once. At is a text or an element.

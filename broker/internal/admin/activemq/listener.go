@@ -128,9 +128,49 @@ func (i *importer) listen(e *element, scheme, address string, isSecure bool, par
 		if parameters["enabledProtocols"] == "TLSv1.3" {
 			c.TLS.MinVersion = strings.TrimPrefix(take(parameters, "enabledProtocols"), "TLSv")
 		}
+		i.restrictTLS(e, parameters)
 	}
 	if len(parameters) > 0 {
 		i.skip(e, "listeners have no options, so these are left out: %s; see the keys limits and tls", strings.Join(slices.Sorted(maps.Keys(parameters)), ", "))
+	}
+}
+
+// unfitChecks has the remedies for the parameters that check clients' certificates in a way that the broker does not.
+var unfitChecks = map[string]string{
+	"crlPath":                   "remove it, and name the list as tls.crlFile in the result",
+	"verifyHost":                "certificates of clients are not compared with their addresses: remove it",
+	"verifyHostName":            "certificates of clients are not compared with their addresses: remove it",
+	"sniHost":                   "listeners accept every server name: remove it",
+	"trustManagerFactoryPlugin": "it is Java code: remove it",
+}
+
+// restrictTLS applies the parameters that restrict the clients of a listener with TLS.
+func (i *importer) restrictTLS(e *element, parameters map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(unfitChecks)) {
+		if isOn(parameters[name]) {
+			i.refuse(e, name, unfitChecks[name])
+		}
+	}
+	const name = "enabledCipherSuites"
+	names := list(take(parameters, name))
+	if len(names) == 0 {
+		return
+	}
+	t := &i.out.Config.TLS
+	suites, lacking, err := foreign.CipherSuites(names)
+	if err == nil {
+		err = foreign.Restrict(t, suites)
+	}
+	if err != nil {
+		i.refuse(e, name, err)
+		return
+	}
+	if tls12, _ := (config.TLS{CipherSuites: suites}).Suites(); tls12 == nil { // no client of TLS 1.2 finds a suite there
+		t.MinVersion = "1.3"
+	}
+	i.translate(e, "%s applies to all listeners with TLS", name)
+	if len(lacking) > 0 {
+		i.translate(e, "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
 	}
 }
 

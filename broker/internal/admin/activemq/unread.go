@@ -64,6 +64,11 @@ func (i *importer) reportUnread(root *element) {
 	var visit func(e *element)
 	visit = func(e *element) {
 		if !e.isRead {
+			for _, context := range append([]*element{e}, e.children...) {
+				if context.name == "sslContext" && context.get("crlPath") != "" {
+					i.refuse(context, "crlPath", unfitChecks["crlPath"])
+				}
+			}
 			add(e, e.name)
 			return
 		}

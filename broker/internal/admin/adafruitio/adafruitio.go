@@ -7,6 +7,7 @@
 //	api.go          HTTP: routes, bodies and errors
 //	feed.go         feeds, with their data.go and chart.go
 //	group.go        groups
+//	owner.go        whose the feeds are when a name is used again
 package adafruitio
 
 import (
@@ -14,9 +15,9 @@ import (
 	"fmt"
 	"math"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -33,6 +34,7 @@ import (
 type Dialect struct {
 	fleets *fleet.Service
 	vhost  string
+	owners sync.Map // of owner by name: the users that are known to own their feeds
 }
 
 var _ interface {
@@ -62,7 +64,7 @@ func (*Dialect) Login(sent auth.Credentials) (dialect.Login, error) {
 // manages all series also open all topics, and a device has only its policies.
 func mayUse(a *auth.Access, level string) error {
 	isOwn := level == a.User() && !strings.ContainsAny(level, "+#")
-	if isOwn || a.IsDevice() || slices.ContainsFunc(a.Tags(), func(tag string) bool { return slices.Contains(fleet.EditorTags, tag) }) {
+	if isOwn || a.IsDevice() || isEditor(a) {
 		return nil
 	}
 	return errcode.Errorf(errcode.Refused, "user %q is not authorized for what does not begin with %s/", a.User(), a.User())

@@ -39,6 +39,7 @@ type route struct {
 }
 
 var routes = []route{
+	{"POST inherit", 0, inherit},
 	{"GET feeds", 0, listFeeds},
 	{"POST feeds", 0, withBody("feed", createFeed)},
 	{"GET feeds/*", reads, getFeed},
@@ -116,6 +117,9 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 		return c.response, err
 	}
 	route, err := c.find(path)
+	if err == nil {
+		err = d.checkOwner(c.account)
+	}
 	if err != nil {
 		return c.response, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/history"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -22,6 +23,7 @@ import (
 type account struct {
 	*fleet.Fleet
 	ctx      context.Context
+	catalog  hub.Catalog
 	user     string
 	access   *auth.Access // of the peer
 	exchange string       // of MQTT
@@ -29,7 +31,7 @@ type account struct {
 }
 
 func (d *Dialect) account(ctx context.Context, in *fleet.Fleet, user string, access *auth.Access) account {
-	return account{Fleet: in, ctx: ctx, user: user, access: access, exchange: d.fleets.Hub().Configuration().MQTT.Exchange}
+	return account{Fleet: in, ctx: ctx, catalog: d.fleets.Hub().Catalog(), user: user, access: access, exchange: d.fleets.Hub().Configuration().MQTT.Exchange}
 }
 
 // mayWrite and mayRead return an error unless the peer's permissions allow it to publish or to subscribe to a topic.

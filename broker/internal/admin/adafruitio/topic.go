@@ -108,6 +108,9 @@ func (d *Dialect) Resolve(name string) (dialect.Service, error) {
 			return err
 		}
 		a := d.account(ctx, in, p.user, r.Access)
+		if err := d.checkOwner(a); err != nil {
+			return err
+		}
 		if a.trail = document.Trail(ctx); isGet {
 			return a.respond(r, p)
 		}

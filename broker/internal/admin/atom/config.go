@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,6 +23,9 @@ type Config struct {
 	logger   *slog.Logger
 	entities []configured // each topic before its subscriptions
 	paths    map[string]bool
+
+	unchanged  map[string]bool // by path; see Select
+	unfinished []string
 }
 
 // A configured entity has the settings of its properties, and otherwise the defaults.
@@ -183,7 +187,11 @@ func (c *Config) Apply(ctx context.Context, ns namespace.Namespace) error {
 	// All entities exist before the first one forwards.
 	for _, step := range []func(context.Context, namespace.Namespace, configured) error{c.create, c.update} {
 		for _, e := range c.entities {
+			if c.unchanged[e.Path] {
+				continue
+			}
 			if err := step(ctx, ns, e); errors.Is(err, namespace.ErrOwned) {
+				c.unfinished = append(c.unfinished, e.Path)
 				c.logger.Warn("entity of the emulator's configuration stays as it is", "at", c.place(e.at), "error", err)
 			} else if err != nil {
 				return c.locate(e.at, e.failure(err))
@@ -193,6 +201,46 @@ func (c *Config) Apply(ctx context.Context, ns namespace.Namespace) error {
 	c.logger.Info("the emulator's configuration is in force", "file", c.file, "entities", len(c.entities))
 	return nil
 }
+
+// Texts returns a text for each entity, by its path, that changes when the file changes the entity.
+func (c *Config) Texts() (map[string][]byte, error) {
+	texts := make(map[string][]byte)
+	for _, e := range c.entities {
+		text, err := json.Marshal([]any{e.Kind, e.Settings, e.Rules})
+		if err != nil {
+			return nil, c.locate(e.at, err)
+		}
+		texts[e.Path] = text
+	}
+	return texts, nil
+}
+
+// Select limits Apply to the entities that have changed, and to those that need each other: a topic and its subscriptions, and an
+// entity and the targets that it forwards to. Entities that delete themselves always apply.
+func (c *Config) Select(hasChanged func(path string) bool) {
+	c.unchanged, c.unfinished = make(map[string]bool), nil
+	var topic string // the last entity that is no subscription
+	for _, e := range c.entities {
+		isSubscription := topic != "" && strings.HasPrefix(e.Path, topic+"/")
+		c.unchanged[e.Path] = !hasChanged(e.Path) && (e.AutoDeleteOnIdle == 0 || e.AutoDeleteOnIdle == namespace.Never)
+		switch {
+		case !isSubscription:
+			topic = e.Path
+		case !c.unchanged[e.Path]:
+			c.unchanged[topic] = false
+		case hasChanged(topic):
+			c.unchanged[e.Path] = false
+		}
+	}
+	for _, e := range c.entities {
+		if !c.unchanged[e.Path] {
+			c.unchanged[e.ForwardTo], c.unchanged[e.ForwardDeadLettersTo] = false, false
+		}
+	}
+}
+
+// Unfinished returns the paths of the entities that Apply could not change as the file asks.
+func (c *Config) Unfinished() []string { return c.unfinished }
 
 func (*Config) create(ctx context.Context, ns namespace.Namespace, e configured) error {
 	e.ForwardTo, e.ForwardDeadLettersTo = "", ""
@@ -219,6 +267,7 @@ func (c *Config) update(ctx context.Context, ns namespace.Namespace, e configure
 		return err
 	}
 	if err := s.KeepFixed(e.Kind, was); err != nil {
+		c.unfinished = append(c.unfinished, e.Path)
 		c.logger.Warn("property of the emulator's configuration takes effect only when its entity is deleted and the broker starts again", "at", c.place(e.at), "entity", e.Path, "error", err)
 	}
 	e.Settings = s

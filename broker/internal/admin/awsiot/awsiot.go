@@ -116,8 +116,8 @@ func (d *Dialect) arn(kind, name string) string {
 // arnFields is the number of an ARN's fields: arn, partition, service, region, account and resource.
 const arnFields = 6
 
-// parseARN returns the resource of an ARN; an empty kind if the text is none. It ignores region and account, so that the ARNs in scripts and
-// policies of an earlier installation go on working.
+// parseARN returns the resource of an ARN; an empty kind if the text is none. It ignores region and account, so that the ARNs in the
+// scripts of an earlier installation go on working.
 func parseARN(arn string) (kind, name string) {
 	fields := strings.SplitN(arn, ":", arnFields)
 	if len(fields) < arnFields || fields[0] != "arn" || fields[2] != "iot" {

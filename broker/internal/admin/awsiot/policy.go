@@ -34,7 +34,7 @@ type policyRequest struct {
 
 func (r *call) decodePolicy() (in policyRequest, err error) {
 	if err = r.decode(&in); err == nil {
-		in.statements, err = ParsePolicy(in.Document)
+		in.statements, err = ParsePolicy(in.Document, r.settings)
 	}
 	return in, err
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
@@ -227,7 +228,7 @@ func (d *Dialect) plan(body string, parameters map[string]string, certificate st
 		default:
 			var policy plannedPolicy
 			e.into(&policy, r.Properties)
-			err = cmp.Or(err, policy.translate())
+			err = cmp.Or(err, policy.translate(d.settings))
 			p.policies[name] = policy
 		}
 	}
@@ -238,7 +239,7 @@ func (d *Dialect) plan(body string, parameters map[string]string, certificate st
 }
 
 // translate prepares a policy that the template has as a document. Its name follows from its text, so that devices share it.
-func (p *plannedPolicy) translate() error {
+func (p *plannedPolicy) translate(f config.Fleet) error {
 	if p.PolicyDocument == nil {
 		return nil
 	}
@@ -246,7 +247,7 @@ func (p *plannedPolicy) translate() error {
 	if !isText {
 		text = string(p.PolicyDocument)
 	}
-	statements, err := ParsePolicy(text)
+	statements, err := ParsePolicy(text, f)
 	p.PolicyName = cmp.Or(p.PolicyName, registry.Fingerprint([]byte(text)))
 	p.created = &registry.Policy{Name: p.PolicyName}
 	p.created.Add(statements, text)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
@@ -68,9 +69,8 @@ type policyStatement struct {
 	Condition        map[string]map[string]oneOrMany[scalar]
 }
 
-// ParsePolicy translates the text of a policy. It ignores regions and accounts, and refuses whatever else could make the result allow
-// more than the text does.
-func ParsePolicy(text string) (statements []devicepolicy.Statement, err error) {
+// ParsePolicy translates the text of a policy for a fleet. It refuses whatever could make the result allow more than the text does.
+func ParsePolicy(text string, f config.Fleet) (statements []devicepolicy.Statement, err error) {
 	defer func() {
 		if err != nil {
 			statements, err = nil, &exception{"MalformedPolicyException", http.StatusBadRequest, invalid("cannot use the policy: %v", err)}
@@ -91,7 +91,7 @@ func ParsePolicy(text string) (statements []devicepolicy.Statement, err error) {
 		return nil, cmp.Or(err, errors.New("it has no Statement"))
 	}
 	for i, s := range policy.Statement {
-		some, err := s.translate()
+		some, err := s.translate(f)
 		if err != nil {
 			return nil, fmt.Errorf("statement %d: %w", i+1, err)
 		}
@@ -101,7 +101,7 @@ func ParsePolicy(text string) (statements []devicepolicy.Statement, err error) {
 }
 
 // translate returns a statement for each set of resources that some actions have in common.
-func (s policyStatement) translate() (statements []devicepolicy.Statement, _ error) {
+func (s policyStatement) translate(f config.Fleet) (statements []devicepolicy.Statement, _ error) {
 	if s.Effect != "Allow" && s.Effect != "Deny" || len(s.Action) == 0 || len(s.Resource) == 0 {
 		return nil, errors.New("it needs an Effect of Allow or Deny, an Action and a Resource")
 	}
@@ -113,6 +113,10 @@ func (s policyStatement) translate() (statements []devicepolicy.Statement, _ err
 	for i, arn := range s.Resource {
 		if patterns[i], err = resourcePattern(arn); err != nil {
 			return nil, err
+		}
+		// A fleet without an account cannot tell which denials are meant for it.
+		if keepsAll := s.Effect == "Deny" && strings.Trim(f.Account, "0") == ""; !keepsAll && !isOfFleet(arn, f) {
+			patterns[i] = ""
 		}
 	}
 	for _, a := range policyActions {
@@ -150,6 +154,14 @@ func resourcePattern(arn string) (string, error) {
 		return "*", nil
 	}
 	return translateVariables(fields[arnFields-1])
+}
+
+// isOfFleet reports whether the region and the account in a resource, as far as it has them, match a fleet's.
+func isOfFleet(arn string, f config.Fleet) bool {
+	const region, account = 3, 4 // places of the fields
+	fields := strings.SplitN(arn, ":", arnFields)
+	matches := func(at int, own string) bool { return at >= len(fields) || devicepolicy.Like(fields[at], own) }
+	return matches(region, f.Region) && matches(account, f.Account)
 }
 
 // behind returns patterns that together match the rest of each text which has a prefix and matches a pattern.

@@ -5,10 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 )
 
 const anyARN = "arn:aws:iot:eu-west-1:123456789012:"
+
+var ownFleet = config.Fleet{Region: "eu-west-1", Account: "123456789012"}
 
 func policyOf(statements ...string) string {
 	return `{"Version":"2012-10-17","Statement":[` + strings.ReplaceAll(strings.Join(statements, ","), "ARN:", anyARN) + `]}`
@@ -28,13 +31,15 @@ func TestPoliciesAllowWhatTheirTextDoes(t *testing.T) {
 		{policyOf(`{"Effect":"Allow","Action":"iot:Connect","Resource":"arn:aws:iot:*"}`), "connect=c", "publish=x"},
 		{policyOf(all, `{"Effect":"Deny","Action":"iot:Receive","Resource":"ARN:topic/${iot:ClientId}/?"}`), "receive=c/ab receive=d/a", "receive=c/a"},
 		{policyOf(`{"Effect":"Allow","Action":"iotjobsdata:Describe*","Resource":"ARN:thing/c"}`), "get-job=c", "list-jobs=c update-job=c"},
+		{policyOf(`{"Effect":"Allow","Action":"iot:*","Resource":["arn:aws:iot:*:999999999999:topic/a","arn:aws:iot:us-east-1:*","arn:aws:iot:eu-*:*:topic/b"]}`), "publish=b", "publish=a connect=c"},
+		{policyOf(all, `{"Effect":"Deny","Action":"iot:*","Resource":"arn:aws:iot:eu-west-1:999999999999:topic/a"}`), "publish=a", ""},
 		{when(`{"Bool":{"iot:Connection.Thing.IsAttached":true}}`), "", "connect=c"},
 		{when(`{"IpAddress":{"aws:SourceIp":["10.0.0.0/8"]},"StringLike":{"iot:ClientId":"?"}}`), "connect=c", ""},
 		{when(`{"StringEquals":{"iot:Connection.Thing.Attributes[a]":"b"}}`), "", "connect=c"},
 		{when(`{"ForAllValues:StringEquals":{"iot:Connection.Thing.Attributes[a]":"b"}}`), "connect=c", ""},
 		{when(`{"Null":{"iot:Certificate.Subject.CommonName":"false"}}`), "", "connect=c"},
 	} {
-		statements, err := ParsePolicy(c.policy)
+		statements, err := ParsePolicy(c.policy, ownFleet)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +67,7 @@ func TestPoliciesWithUnknownPartsAreRefusedByName(t *testing.T) {
 		"is no network":    `{"Effect":"Allow","Action":"*","Resource":"*","Condition":{"NotIpAddress":{"aws:SourceIp":"home"}}}`,
 		"has no Statement": ``,
 	} {
-		if _, err := ParsePolicy(policyOf(statement)); err == nil || !strings.Contains(err.Error(), name) || exceptionOf(err).name != "MalformedPolicyException" {
+		if _, err := ParsePolicy(policyOf(statement), ownFleet); err == nil || !strings.Contains(err.Error(), name) || exceptionOf(err).name != "MalformedPolicyException" {
 			t.Errorf("%s is answered with %v", statement, err)
 		}
 	}
@@ -71,7 +76,7 @@ func TestPoliciesWithUnknownPartsAreRefusedByName(t *testing.T) {
 func FuzzParsePolicy(f *testing.F) {
 	f.Add(policyOf(`{"Effect":"Allow","Action":"iot:*","Resource":"ARN:*?*t${iot:ClientId}","Condition":{"Null":{"iot:ClientId":false}}}`))
 	f.Fuzz(func(t *testing.T, text string) {
-		if statements, err := ParsePolicy(text); err == nil && devicepolicy.Check(statements) != nil {
+		if statements, err := ParsePolicy(text, ownFleet); err == nil && devicepolicy.Check(statements) != nil {
 			t.Errorf("the registry refuses the translation of %s: %v", text, devicepolicy.Check(statements))
 		}
 	})

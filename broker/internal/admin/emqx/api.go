@@ -41,6 +41,7 @@ type route struct {
 const (
 	paged     = "page limit "
 	usersPath = "authentication/password_based:built_in_database/users"
+	rulesPath = "authorization/sources/built_in_database/rules"
 )
 
 var routes = []route{
@@ -67,6 +68,24 @@ var routes = []route{
 	{"GET " + usersPath + "/*", getUser, ""},
 	{"PUT " + usersPath + "/*", updateUser, ""},
 	{"DELETE " + usersPath + "/*", deleteUser, ""},
+	{"GET authorization/settings", getAccessSettings, ""},
+	{"PUT authorization/settings", putAccessSettings, ""},
+	{"GET authorization/sources", listAccessSources, ""},
+	{"POST authorization/sources", putAccessSource, ""},
+	{"GET authorization/sources/*", getAccessSource, ""},
+	{"PUT authorization/sources/*", putAccessSource, ""},
+	{"DELETE authorization/sources/file", deleteACLFile, ""},
+	{"DELETE " + rulesPath, clearAccessRules, ""},
+	{"GET " + rulesPath + "/all", getRulesForAll, ""},
+	{"POST " + rulesPath + "/all", putRulesForAll, ""},
+	{"DELETE " + rulesPath + "/all", deleteRulesForAll, ""},
+	{"GET " + rulesPath + "/users", listUserRules, paged + "like_username"},
+	{"POST " + rulesPath + "/users", createUserRules, ""},
+	{"GET " + rulesPath + "/users/*", getUserRules, ""},
+	{"PUT " + rulesPath + "/users/*", putUserRules, ""},
+	{"DELETE " + rulesPath + "/users/*", deleteUserRules, ""},
+	{"GET " + rulesPath + "/clients", listClientRules, paged + "like_clientid"},
+	{"POST " + rulesPath + "/clients", refuseClientRules, ""},
 	{"GET api_key", listKeys, ""},
 	{"POST api_key", createKey, ""},
 	{"GET api_key/*", getKey, ""},

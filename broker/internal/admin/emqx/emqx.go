@@ -6,6 +6,7 @@
 //	message.go   publishing, and retained messages
 //	client.go    clients, subscriptions and nodes
 //	user.go      users and API keys, with ban.go
+//	access.go    access rules as roles, with aclfile.go
 //	rule.go      rules, with republish.go, and webhook.go for connectors and actions
 //	trace.go     traces
 package emqx

@@ -93,7 +93,7 @@ func getUser(r *request) (any, error) {
 	return showUser(a), err
 }
 
-// permissionOf keeps an ordinary user from $SYS and from queues.
+// permissionOf keeps an ordinary user from $SYS and from queues. It decides where no access rule does.
 func (a *API) permissionOf(superuser bool) object.PermissionSpec {
 	if superuser {
 		return everything
@@ -113,7 +113,7 @@ func createUser(r *request) (any, error) {
 	if in.Name == "" || in.Password == "" {
 		return nil, invalid("user_id and password are required")
 	}
-	a, err := r.create(in.Name, object.UserSpec{Password: in.Password}, r.permissionOf(in.Superuser))
+	a, err := r.create(in.Name, object.UserSpec{Password: in.Password}, withAccessRules(r.permissionOf(in.Superuser), in.Name, !in.Superuser))
 	return created(showUser(a)), err
 }
 
@@ -133,6 +133,7 @@ func updateUser(r *request) (any, error) {
 		roles := a.permission.spec.Roles
 		a.permission.spec = r.permissionOf(*in.Superuser)
 		a.permission.spec.Roles = roles
+		a.permission.spec = withAccessRules(a.permission.spec, a.Name, !*in.Superuser)
 		changes = append(changes, a.permission.replace())
 	}
 	return showUser(a), r.apply(changes...)

@@ -11,8 +11,8 @@ import (
 )
 
 // otherSuite matches the names of cipher suites in the forms of OpenSSL and IANA, also of the suites that the broker lacks.
-var otherSuite = regexp.MustCompile(`^((TLS|SSL)_)?((ECDHE?|DHE?|EDH|ADH|AECDH|RSA|DSS|ECDSA|PSK|SRP|anon|WITH)[-_])*` +
-	`((AES|CAMELLIA|ARIA)[-_]?(128|256)|CHACHA20[-_]POLY1305|3DES[-_]EDE|DES|RC4(_128)?|SEED|IDEA|NULL)([-_](CBC3?|GCM|CCM(_?8)?))?([-_](SHA(256|384)?|MD5))?$`)
+var otherSuite = regexp.MustCompile(`^((TLS|SSL)_)?((EXP(ORT)?(1024)?|KRB5|ECDHE?|DHE?|EDH|ADH|AECDH|RSA|DSS|ECDSA|PSK|SRP|anon|WITH)[-_])*` +
+	`((AES|CAMELLIA|ARIA)[-_]?(128|256)|CHACHA20[-_]POLY1305|3DES[-_]EDE|DES(40)?|RC2|RC4(_128|_40)?|SEED|IDEA|NULL)([-_](CBC3?(_40)?|GCM|CCM(_?8)?))?([-_](SHA(256|384)?|MD5))?$`)
 
 // errNoSuite is the error of a list that leaves no client a way in.
 var errNoSuite = errors.New("it has no cipher suite that the broker has: add one, such as ECDHE-RSA-AES128-GCM-SHA256 or TLS_AES_128_GCM_SHA256")

@@ -24,7 +24,7 @@ const AnyOwner = catalog.Anyone
 // seesObjects returns a function that reports whether the caller may see an object of the catalogue.
 func (c *Caller) seesObjects() func(object.Key) bool {
 	if c.Has(Monitoring) {
-		return func(object.Key) bool { return true }
+		return func(k object.Key) bool { return !definitions.IsRecord(k) }
 	}
 	policymaker := c.Has(Policymaker)
 	return func(k object.Key) bool {
@@ -36,7 +36,7 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 		case object.KindExchange, object.KindQueue, object.KindBinding:
 			return c.sees(k.VirtualHost)
 		case object.KindGlobalParameter:
-			return policymaker
+			return policymaker && !definitions.IsRecord(k)
 		case object.KindPolicy, object.KindOperatorPolicy, object.KindLink, object.KindRule:
 			return policymaker && c.sees(k.VirtualHost)
 		}
@@ -315,19 +315,13 @@ func findTargets(out *client.PolicyPreview, v *hub.VirtualHost, o object.Object)
 // Import applies definitions over the objects that the broker has, for an administrator. With discard, it also changes links and rules
 // whose waiting messages are then lost.
 func (s *Service) Import(ctx context.Context, c *Caller, imported *definitions.Imported, o hub.ApplyOptions, discard bool) (client.ImportReport, error) {
-	return importWith(s.hub, imported, o.DryRun, func(changes []object.Change) ([]object.Result, error) {
+	KeepPresent(s.hub, imported)
+	return definitions.Apply(imported, o.DryRun, func(changes []object.Change) ([]object.Result, error) {
 		for i := range changes {
 			changes[i].Discard = discard && catalog.HasBuffers(changes[i].Kind)
 		}
 		g := &guard{hub: s.hub, owner: AnyOwner, changes: changes, options: o, cluster: s.Cluster, remedy: "import with --discard, or ?discard=true"}
 		return applyGuarded(ctx, c.actor, g)
-	})
-}
-
-// ImportAtStart is Service.Import for a file of the configuration.
-func ImportAtStart(ctx context.Context, h *hub.Hub, by audit.Actor, imported *definitions.Imported) (client.ImportReport, error) {
-	return importWith(h, imported, false, func(changes []object.Change) ([]object.Result, error) {
-		return ApplyAtStart(ctx, h, by, AnyOwner, changes)
 	})
 }
 
@@ -337,11 +331,11 @@ func ApplyAtStart(ctx context.Context, h *hub.Hub, by audit.Actor, owner string,
 	return applyGuarded(ctx, by, &guard{hub: h, owner: owner, changes: changes, remedy: remedy})
 }
 
-func importWith(h *hub.Hub, imported *definitions.Imported, dryRun bool, apply func([]object.Change) ([]object.Result, error)) (client.ImportReport, error) {
+// KeepPresent is definitions.Imported.Keep for the objects that a broker has.
+func KeepPresent(h *hub.Hub, imported *definitions.Imported) {
 	present, _ := h.Catalog().List("", "")
 	imported.Keep(present, func(vhost string) bool {
 		v, err := h.VirtualHost(vhost)
 		return err == nil && v.Unused()
 	})
-	return definitions.Apply(imported, dryRun, apply)
 }

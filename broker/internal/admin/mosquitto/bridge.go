@@ -16,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/privatenet"
 )
@@ -229,8 +230,18 @@ func (i *importer) bridgeTLS(b *bridge, d directive) (err error) {
 	case "bridge_keyfile":
 		t.Key, err = i.readPEM(d.value)
 	case "bridge_insecure":
-		if t.Insecure = i.truth(d); t.Insecure {
-			i.translate(d.String(), "the link accepts any certificate, where Mosquitto still checks the authority: prefer tls.serverName")
+		if t.ServerName = ""; i.truth(d) {
+			t.ServerName = dial.AnyName
+		}
+	case "bridge_require_ocsp":
+		if i.truth(d) {
+			i.refuse(d, "links do not ask for the status of a certificate: remove the option")
+		}
+	case "bridge_ciphers", "bridge_ciphers_tls1.3":
+		i.refuse(d, "links have no list of cipher suites: restrict them at the peer, and remove the option")
+	case "bridge_tls_version":
+		if d.word() == "tlsv1.3" {
+			i.refuse(d, "links speak TLS 1.2 and 1.3: require 1.3 at the peer, and remove the option")
 		}
 	case "bridge_psk", "bridge_identity":
 		err = errors.New("there is no TLS with pre-shared keys")

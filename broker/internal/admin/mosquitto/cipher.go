@@ -1,6 +1,7 @@
 package mosquitto
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,19 @@ func (i *importer) useCiphers() error {
 				i.translate(d.String(), "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
 			}
 			given, places = append(given, suites), append(places, d.String())
+		}
+	}
+	for _, l := range i.listeners {
+		for _, version := range []struct {
+			option string
+			own    directive
+		}{{"ciphers", l.ciphers}, {"ciphers_tls1.3", l.ciphersTLS13}} {
+			isGiven := func(o *listener) bool {
+				return o.certificate != "" && (o.ciphers.name == version.option || o.ciphersTLS13.name == version.option)
+			}
+			if l.certificate != "" && version.own.name == "" && slices.ContainsFunc(i.listeners, isGiven) {
+				i.translate(cmp.Or(l.at, i.name()), "another listener has %s, so this listener allows only those suites too", version.option)
+			}
 		}
 	}
 	isLost := func(name string) bool { return !slices.Contains(i.out.Config.TLS.CipherSuites, name) }

@@ -55,7 +55,7 @@ func Import(path string) (*Imported, error) {
 		return nil, err
 	}
 	i.links()
-	i.out.Unapplied = i.unapplied()
+	i.out.Unapplied = append(i.out.Unapplied, i.unapplied()...)
 	return &i.out, foreign.Check(path, i.out.Config)
 }
 
@@ -94,6 +94,12 @@ func (i *importer) skip(at, format string, args ...any) {
 
 func (i *importer) translate(at, format string, args ...any) {
 	i.out.Translated = append(i.out.Translated, client.Skipped{What: at, Why: fmt.Sprintf(format, args...)})
+}
+
+// refuse reports an option that restricts access and has no counterpart.
+func (i *importer) refuse(d directive, remedy string) {
+	i.skip(d.place(), "%s", remedy)
+	i.out.Unapplied = append(i.out.Unapplied, client.Skipped{What: d.place(), Why: remedy})
 }
 
 // unapplied returns the options that restrict access in Mosquitto and have no counterpart, each with a remedy.

@@ -3,6 +3,7 @@ package mosquitto
 import (
 	"cmp"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,7 +55,7 @@ func (i *importer) directive(d directive) {
 	if d.name == "mount_point" {
 		i.lostRestriction, i.lostTopicRules = d.name, d.name
 	}
-	if d.name == "enable_proxy_protocol" || d.name == "proxy_protocol_v2_require_tls" && i.truth(d) {
+	if d.name == "use_subject_as_username" && i.truth(d) || d.name == "enable_proxy_protocol" || d.name == "proxy_protocol_v2_require_tls" && i.truth(d) {
 		i.lostRestriction = d.name
 	}
 	for _, w := range without {
@@ -65,8 +66,15 @@ func (i *importer) directive(d directive) {
 			return
 		}
 	}
+	if restricting.MatchString(d.name) {
+		i.refuse(d, "the option is not known, and may restrict access: correct its name, or remove it")
+		return
+	}
 	i.skip(d.String(), "the option is not known")
 }
+
+// restricting matches the names of options that may decide who is admitted.
+var restricting = regexp.MustCompile(`(^|_)(acl|auth|passw|cert|tls|ssl|psk|crl|allow|deny|require)`)
 
 // limit reads an option that is a number here; false for other options.
 func (i *importer) limit(d directive) bool {
@@ -252,7 +260,11 @@ func (i *importer) truth(d directive) bool {
 		return true
 	case "false", "0":
 	default:
-		i.skip(d.String(), "want true or false")
+		if restricting.MatchString(d.name) {
+			i.refuse(d, "want true or false")
+		} else {
+			i.skip(d.String(), "want true or false")
+		}
 	}
 	return false
 }

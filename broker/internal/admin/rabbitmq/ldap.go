@@ -34,7 +34,7 @@ func (b *backend) ldap() []config.LoginSource {
 	if b.hasRights() && len(b.obstacles) == 0 {
 		source.Grants = b.ldapGrants(l, base)
 	}
-	if l.GroupBase != "" && l.UserBase == "" && !strings.Contains(l.UserDN, "=") {
+	if l.GroupBase != "" && l.UserBase == "" && l.UserDN != "%u" && !strings.Contains(l.UserDN, "=") {
 		b.obstruct("a user's groups cannot be found: bind with a DN in auth_ldap.user_dn_pattern, or set dn_lookup_base and dn_lookup_attribute")
 	}
 	return []config.LoginSource{source}

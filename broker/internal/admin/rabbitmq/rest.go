@@ -32,10 +32,8 @@ var harmless = []rule{
 	{"vm_memory_", "clients may cause half of the memory of the container or machine: set a limit there, or vm_memory_high_watermark.absolute"},
 	{"disk_free_limit", "publishers wait when the disk is nearly full, with a reserve that the broker chooses"},
 	{"default_queue_type", "each virtual host has its default type: " + inDefinition},
-	{"default_limits.", "virtual hosts have no limits by default: " + inDefinition},
-	{"default_policies.", "virtual hosts have no policies by default: " + inDefinition},
 	{"default_users.", "the user is not created: " + inDefinition},
-	{"definitions.", "local definitions are imported at every start"},
+	{"definitions.", "the entries of local definitions are imported when they have changed"},
 	{"password_hashing_module", "new passwords are hashed with Argon2id, and imported hashes stay valid"},
 	{"credential_validator.", "there are no rules for passwords"},
 	{"auth_ldap.", noBackend}, {"auth_http.", noBackend}, {"auth_oauth2.", noBackend}, {"auth_backend_", noBackend},
@@ -45,15 +43,21 @@ var harmless = []rule{
 	{"track_auth_attempt_source", "the log has the address of each failed login"},
 	{"ssl_cert_login_", "certificates replace no password"},
 	{"stream.", noProtocol}, {"stomp.default_user", noAnonymous}, {"stomp.default_pass", noAnonymous},
-	{"stomp.default_vhost", "STOMP clients are in the virtual host /, unless their header host names another or their user name is VHOST:USER"},
 	{"stomp.default_topic_exchange", "STOMP's topics are on the exchange of MQTT: set mqtt.exchange"},
 	{"web_stomp.use_http_auth", "clients log in with the frame CONNECT, and not with a header of HTTP"},
 	{"shovel.", "each shovel has its own settings, such as src-predeclared"}, {"federation.", "each upstream has its own settings"},
-	{"mqtt.vhost", "MQTT clients are in the virtual host /, unless their user name is VHOST:USER"},
 	{"management.path_prefix", "the admin API and the web page have no prefix"},
 	{"management.cors", "web pages of other origins cannot call the admin API"},
 	{"management.restrictions.quorum_queue_replica_operations", "the admin API has no such operations"},
 	{"prometheus.ssl.", "the port of the metrics has no TLS, so this one is closed: /metrics of the admin API serves them"},
+}
+
+// confining has the remedies for settings that keep clients apart or bound them, and cannot be applied, by how their keys begin.
+var confining = []rule{
+	{"default_limits.", "virtual hosts have no limits by default: put the limits into the definitions, and remove the setting"},
+	{"default_policies.", "virtual hosts have no policies by default: put operator policies into the definitions, and remove the setting"},
+	{"mqtt.vhost", "MQTT clients would be in the virtual host /: give them user names of the form VHOST:USER, and remove the setting"},
+	{"stomp.default_vhost", "STOMP clients would be in the virtual host /: let their header host name another, and remove the setting"},
 }
 
 var (
@@ -74,15 +78,18 @@ var sections = map[string]string{
 func (i *importer) rest() {
 	for _, s := range i.settings {
 		section, _, _ := strings.Cut(s.key, ".")
-		known := slices.IndexFunc(harmless, func(r rule) bool { return strings.HasPrefix(s.key, r.name) })
+		begins := func(r rule) bool { return strings.HasPrefix(s.key, r.name) }
+		known, confines := slices.IndexFunc(harmless, begins), slices.IndexFunc(confining, begins)
 		switch {
 		case s.taken || always[s.key] == s.value && s.value != "":
 		case sections[section] != "" && !i.enabled(sections[section]):
 			i.skip(s, "%s lacks the plug-in %s", i.listed, sections[section])
+		case confines >= 0:
+			i.refuse(s, "%s", confining[confines].text)
 		case known >= 0:
 			i.skip(s, "%s", harmless[known].text)
 		case strings.HasSuffix(s.key, ".depth"):
-			i.skip(s, "the chain of a client's certificate may have any length that its authorities allow")
+			i.skip(s, "no listener with this setting asks clients for certificates")
 		case restricting.MatchString(s.key) && !tuning.MatchString(s.key):
 			i.refuse(s, "the broker does not know the setting: correct its name, or remove it")
 		default:

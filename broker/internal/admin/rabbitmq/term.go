@@ -60,6 +60,27 @@ func parseTerm(text string) (term, error) {
 	return t, s.err
 }
 
+// ParseTerms reads a file with a full stop behind each term, such as EMQX's acl.conf. A list or a tuple is a []any, and any other term a string.
+func ParseTerms(text string) (terms []any, _ error) {
+	s := scanner{rest: strings.TrimPrefix(text, "\ufeff"), line: 1}
+	for !s.ended() {
+		terms = append(terms, s.term(0).value())
+		s.expect(".")
+	}
+	return terms, s.err
+}
+
+func (t term) value() any {
+	if t.kind == scalar {
+		return t.text
+	}
+	items := make([]any, len(t.items))
+	for i, item := range t.items {
+		items[i] = item.value()
+	}
+	return items
+}
+
 func (s *scanner) fail(want string) {
 	if s.err == nil {
 		s.err = fmt.Errorf("line %d: want %s", s.line, want)

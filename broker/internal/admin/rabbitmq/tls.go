@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -21,12 +22,15 @@ var tlsOptions = []string{"ssl_options", "management.ssl", "management.listener.
 // secure sets the keys of TLS. Each scheme has its certificate here, and all have the same rules for clients: the strictest.
 func (i *importer) secure(listeners []securedListener) {
 	var t config.TLS
-	var lenient []securedListener // that admit clients without a certificate
+	var lenient []securedListener  // that admit clients without a certificate
+	var unlisted []securedListener // that have no list of cipher suites
 	for _, l := range listeners {
 		i.useCertificate(l, &t)
 		i.useVersions(l.options+".versions", &t)
 		i.useVersions("ssl.versions", &t)
-		i.useCiphers(l.options+".ciphers", &t)
+		if !i.useCiphers(l.options+".ciphers", &t) {
+			unlisted = append(unlisted, l)
+		}
 		if !i.verifyClients(l, &t) {
 			lenient = append(lenient, l)
 		}
@@ -35,6 +39,11 @@ func (i *importer) secure(listeners []securedListener) {
 		}
 		if s := i.settings.take(l.options + ".password"); s != nil {
 			i.fail(s, "keys with a password cannot be read: decrypt the key, as with openssl pkey, and remove the setting")
+		}
+	}
+	for _, l := range unlisted {
+		if len(t.CipherSuites) > 0 {
+			i.translate(l.options, "another listener has a list of cipher suites, so the listener %s allows only those too", l.scheme)
 		}
 	}
 	for _, l := range lenient {
@@ -89,11 +98,11 @@ func (i *importer) useVersions(name string, t *config.TLS) {
 	}
 }
 
-// useCiphers applies a list of cipher suites. An item is a name, or several with colons between them.
-func (i *importer) useCiphers(name string, t *config.TLS) {
+// useCiphers applies a list of cipher suites, and reports whether there is one. An item is a name, or several with colons between them.
+func (i *importer) useCiphers(name string, t *config.TLS) (isListed bool) {
 	found := i.settings.takeList(name)
 	if len(found) == 0 {
-		return
+		return false
 	}
 	var names []string
 	for _, s := range found {
@@ -105,7 +114,7 @@ func (i *importer) useCiphers(name string, t *config.TLS) {
 	}
 	if err != nil {
 		i.refuse(found[0].at+" "+name, "%v", err)
-		return
+		return true
 	}
 	if tls12, _ := (config.TLS{CipherSuites: suites}).Suites(); tls12 == nil { // no client of TLS 1.2 finds a suite there
 		t.MinVersion = "1.3"
@@ -116,6 +125,7 @@ func (i *importer) useCiphers(name string, t *config.TLS) {
 	if slices.ContainsFunc(suites, func(s string) bool { return !slices.Contains(t.CipherSuites, s) }) {
 		i.translate(name, "all listeners have the same cipher suites: the suites that each of them allows")
 	}
+	return true
 }
 
 // suiteTuple matches {KEY_EXCHANGE, CIPHER, MAC} and {KEY_EXCHANGE, CIPHER, MAC, PRF} of advanced.config, as term.plain writes them.
@@ -155,6 +165,13 @@ func (i *importer) verifyClients(l securedListener, t *config.TLS) (required boo
 		i.refuse(authorities, "all listeners trust the same authorities: name the same file for each")
 	default:
 		t.ClientCAFile = authorities.value
+	}
+	if depth := i.settings.take(l.options + ".depth"); depth != nil {
+		if n, err := strconv.ParseUint(depth.value, 10, 8); err != nil {
+			i.fail(depth, "want a number from 0 to 255")
+		} else if t.MaxIntermediates == nil || uint8(n) < *t.MaxIntermediates {
+			t.MaxIntermediates = new(uint8(n))
+		}
 	}
 	required = i.truth(needs, true)
 	t.RequireClientCert = t.RequireClientCert || required

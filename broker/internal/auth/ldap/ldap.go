@@ -147,7 +147,7 @@ func (l *lookup) verify(password string) (*goldap.Entry, error) {
 		return l.findAndBind(password)
 	}
 	dn := strings.ReplaceAll(l.config.UserDN, "%u", l.user)
-	if isDN(dn) {
+	if isDN(l.config.UserDN) { // with the pattern %u, the name may be a whole DN
 		dn = strings.ReplaceAll(l.config.UserDN, "%u", goldap.EscapeDN(l.user))
 	}
 	if err := l.conn.Bind(dn, password); isRefusedBind(err) { // the answer is the same for a user that does not exist

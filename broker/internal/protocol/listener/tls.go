@@ -192,7 +192,7 @@ func (c *Certificates) server(scheme string, protocols ...string) *tls.Config {
 			steerTLS13(hello, tls13)
 			socket := hello.Conn
 			now.VerifyConnection = func(s tls.ConnectionState) error { // also when a session is resumed
-				return errors.Join(checkTLS13(s, tls13), c.revocations.verify(socket, s))
+				return errors.Join(checkTLS13(s, tls13), checkDepth(s, c.files.MaxIntermediates), c.revocations.verify(socket, s))
 			}
 			if lenient && now.ClientAuth == tls.RequireAndVerifyClientCert {
 				now.ClientAuth = tls.VerifyClientCertIfGiven
@@ -200,6 +200,16 @@ func (c *Certificates) server(scheme string, protocols ...string) *tls.Config {
 			return now, nil
 		},
 	}
+}
+
+// checkDepth returns an error if each chain of a client has more intermediate authorities than a limit, which may be nil.
+func checkDepth(s tls.ConnectionState, limit *uint8) error {
+	const ends = 2 // the client's certificate and the trusted authority
+	isShort := func(chain []*x509.Certificate) bool { return len(chain)-ends <= int(*limit) }
+	if limit == nil || len(s.VerifiedChains) == 0 || slices.ContainsFunc(s.VerifiedChains, isShort) {
+		return nil
+	}
+	return fmt.Errorf("the client's certificate has more than %d intermediate authorities: raise tls.maxIntermediates", *limit)
 }
 
 // Expiries returns when the certificates in force expire.

@@ -42,6 +42,19 @@ type Dialer struct {
 	next  atomic.Int32 // index of the URL that worked last
 }
 
+// AnyName is the server name that accepts every certificate of the authorities.
+const AnyName = "*"
+
+// verifyAuthority verifies the peer's chain without its name.
+func (d *Dialer) verifyAuthority(state tls.ConnectionState) error {
+	options := x509.VerifyOptions{Roots: d.tls.RootCAs, Intermediates: x509.NewCertPool()}
+	for _, c := range state.PeerCertificates[1:] { // a client's handshake fails without a certificate
+		options.Intermediates.AddCert(c)
+	}
+	_, err := state.PeerCertificates[0].Verify(options)
+	return err
+}
+
 // New returns the dialer of an end that has URLs.
 func New(e *object.LinkEnd, guard *Guard) (*Dialer, error) {
 	d := &Dialer{guard: guard, tls: &tls.Config{MinVersion: tls.VersionTLS12, ServerName: e.TLS.ServerName, InsecureSkipVerify: e.TLS.Insecure}}
@@ -52,6 +65,11 @@ func New(e *object.LinkEnd, guard *Guard) (*Dialer, error) {
 		}
 		if d.urls = append(d.urls, u); object.IsSecureLinkScheme(u.Scheme) && e.TLS.CA == "" && !e.TLS.Insecure {
 			roots.AddFallback()
+		}
+	}
+	if e.TLS.ServerName == AnyName {
+		if d.tls.ServerName, d.tls.InsecureSkipVerify = "", true; !e.TLS.Insecure {
+			d.tls.VerifyConnection = d.verifyAuthority
 		}
 	}
 	if e.TLS.CA != "" {

@@ -75,7 +75,7 @@ export const fingerprint = (pem) => createHash("sha256").update(new X509Certific
 const statement = (Effect) => (actions, resources, Condition) => ({
   Effect,
   Action: actions.split(" ").map((action) => `iot:${action}`),
-  Resource: [resources].flat().map((resource) => (resource === "*" ? "*" : `arn:aws:iot:eu-west-1:123456789012:${resource}`)),
+  Resource: [resources].flat().map((resource) => (resource === "*" ? "*" : arn(resource))),
   Condition,
 });
 export const allow = statement("Allow");
