@@ -129,7 +129,7 @@ func secretsWarning(b *client.Backup, isEncrypted bool) string {
 	case isEncrypted && !b.HasKeys:
 		return "the broker is too old to put its encryption key and generated certificates into a backup: keep a copy of those files"
 	case isEncrypted && b.Lacks != "":
-		return "the broker has no encryption key, so the backup has none either: " + server.LossWithout(strings.Fields(b.Lacks))
+		return "the broker lacks a key with which some of its secrets were sealed, and so does the backup: " + server.LossWithout(strings.Fields(b.Lacks))
 	case isEncrypted:
 		return ""
 	}

@@ -96,7 +96,7 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 		done.addWarning(fmt.Sprintf("%s; turnstone check-data %s lists what is lost", wasDamaged(r.Damage), o.dir))
 	}
 	if r.Lacks != "" {
-		done.addWarning("the backup has no keys: " + console.Visible(server.LossWithout(strings.Fields(r.Lacks))) +
+		done.addWarning("the backup lacks keys: " + console.Visible(server.LossWithout(strings.Fields(r.Lacks))) +
 			"; copy those files from the original broker into the restored directory before its first start")
 	}
 	switch taken := r.Time.Format(time.RFC3339); {

@@ -308,7 +308,10 @@ func (t *LinkTLS) check() error {
 	if t.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(t.CA)) {
 		return errors.New("tls.ca must be the text of certificates in PEM form, and not the name of a file")
 	}
-	if t.Certificate == "" && t.Key == "" || t.Key == HiddenSecret {
+	if hasPrivateKey(t.CA) {
+		return errors.New("tls.ca has a private key: leave only the certificates in it")
+	}
+	if t.Certificate == "" && t.Key == "" || t.Key == HiddenSecret || t.Certificate == HiddenSecret {
 		return nil
 	}
 	if _, err := tls.X509KeyPair([]byte(t.Certificate), []byte(t.Key)); err != nil {

@@ -50,6 +50,9 @@ func (e *LinkEnd) replaceSecrets(replace func(field, value, shown string) string
 			*secret = replace(field, *secret, HiddenSecret)
 		}
 	}
+	if e.TLS.Certificate == HiddenSecret || hasPrivateKey(e.TLS.Certificate) { // one file often has both
+		e.TLS.Certificate = replace("tls.certificate", e.TLS.Certificate, HiddenSecret)
+	}
 	e.HTTP.Secrets = maps.Clone(e.HTTP.Secrets)
 	for name, secret := range e.HTTP.Secrets {
 		e.HTTP.Secrets[name] = replace("http.secrets."+name, secret, HiddenSecret)
@@ -62,6 +65,8 @@ func (e *LinkEnd) replaceSecrets(replace func(field, value, shown string) string
 		}
 	}
 }
+
+func hasPrivateKey(pem string) bool { return strings.Contains(pem, "PRIVATE KEY-----") }
 
 // Secrets returns the secrets that are set, by the names of their fields.
 func (e LinkEnd) Secrets() map[string]string {

@@ -13,7 +13,11 @@ import (
 var bindingTable = layout[client.Binding]{
 	columns: "VHOST SOURCE TYPE DESTINATION KEY=routingKey ARGUMENTS", key: "DESTINATION",
 	row: func(b client.Binding) []any {
-		return []any{b.VirtualHost, exchangeName(b.Source), b.DestinationType, b.Destination, b.RoutingKey, b.Arguments}
+		kind := string(b.DestinationType)
+		if b.Suspended {
+			kind += " (suspended)"
+		}
+		return []any{b.VirtualHost, exchangeName(b.Source), kind, b.Destination, b.RoutingKey, b.Arguments}
 	},
 }
 

@@ -192,16 +192,6 @@ func (a *Authority) AccessOf(i Identity, host, clientID string) *Access {
 	return &Access{authority: a, principal: p, host: host, clientID: clientID, away: true, presumes: true}
 }
 
-// AsEnabled returns the rights that a result of AccessOf, which may be nil, has while its user is not disabled.
-func (a *Access) AsEnabled() *Access {
-	if a == nil {
-		return nil
-	}
-	c := *a
-	c.principal.asEnabled = true
-	return &c
-}
-
 // Is reports whether an identity is the peer's. An external user stays the same when its source gains or loses its default prefix.
 func (a *Access) Is(i Identity) bool {
 	if a.principal.kind != external {

@@ -21,7 +21,7 @@ type Principal struct {
 	scope     *entityScope // of the kind entityKey; nil while its peer is away
 	kind      kind
 	loopback  bool // where the rule of the kind depends on the peer's address
-	asEnabled bool // see Access.AsEnabled
+	asEnabled bool // see Authority.AccessOfAuthor
 }
 
 // A kind is the rule by which a principal may come in.

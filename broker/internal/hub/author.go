@@ -8,13 +8,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // A binding outlives the connection that has made it. It rests on the rights of its authors, unless an administrator has made it.
 //
 // A binding is suspended while none of its authors could make it, and one of them would gain by it: it could read the messages at the
-// destination, or send its own through the source. Otherwise the binding goes on, so that the end of a user who has only set up the
-// routes of others loses no message.
+// destination, now or as the only user who ever could, or send its own through the source. Otherwise the binding goes on, so that the end
+// of a user who has only set up the routes of others loses no message.
 //
 // The rights of a login source's user come with each login. Its bindings are never suspended: it cannot consume from their queues instead.
 
@@ -85,12 +86,13 @@ func readsDestination(access *auth.Access, b routerBinding, author string) bool 
 	if b.ToExchange {
 		return access.Read(auth.OnExchange, b.Exchange) == nil
 	}
-	return isPrivate(b.Target, author) || access.Read(auth.OnQueue, b.Target.Name()) == nil
+	name := b.Target.Name()
+	return isPrivate(b.Target, author) || access.Read(auth.OnQueue, name) == nil || !access.Revoked() && !access.OthersMayRead(name)
 }
 
-// accessOfAuthor returns the rights of an author; nil if its user is gone. Disabling a user changes no route.
+// accessOfAuthor returns the rights of an author; nil if its user is gone.
 func (v *VirtualHost) accessOfAuthor(author string) *auth.Access {
-	return v.hub.authority.AccessOf(auth.Identity(author), v.Name(), "").AsEnabled()
+	return v.hub.authority.AccessOfAuthor(auth.Identity(author), v.Name())
 }
 
 // reviewTopology judges the bindings and the forwarding whose authors' rules have changed since the last call.
@@ -105,23 +107,26 @@ func (v *VirtualHost) reviewTopology() {
 		before, known := former[author]
 		return !known || before != now
 	}
+	suspended := make(map[*router.Authors]bool)
 	for _, authors := range v.router.AllAuthors() {
-		changed := false
+		changed := v.suspendedAuthors[authors]   // the queue of such a binding may have got another reader
 		for _, author := range authors.Names() { // all of them, so that each has its rules
 			changed = hasChanged(author) || changed
 		}
-		if changed {
-			v.Exchanges.reviewBindings(authors)
+		if changed && v.Exchanges.reviewBindings(authors) {
+			suspended[authors] = true
 		}
 	}
 	v.reviewForwarders(hasChanged)
-	v.authorRules = rules
+	v.authorRules, v.suspendedAuthors = rules, suspended
 }
 
-func (xs *Exchanges) reviewBindings(authors *router.Authors) {
+// reviewBindings judges the bindings of some authors, and reports whether any is suspended then.
+func (xs *Exchanges) reviewBindings(authors *router.Authors) (someForfeited bool) {
 	var suspended []routerBinding
 	for _, b := range xs.host.router.BindingsBy(authors) {
 		forfeited := xs.isForfeited(xs.host.router, b, authors.Names())
+		someForfeited = someForfeited || forfeited
 		if forfeited == b.Suspended || !xs.host.router.Suspend(b, forfeited) {
 			continue
 		}
@@ -138,6 +143,7 @@ func (xs *Exchanges) reviewBindings(authors *router.Authors) {
 			"vhost", xs.host.Name(), "user", auth.Identity(authors.Names()[0]).User(), "count", len(suspended),
 			"exchange", first.Source, "destination", first.Destination, "key", first.Key)
 	}
+	return someForfeited
 }
 
 // mayReadOwnBindings returns why a client may not have what its own bindings bring to a queue, directly or through exchanges.
@@ -169,6 +175,21 @@ func (xs *Exchanges) hasEntitledAuthor(b routerBinding) bool {
 		access := xs.host.accessOfAuthor(author)
 		return access != nil && !access.DependsOnCertificate() && xs.mayReadIn(xs.host.router, access, b.Source, b.Key) == nil
 	})
+}
+
+// IsSuspended reports whether an object of the catalogue is a binding that is suspended.
+func (h *Hub) IsSuspended(o object.Object) bool {
+	if o.Kind != object.KindBinding || len(o.Authors) == 0 {
+		return false
+	}
+	v, err := h.VirtualHost(o.VirtualHost)
+	if err != nil || v.router.SuspendedCount() == 0 {
+		return false
+	}
+	s := catalog.Stored[object.BindingSpec](&o)
+	b := Binding{Source: s.Source, Destination: s.Destination, ToExchange: s.DestinationType == object.DestinationExchange, Key: s.RoutingKey, Arguments: s.Arguments}
+	routed := b.routed(v.Queues.Lookup(s.Destination))
+	return v.router.Has(routed) && !v.router.Routes(routed)
 }
 
 // SuspendedBindings returns how many bindings are suspended, since their authors lack a permission.

@@ -39,6 +39,9 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 	if err != nil || d.Passive {
 		return q, err
 	}
+	if err := qs.takeOver(ctx, access, q); err != nil {
+		return nil, err
+	}
 	return q, qs.BindVirtualTopic(ctx, access, q.Name(), d.Origin)
 }
 

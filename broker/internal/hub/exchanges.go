@@ -43,7 +43,10 @@ func (xs *Exchanges) Declare(ctx context.Context, access *auth.Access, d Exchang
 	case err != nil:
 		return err
 	case ok && !slices.Contains(xs.host.router.Abandoned(), d.Name): // otherwise the leader first deletes it
-		return xs.equivalent(d, spec)
+		if err := xs.equivalent(d, spec); err != nil {
+			return err
+		}
+		return xs.takeOver(ctx, access, d.Name, spec)
 	}
 	if err := xs.mayDivert(access, d.Name, d.Spec.Arguments); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"unique"
@@ -15,8 +16,8 @@ import (
 // suspended while the author lacks a right that it needs, and could gain by it. A queue then keeps its dead letters as if their exchange
 // were missing, and an exchange has no alternate.
 
-// suspendedTarget stands for the exchange of a suspended forwarding. No exchange can have this name.
-const suspendedTarget = "amq.suspended"
+// suspendedTarget stands for the exchange of a suspended forwarding, also in the log. No exchange can have this name.
+const suspendedTarget = "amq.suspended (the user who has set up the forwarding lacks a permission)"
 
 // forwardersOf returns the authors of an object by which a client has messages forwarded; none for an administrator.
 func forwardersOf(access *auth.Access) []string {
@@ -49,6 +50,33 @@ func (xs *Exchanges) setAuthor(name, author string) {
 		return
 	}
 	xs.host.router.Post(func(r *routerTable) { r.SetAuthor(name, author) })
+}
+
+// takeOver lets the arguments of an existing queue rest on no user, if an administrator declares it.
+func (qs *Queues) takeOver(ctx context.Context, access *auth.Access, q *Queue) error {
+	if qs.authorOf(q) == "" || forwardersOf(access) != nil {
+		return nil
+	}
+	key := object.Key{Kind: object.KindQueue, VirtualHost: qs.host.Name(), Name: q.Name()}
+	if o, stored := qs.hub.metadata.Get(key); stored && o.ID == q.Identity() {
+		return qs.hub.editor().declare(ctx, nil, key, q.Spec(), nil)
+	}
+	qs.setAuthors(q, nil)
+	q.Unwrap().Reconfigure()
+	return nil
+}
+
+// takeOver is Queues.takeOver for an exchange.
+func (xs *Exchanges) takeOver(ctx context.Context, access *auth.Access, name string, spec object.ExchangeSpec) error {
+	if spec.Arguments[object.AlternateExchange] == nil || xs.host.router.AuthorOf(name) == "" || forwardersOf(access) != nil {
+		return nil
+	}
+	if xs.hub.node.Catalogues(spec.Durable) {
+		return xs.hub.editor().declare(ctx, nil, object.Key{Kind: object.KindExchange, VirtualHost: xs.host.Name(), Name: name}, spec, nil)
+	}
+	xs.setAuthor(name, "")
+	xs.followPolicies(name, spec)
+	return nil
 }
 
 // A forwarding leads the messages of a queue or an exchange to a target exchange. The filter matches their topics.

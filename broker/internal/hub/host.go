@@ -39,7 +39,9 @@ type VirtualHost struct {
 	objects    *budget.Account // see size.go
 	directory  directory
 
-	authorRules map[string]auth.Rules // at the last reviewTopology, which owns it
+	// Owned by reviewTopology, and as of its last call.
+	authorRules      map[string]auth.Rules
+	suspendedAuthors map[*router.Authors]bool // those with a suspended binding
 
 	hasDiverters  atomic.Bool   // an exchange with an author was declared since the start
 	configuring   sync.Mutex    // held while queues and exchanges get new settings from the policies

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -40,7 +41,7 @@ func (r runtime) reportInstallation(c catalog.Change, err error) {
 
 func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error {
 	o := c.Object()
-	if c.IsRenewal() && o.Kind != object.KindBinding { // a binding has got other authors
+	if c.IsRenewal() && slices.Equal(c.Before.Authors, c.After.Authors) {
 		return nil
 	}
 	switch o.Kind {
@@ -253,8 +254,12 @@ func (h editor) declare(ctx context.Context, record auth.Recorder, k object.Key,
 	if err != nil {
 		return err
 	}
-	o.Authors = h.storable(authors)
-	return h.applyOne(ctx, record, object.Change{Object: o})
+	c := object.Change{Object: o}
+	c.Authors = h.storable(authors)
+	if len(authors) == 0 { // an administrator takes an existing object over from its authors
+		c.Adopt = object.AdoptUnowned
+	}
+	return h.applyOne(ctx, record, c)
 }
 
 // undeclare deletes one object for a client.

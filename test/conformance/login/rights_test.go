@@ -283,8 +283,36 @@ func TestForwardingRestsOnItsAuthor(t *testing.T) {
 	app.send("own", "", "unroutable")
 	root.send("amq.fanout", "", "last")
 	expect("last")
-	b.permit("app", ".*", ".*")
+	process.Must(root.QueueDeclare("own", true, false, false, false, amqp091.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "amq.fanout"}))
 	expect("dead letter")
+	check(t, root.ExchangeDeclare("own", "fanout", true, false, false, false, amqp091.Table{"alternate-exchange": "amq.fanout"}))
+	app.send("own", "", "diverted")
+	expect("diverted")
+}
+
+func TestSuspendedBindingStaysSuspended(t *testing.T) {
+	b := start(t, noSources)
+	b.addUser("app")
+	root, app := b.channel("root", "secret"), b.channel("app", "app")
+	app.queues("own")
+	check(t, app.QueueBind("own", "marked", "amq.fanout", false, nil))
+	_, exported := b.request(http.MethodGet, "/api/definitions", asRoot, "")
+	b.permit("app", "", "")
+	b.awaitSuspended(b.Nodes())
+	if _, now := b.request(http.MethodGet, "/api/definitions", asRoot, ""); strings.Contains(now, "marked") || !strings.Contains(exported, "marked") {
+		t.Errorf("the export is %s", now)
+	}
+	b.applyAs(asRoot, `{"kind": "Binding", "vhost": "/", "spec": {"source": "amq.fanout", "destinationType": "queue", "destination": "own", "routingKey": "marked"}}`)
+	root.send("amq.fanout", "", "after an import")
+	root.expect("own", "")
+
+	b.applyAs(asRoot, `{"kind": "User", "name": "app", "delete": "Always"}`)
+	b.awaitSuspended(0)
+	b.addUser("app")
+	b.permit("app", "^own", "^own")
+	b.awaitSuspended(b.Nodes())
+	check(t, root.QueueBind("own", "marked", "amq.fanout", false, nil))
+	b.awaitSuspended(0)
 }
 
 func TestSubscriptionKeepsItsMessagesWithoutItsRight(t *testing.T) {

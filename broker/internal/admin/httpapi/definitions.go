@@ -7,6 +7,7 @@ import (
 	"mime"
 	"mime/multipart"
 	"net/http"
+	"slices"
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
@@ -30,6 +31,7 @@ func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error
 		}
 	}
 	all, _ := s.Hub.Catalog().List("", "")
+	all = slices.DeleteFunc(all, s.Hub.IsSuspended) // an import would make them as an administrator
 	if err := callerOf(r).Reserve(exportSize(all, vhost), "an export"); err != nil {
 		return err
 	}

@@ -278,9 +278,7 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 	if d.owner == Anyone {
 		wanted.Owner, wanted.Ref = before.Owner, before.Ref
 	}
-	if d.owner == Anyone && wanted.Kind == object.KindBinding {
-		wanted.Authors = JoinAuthors(before.Authors, wanted.Authors)
-	}
+	wanted.Authors = authorsAfter(before, &wanted, how)
 	adopted := before.Owner != wanted.Owner
 	if adopted && before.Owner != "" && how != object.AdoptAny {
 		return conflict(before), nil
@@ -292,7 +290,10 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 		return r, nil
 	}
 	if d.owner == Anyone && (wanted.Kind == object.KindExchange || wanted.Kind == object.KindQueue) {
-		return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil // the first declaration counts
+		if how == "" || len(before.Authors) == 0 {
+			return object.Result{Key: wanted.Key, Outcome: object.Unchanged, Revision: before.Revision}, nil // the first declaration counts
+		}
+		wanted.Spec = before.Spec
 	}
 	compared := before
 	if wanted.Kind == object.KindQueue && Stored[object.QueueSpec](before).TypeIsDefault {

@@ -117,7 +117,7 @@ func refusalOf(origin string, response *http.Response) *end.Refusal {
 		r.Final = status/100 == 4
 	}
 	if status/100 == 3 {
-		r.Err = fmt.Errorf("%w: write the new URL into target.urls; a link follows only 307 and 308, to the same scheme, host and port, "+
+		r.Err = fmt.Errorf("%w: write the new URL into the link or the rule; a webhook follows only 307 and 308, to the same scheme, host and port, "+
 			"and at most %d times", r.Err, maxRedirects)
 	}
 	if !r.Final {
