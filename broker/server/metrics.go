@@ -43,7 +43,7 @@ func (m *monitor) expose() {
 	m.Gauge("turnstone_delayed_messages", "Delayed messages that wait for their delivery time.", m.once(func() int { return int(m.hub.DelayedCount()) }))
 	m.Counter("turnstone_sessions_expired_total", "MQTT sessions that expired.", stats.Expired.Load)
 	m.Gauge("turnstone_subscriptions_suspended", "Subscriptions of MQTT sessions that are suspended because their users lack the permission.", m.once(m.hub.SuspendedSubscriptions))
-	m.Gauge("turnstone_bindings_suspended", "Bindings that are suspended because the users who have made them lack a permission.", m.once(m.hub.SuspendedBindings))
+	m.Gauge("turnstone_bindings_suspended", "Bindings that this node has suspended because the users who have made them lack a permission.", func() float64 { return float64(m.hub.SuspendedBindings()) })
 	m.Counter("turnstone_consumers_denied_total", "Consumers that were ended because their users lost a permission.", m.hub.Uses().Ended)
 	m.Counter("turnstone_messages_withheld_total", "Queued messages withheld from MQTT sessions whose users lost the permission.", stats.Withheld.Load)
 	m.Gauge("turnstone_durable_body_bytes", "Bodies of durable messages kept in memory.", func() float64 { return float64(m.hub.Storage().BodyBytes()) })

@@ -77,14 +77,14 @@ func (xs *Exchanges) isForfeited(r *routerTable, b routerBinding, authors []stri
 		if reads && writes {
 			return false
 		}
-		forfeited = forfeited || !reads && readsDestination(access, b, author) || !writes && access.Write(auth.OnExchange, b.Source) == nil
+		forfeited = forfeited || !reads && readsDestination(access, b, author) || !writes && access.MayAnythingHere(auth.ActionWrite)
 	}
 	return forfeited
 }
 
 func readsDestination(access *auth.Access, b routerBinding, author string) bool {
 	if b.ToExchange {
-		return access.Read(auth.OnExchange, b.Exchange) == nil
+		return access.MayAnythingHere(auth.ActionRead) // the exchange may feed any queue
 	}
 	name := b.Target.Name()
 	return isPrivate(b.Target, author) || access.Read(auth.OnQueue, name) == nil || !access.Revoked() && !access.OthersMayRead(name)

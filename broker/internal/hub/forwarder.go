@@ -100,7 +100,7 @@ func (v *VirtualHost) isForfeitedBy(r *routerTable, author string, f forwarding)
 	case access.Read(f.from, f.name) != nil && access.MayAnythingHere(auth.ActionRead):
 		return true
 	}
-	feeds := access.Write(f.from, f.name) == nil || f.from == auth.OnQueue && access.Write(auth.OnExchange, "") == nil
+	feeds := access.MayAnythingHere(auth.ActionWrite) || access.MayAnythingHere(auth.ActionRead) // by any route, or by rejecting
 	return feeds && mayPublishAll(r, access, f.target, f.filter) != nil
 }
 
