@@ -50,7 +50,7 @@ func importMosquitto(b Build, stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "mosquitto FILE", Short: "Convert a mosquitto.conf to a configuration and users", Args: cobra.ExactArgs(1),
 		Long: "Convert a mosquitto.conf to a configuration and users, with the password and ACL files that it names; those may be next to it. Passwords stay\n" +
-			"valid. The configuration is written to " + importedConfig + " and the users to " + importedDefinitions + ", which the broker imports at every start,\n" +
+			"valid. The configuration is written to " + importedConfig + " and the users to " + importedDefinitions + ", which the broker imports when it starts,\n" +
 			"or with --apply to a running broker. Unsupported settings are listed.",
 		Example: "  turnstone import mosquitto /etc/mosquitto/mosquitto.conf --folder .\n  turnstone serve --config " + importedConfig,
 		RunE:    func(_ *cobra.Command, args []string) error { return m.mosquitto(args[0]) },
@@ -65,8 +65,8 @@ func importActiveMQ(b Build, stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "activemq FILE", Short: "Convert an activemq.xml or a broker.xml to a configuration, users and queues", Args: cobra.ExactArgs(1),
 		Long: "Convert the activemq.xml of ActiveMQ Classic or the broker.xml of Artemis, with the files of users beside it. The configuration is\n" +
-			"written to " + importedConfig + ". Users, rights, queues and policies are written to " + importedDefinitions + ", which the broker imports at every\n" +
-			"start, or with --apply to a running broker. Unsupported settings are listed, and an unsupported restriction grants nothing.",
+			"written to " + importedConfig + ". Users, rights, queues and policies are written to " + importedDefinitions + ", which the broker imports when it\n" +
+			"starts, or with --apply to a running broker. Unsupported settings are listed, and an unsupported restriction grants nothing.",
 		Example: "  turnstone import activemq /opt/activemq/conf/activemq.xml --folder .\n  turnstone serve --config " + importedConfig,
 		RunE:    func(_ *cobra.Command, args []string) error { return m.activeMQ(args[0]) },
 	}

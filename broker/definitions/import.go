@@ -23,8 +23,10 @@ type Imported struct {
 	Skipped []client.Skipped
 	// Translated are the items that have another form here with the same meaning.
 	Translated []client.Skipped
-	into       string // the virtual host into which the definitions go; empty for those of a whole broker
-	foreign    bool   // the file is not of this broker, and lacks the settings that only this one has
+	// HostChoosers are the places of the skipped parameters by which RabbitMQ keeps MQTT clients in different virtual hosts.
+	HostChoosers []string
+	into         string // the virtual host into which the definitions go; empty for those of a whole broker
+	foreign      bool   // the file is not of this broker, and lacks the settings that only this one has
 	// restrictions are those of objects that the file lacks. Keep applies them to present objects.
 	restrictions []restriction
 	untyped      map[object.Key]bool // queues for which the file names no type

@@ -49,9 +49,18 @@ func (i *importer) globalParameter(at string, p parameter) {
 	spec := object.GlobalParameterSpec{Value: p.Value}
 	if err := catalog.CheckGlobalParameter(p.Name, spec); err != nil {
 		i.skip(at, "%v", err)
+		if choosesHosts(p) {
+			i.out.HostChoosers = append(i.out.HostChoosers, at)
+		}
 	} else if !i.out.foreign || !slices.Contains(ofInstallation, p.Name) {
 		i.add(at, object.KindGlobalParameter, "", p.Name, spec)
 	}
+}
+
+// choosesHosts reports whether a global parameter assigns a virtual host to some port or certificate.
+func choosesHosts(p parameter) bool {
+	isEmpty := slices.Contains([]string{"", "null", "{}", "[]", `""`}, strings.Join(strings.Fields(string(p.Value)), ""))
+	return !isEmpty && (p.Name == "mqtt_default_vhosts" || p.Name == "mqtt_port_to_vhost_mapping")
 }
 
 func (i *importer) parameter(at string, p parameter) {

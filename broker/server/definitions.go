@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -59,6 +60,10 @@ func readDefinitions(name string) (f *definitionsFile, err error) {
 	if f.imported, err = definitions.Import(f.text, ""); err != nil {
 		return nil, fmt.Errorf("definitions: %s: %w", name, err)
 	}
+	if len(f.imported.HostChoosers) > 0 {
+		return nil, fmt.Errorf("definitions: %s: %s cannot be applied, so MQTT clients would be in the virtual host /: "+
+			"give them user names of the form VHOST:USER, and remove the parameter", name, f.imported.HostChoosers[0])
+	}
 	return f, nil
 }
 
@@ -76,6 +81,7 @@ func (p *provisioner) importFiles(ctx context.Context, files []*definitionsFile,
 	}
 	selection := record.Select()
 	var refused []object.Key
+	skipped := maps.Clone(entries) // such as the limits of a virtual host that does not exist yet
 	for _, f := range files {
 		imported := f.imported
 		if f.imported = nil; imported == nil {
@@ -87,8 +93,9 @@ func (p *provisioner) importFiles(ctx context.Context, files []*definitionsFile,
 		hasNewLink := slices.ContainsFunc(imported.Objects, func(o object.Object) bool { return o.Kind.HasSecrets() && record.Changed(o.Key) })
 		imported.Select(func(o object.Object) (object.Object, bool) {
 			if _, isStated := entries[o.Key]; !isStated { // the user of links, or its permission
-				return o, hasNewLink
+				return o, hasNewLink || selection.CreatesHost(o.VirtualHost)
 			}
+			delete(skipped, o.Key)
 			return selection.Due(o)
 		})
 		more, err := p.importDefinitions(ctx, f.name, imported)
@@ -97,7 +104,7 @@ func (p *provisioner) importFiles(ctx context.Context, files []*definitionsFile,
 		}
 		refused = append(refused, more...)
 	}
-	for _, k := range refused {
+	for _, k := range slices.AppendSeq(refused, maps.Keys(skipped)) {
 		record.Postpone(k)
 	}
 	return record.Commit(ctx)
@@ -105,7 +112,11 @@ func (p *provisioner) importFiles(ctx context.Context, files []*definitionsFile,
 
 // beginImport returns the record of a source. If there is none, wasImported tells whether an earlier version has imported the source.
 func (p *provisioner) beginImport(ctx context.Context, source string, entries map[object.Key]reimport.Entry, wasImported func() bool) (*reimport.Record, error) {
-	record, err := reimport.Open(p.server.hub, source, entries)
+	var member string
+	if node := p.server.hub.Node(); node.Member() != 0 {
+		member = node.NodeName()
+	}
+	record, err := reimport.Open(p.server.hub, source, member, entries)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +125,7 @@ func (p *provisioner) beginImport(ctx context.Context, source string, entries ma
 		return nil, fmt.Errorf("%s: %w", source, err)
 	}
 	if isAdopted {
-		p.server.logger.Warn("the file counts as imported, since the broker has its users: only its later changes apply", "source", source,
+		p.server.logger.Warn("the users and permissions of the file count as imported, since the broker has some: only their later changes apply", "source", source,
 			"remedy", "to apply all of it, import it through the admin API")
 	}
 	return record, nil
@@ -234,7 +245,7 @@ func (p *provisioner) applyDeclared(ctx context.Context) error {
 		}
 	}
 	for _, o := range present {
-		if _, isStated := entries[o.Key]; isStated {
+		if _, isStated := entries[o.Key]; isStated || !record.Lost(o.Key) {
 			continue
 		}
 		changes = append(changes, object.Change{Object: object.Object{Key: o.Key}, Delete: object.DeleteAlways})

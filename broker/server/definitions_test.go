@@ -2,11 +2,15 @@ package server
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/reimport"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -65,5 +69,111 @@ func TestOnlyChangedEntriesAreImportedAgain(t *testing.T) {
 			start("third", "monitoring")
 			expect("third", "[monitoring]")
 		})
+	}
+}
+
+func TestStartsWithChangingDefinitions(t *testing.T) {
+	s := withHub(t)
+	s.options.Config.Definitions = filepath.Join(t.TempDir(), "definitions.json")
+	load := func(text string) error {
+		if err := os.WriteFile(s.options.Config.Definitions, []byte(text), 0o600); err != nil {
+			return err
+		}
+		return s.provisioner.loadDefinitions(t.Context())
+	}
+	start := func(password, text string) {
+		t.Helper()
+		equal(t, "the error of the start", load(fmt.Sprintf(`{"vhosts": [{"name": "shop", "description": %[2]q}],
+			"users": [{"name": "admin", "tags": ""}, {"name": "pump", "password": %[1]q, "tags": %[2]q}], "queues": [{"name": "q", "vhost": "shop", "durable": true}],
+			"parameters": [{"component": "vhost-limits", "vhost": "later", "name": "limits", "value": {"max-queues": 3}}]}`, password, text)), nil)
+	}
+	change := func(k object.Key, spec string, deletion object.Deletion) {
+		t.Helper()
+		c := object.Change{Object: object.Object{Key: k, Spec: []byte(spec)}, Delete: deletion}
+		equal(t, "the error of a change", s.applyAll(t.Context(), catalog.Anyone, []object.Change{c}), nil)
+	}
+	has := func(k object.Key) bool {
+		_, exists := s.hub.Catalog().Get(k)
+		return exists
+	}
+	admin, pump := object.Key{Kind: object.KindUser, Name: "admin"}, object.Key{Kind: object.KindUser, Name: "pump"}
+	queue, later := object.Key{Kind: object.KindQueue, VirtualHost: "shop", Name: "q"}, object.Key{Kind: object.KindVirtualHost, Name: "later"}
+
+	change(admin, `{"noPassword": true}`, "")
+	change(admin, `{"tags": ["administrator"]}`, "")
+	start("leaked", "")
+	equal(t, "the queue and the deleted user without a record", []bool{has(queue), has(pump)}, []bool{true, false})
+
+	change(object.Key{Kind: object.KindVirtualHost, Name: "shop"}, "{}", object.DeleteAlways)
+	change(later, "{}", "")
+	start("leaked", "monitoring")
+	equal(t, "the queue and the deleted user with other settings", []bool{has(queue), has(pump)}, []bool{true, false})
+	host, _ := s.hub.Catalog().Get(later)
+	equal(t, "the limit of the later virtual host", catalog.Stored[object.VirtualHostSpec](&host).MaxQueues, 3)
+
+	start("new", "monitoring")
+	equal(t, "the deleted user with a new password", has(pump), true)
+
+	for _, name := range []string{"mqtt_port_to_vhost_mapping", "mqtt_default_vhosts"} {
+		for value, stops := range map[string]bool{`{"1883": "shop"}`: true, "{ }": false} {
+			err := load(fmt.Sprintf(`{"vhosts": [{"name": "/"}], "global_parameters": [{"name": %q, "value": %s}]}`, name, value))
+			equal(t, name+" "+value+" stops the start", err != nil, stops)
+		}
+	}
+}
+
+func TestMemberWithOlderFileUndoesNothing(t *testing.T) {
+	s := withHub(t)
+	type file map[string]string // the users' passwords
+	for i, step := range []struct {
+		member string
+		file   file
+		want   string
+	}{
+		{"a", file{"pump": "old", "left": "x"}, "+pump +left "},
+		{"b", file{"pump": "old", "left": "x"}, ""},
+		{"a", file{"pump": "new", "valve": "x"}, "+pump -left +valve "},
+		{"b", file{"pump": "old", "left": "x"}, ""},
+		{"c", file{"pump": "new", "valve": "x"}, ""},
+		{"b", file{"pump": "new", "valve": "x"}, ""},
+		{"b", file{"pump": "old"}, "+pump -valve "},
+		{"a", file{"pump": "new", "valve": "x"}, ""},
+	} {
+		entries := make(map[object.Key]reimport.Entry)
+		for name, password := range step.file {
+			entries[object.Key{Kind: object.KindUser, Name: name}] = reimport.Entry{Secrets: []byte(password)}
+		}
+		record := must(reimport.Open(s.hub, "declared", step.member, entries))
+		equal(t, "the error of Begin", record.Begin(t.Context(), false), nil)
+		var got string
+		for _, name := range []string{"pump", "left", "valve"} {
+			k := object.Key{Kind: object.KindUser, Name: name}
+			if _, isStated := entries[k]; isStated && record.Changed(k) {
+				got += "+" + name + " "
+			} else if !isStated && record.Changed(k) && record.Lost(k) {
+				got += "-" + name + " "
+			}
+		}
+		equal(t, fmt.Sprint("the changes of step ", i), got, step.want)
+		equal(t, "the error of Commit", record.Commit(t.Context()), nil)
+	}
+}
+
+func TestParametersOfImportsAreHidden(t *testing.T) {
+	b := startManaged(t)
+	for _, name := range []string{definitions.RecordPrefix + "definitions.0", "emqx-file:other", "plain"} {
+		b.put(object.KindGlobalParameter, "", name, object.GlobalParameterSpec{Value: []byte("{}")})
+	}
+	for _, c := range []struct{ user, path, hidden string }{
+		{"eye", "/v1/objects", definitions.RecordPrefix},
+		{"maker", "/api/global-parameters", "emqx-file"},
+	} {
+		r := must(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.address("http")+c.path, nil))
+		r.SetBasicAuth(c.user, "pw")
+		response := must(http.DefaultClient.Do(r))
+		body := string(must(io.ReadAll(response.Body)))
+		if err := response.Body.Close(); err != nil || !strings.Contains(body, `"plain"`) || strings.Contains(body, c.hidden) {
+			t.Errorf("%s gets from %s: %s", c.user, c.path, body)
+		}
 	}
 }

@@ -163,6 +163,17 @@ func accessRules(b broker) {
 	b.call("DELETE "+sources+"/file", "", 204, "")
 	b.call("PUT /authorization/settings", `{"no_match": "allow"}`, 200, `{"no_match": "allow"}`)
 	valve.connect("valve", "unmatched")
+	b.call("POST "+sources, `{"type": "file", "rules": "{deny, all, subscribe, [{eq, \"#\"}]}. {allow, all}."}`, 204, "")
+	if c = valve.connect("valve", "+/state", "$share/g/v/#"); c.maySubscribe("#") || c.maySubscribe("$share/g/#") {
+		b.Error("the ban on # is passed")
+	}
+	b.call("DELETE "+sources+"/file", "", 204, "")
+	var many []string
+	for i := range 1001 {
+		many = append(many, fmt.Sprintf(`{"username": "u%d", "rules": [{"topic": "a", "permission": "deny", "action": "all"}]}`, i))
+	}
+	b.call("POST "+database+"/users", "["+strings.Join(many, ",")+"]", 204, "")
+	b.call("DELETE "+database, "", 204, "")
 	b.call("DELETE "+users+"/valve", "", 204, "")
 }
 

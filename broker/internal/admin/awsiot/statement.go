@@ -115,7 +115,7 @@ func (s policyStatement) translate(f config.Fleet) (statements []devicepolicy.St
 			return nil, err
 		}
 		// A fleet without an account cannot tell which denials are meant for it.
-		if keepsAll := s.Effect == "Deny" && strings.Trim(f.Account, "0") == ""; !keepsAll && !isOfFleet(arn, f) {
+		if keepsAll := s.Effect == "Deny" && strings.Trim(f.Account, "0") == ""; !keepsAll && !isOfFleet(arn, f, s.Effect == "Deny") {
 			patterns[i] = ""
 		}
 	}
@@ -156,12 +156,13 @@ func resourcePattern(arn string) (string, error) {
 	return translateVariables(fields[arnFields-1])
 }
 
-// isOfFleet reports whether the region and the account in a resource, as far as it has them, match a fleet's.
-func isOfFleet(arn string, f config.Fleet) bool {
+// isOfFleet reports whether the region and the account in a resource, as far as it has them, match a fleet's. The region of a
+// denial is not compared, since the fleet's region may be only the default.
+func isOfFleet(arn string, f config.Fleet, denies bool) bool {
 	const region, account = 3, 4 // places of the fields
 	fields := strings.SplitN(arn, ":", arnFields)
 	matches := func(at int, own string) bool { return at >= len(fields) || devicepolicy.Like(fields[at], own) }
-	return matches(region, f.Region) && matches(account, f.Account)
+	return (denies || matches(region, f.Region)) && matches(account, f.Account)
 }
 
 // behind returns patterns that together match the rest of each text which has a prefix and matches a pattern.

@@ -33,6 +33,7 @@ func TestPoliciesAllowWhatTheirTextDoes(t *testing.T) {
 		{policyOf(`{"Effect":"Allow","Action":"iotjobsdata:Describe*","Resource":"ARN:thing/c"}`), "get-job=c", "list-jobs=c update-job=c"},
 		{policyOf(`{"Effect":"Allow","Action":"iot:*","Resource":["arn:aws:iot:*:999999999999:topic/a","arn:aws:iot:us-east-1:*","arn:aws:iot:eu-*:*:topic/b"]}`), "publish=b", "publish=a connect=c"},
 		{policyOf(all, `{"Effect":"Deny","Action":"iot:*","Resource":"arn:aws:iot:eu-west-1:999999999999:topic/a"}`), "publish=a", ""},
+		{policyOf(all, `{"Effect":"Deny","Action":"iot:*","Resource":"arn:aws:iot:us-east-2:123456789012:topic/a"}`), "publish=b", "publish=a"},
 		{when(`{"Bool":{"iot:Connection.Thing.IsAttached":true}}`), "", "connect=c"},
 		{when(`{"IpAddress":{"aws:SourceIp":["10.0.0.0/8"]},"StringLike":{"iot:ClientId":"?"}}`), "connect=c", ""},
 		{when(`{"StringEquals":{"iot:Connection.Thing.Attributes[a]":"b"}}`), "", "connect=c"},

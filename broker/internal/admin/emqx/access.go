@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -57,10 +58,15 @@ type accessRule struct {
 	Action     string `json:"action"`
 	QoS        []int  `json:"qos,omitempty"`
 	Retain     any    `json:"retain,omitempty"`
+	isForAll   bool   // the file says all in place of topics, which includes the topics that begin with $
 }
 
 // exactPrefix begins a topic that is compared as text.
 const exactPrefix = "eq "
+
+// wildcardProbe is a topic that only a subscription of nothing but wildcards matches. An exact rule cannot name every group of a shared
+// subscription, so a denial of this topic extends the ban on # to $share/GROUP/#.
+var wildcardProbe = strings.Repeat("emqx-eq/", 15) + "emqx-eq"
 
 var (
 	commonName       = object.CertificatePlaceholder(object.AttributeCommonName)
@@ -98,22 +104,31 @@ func translateRules(rules []accessRule) (out []object.RoleRule, _ error) {
 		} else if strings.ContainsAny(t.Filter, "+#") {
 			// No topic has a wildcard. A role asks its exact rules first, so they must not outrank a rule that precedes them.
 			t.Match, t.Publish = object.MatchExact, false
-			if !t.Subscribe || slices.ContainsFunc(out, func(earlier object.RoleRule) bool { return decides(earlier, t.Filter) }) {
+			isDecided := slices.ContainsFunc(out, func(earlier object.RoleRule) bool {
+				return decides(earlier, t.Filter) && (!t.Deny || !earlier.Deny) // an earlier denial may spare some clients
+			})
+			if !t.Subscribe || isDecided {
 				continue
 			}
 		}
+		if t.Deny && a.isForAll {
+			t.Match = object.MatchCovering
+		}
 		out = append(out, t)
+		if t.Deny && t.Match == object.MatchExact && t.Filter == "#" {
+			out = append(out, object.RoleRule{Filter: wildcardProbe, Subscribe: true, Deny: true})
+		}
 	}
 	return out, nil
 }
 
 // decides reports whether a rule covers a subscription. A denial with a placeholder counts if it may do so for some client.
 func decides(rule object.RoleRule, subscription string) bool {
-	if !rule.Subscribe || rule.Match != "" {
+	if !rule.Subscribe || rule.Match == object.MatchExact {
 		return false
 	}
 	levels, asked := strings.Split(rule.Filter, "/"), strings.Split(subscription, "/")
-	if strings.HasPrefix(subscription, "$") && (levels[0] == "#" || levels[0] == "+") {
+	if rule.Match != object.MatchCovering && strings.HasPrefix(subscription, "$") && (levels[0] == "#" || levels[0] == "+") {
 		return false
 	}
 	for i, level := range levels {
@@ -130,6 +145,9 @@ func decides(rule object.RoleRule, subscription string) bool {
 func showAccessRules(role object.RoleSpec) []accessRule {
 	rules := []accessRule{}
 	for _, t := range role.Topics {
+		if t.Filter == wildcardProbe {
+			continue
+		}
 		a := accessRule{Topic: fromPlaceholders.Replace(t.Filter), Permission: "allow", Action: "all"}
 		if t.Deny {
 			a.Permission = "deny"
@@ -188,7 +206,10 @@ func (r *request) subjectAll() error {
 	return nil
 }
 
-// applyRules changes roles as a whole or not at all.
+// maxAtomicChanges is how many changes a request with a condition may have.
+const maxAtomicChanges = 1000
+
+// applyRules changes roles as a whole or not at all. A larger request is applied in portions, after a dry run has passed.
 func (r *request) applyRules(changes ...object.Change) error {
 	group, _ := load[object.RoleSpec](r, object.KindRole, groupRole) // it may be missing
 	for _, name := range []string{allRole, fileRole, noMatchRole} {
@@ -196,7 +217,17 @@ func (r *request) applyRules(changes ...object.Change) error {
 			group.spec.Roles = append(group.spec.Roles, a)
 		}
 	}
-	return r.apply(append(changes, group.replace())...)
+	if len(changes) < maxAtomicChanges {
+		return r.apply(append(changes, group.replace())...)
+	}
+	if err := r.apply(group.replace()); err != nil {
+		return err
+	}
+	results, err := r.service.Apply(r.Context(), r.caller, "", slices.Clone(changes), hub.ApplyOptions{DryRun: true})
+	if err = cmp.Or(err, management.RefusalIn(results)); err != nil {
+		return err
+	}
+	return r.apply(changes...)
 }
 
 // applyForAll is applyRules for rules that concern all users.

@@ -27,7 +27,7 @@ type accessSource struct {
 
 // fileKey is the key of the parameter that keeps the source with the file's text.
 func (r *request) fileKey() object.Key {
-	return object.Key{Kind: object.KindGlobalParameter, Name: roleOf(fileRolePrefix, r.vhost)}
+	return object.Key{Kind: object.KindGlobalParameter, Name: roleOf(management.AccessFilePrefix, r.vhost)}
 }
 
 func (r *request) accessSources() ([]accessSource, error) {
@@ -140,8 +140,13 @@ func readACLFile(text string) (map[string][]accessRule, error) {
 // readACLRule reads {PERMISSION, WHO, ACTION, TOPICS} or {PERMISSION, all}.
 func readACLRule(term any) (users []string, rules []accessRule, err error) {
 	items, _ := term.([]any)
-	if len(items) == 2 && items[1] == "all" {
-		items = []any{items[0], "all", "all", "all"}
+	if len(items) == 2 {
+		if key, profile := pairOf(items[1]); items[0] == "allow" && key == "security_profile" && profile == "legacy" {
+			return nil, nil, nil // the end of EMQX's own file: there are no profiles here, so no_match decides
+		}
+		if items[1] == "all" {
+			items = []any{items[0], "all", "all", "all"}
+		}
 	}
 	if len(items) != 4 {
 		return nil, nil, invalid("want {PERMISSION, WHO, ACTION, TOPICS} or {PERMISSION, all}")
@@ -153,7 +158,8 @@ func readACLRule(term any) (users []string, rules []accessRule, err error) {
 	} else if action == "pubsub" {
 		action = "all"
 	}
-	if items[3] == "all" {
+	isForAll := items[3] == "all"
+	if isForAll {
 		items[3] = []any{"#"}
 	}
 	topics, isList := items[3].([]any)
@@ -166,7 +172,7 @@ func readACLRule(term any) (users []string, rules []accessRule, err error) {
 			exact, _ := value.(string)
 			topic = exactPrefix + exact
 		}
-		rule := accessRule{Topic: topic, Permission: permission, Action: action}
+		rule := accessRule{Topic: topic, Permission: permission, Action: action, isForAll: isForAll}
 		if err := rule.check(); err != nil {
 			return nil, nil, err
 		}

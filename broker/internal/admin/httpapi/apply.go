@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -50,6 +51,7 @@ func (s *Server) objects(w http.ResponseWriter, r *http.Request) error {
 	if err := callerOf(r).Reserve(int64(len(list))*int64(unsafe.Sizeof(object.Object{})), "a list"); err != nil {
 		return err
 	}
+	list = slices.DeleteFunc(list, func(o object.Object) bool { return definitions.IsRecord(o.Key) })
 	out.Objects = []object.Object{}
 	return answerItems(w, out, management.Map(slices.Values(list), management.WithoutPasswords))
 }

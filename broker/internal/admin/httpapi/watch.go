@@ -14,6 +14,7 @@ import (
 	"github.com/coder/websocket/wsjson"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -63,7 +64,11 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) error {
 }
 
 func eventOf(c catalog.Change) client.Event {
-	return client.Event{Revision: c.Revision, Object: new(management.WithoutPasswords(*cmp.Or(c.After, c.Before))), Deleted: c.After == nil}
+	o := cmp.Or(c.After, c.Before)
+	if definitions.IsRecord(o.Key) {
+		return client.Event{Revision: c.Revision} // a bookmark
+	}
+	return client.Event{Revision: c.Revision, Object: new(management.WithoutPasswords(*o)), Deleted: c.After == nil}
 }
 
 // since reads the revision after which the watch begins, the present revision if the request has none. It refuses a revision at which

@@ -21,6 +21,10 @@ import (
 // AnyOwner is the owner for changes by hand, as those of AMQP clients are: new objects get no owner, and others keep theirs.
 const AnyOwner = catalog.Anyone
 
+// AccessFilePrefix begins the names of the global parameters with the text of EMQX's acl.conf. Like the roles that are made from it, the
+// text is not for policymakers.
+const AccessFilePrefix = "emqx-file:"
+
 // seesObjects returns a function that reports whether the caller may see an object of the catalogue.
 func (c *Caller) seesObjects() func(object.Key) bool {
 	if c.Has(Monitoring) {
@@ -36,7 +40,7 @@ func (c *Caller) seesObjects() func(object.Key) bool {
 		case object.KindExchange, object.KindQueue, object.KindBinding:
 			return c.sees(k.VirtualHost)
 		case object.KindGlobalParameter:
-			return policymaker && !definitions.IsRecord(k)
+			return policymaker && !definitions.IsRecord(k) && !strings.HasPrefix(k.Name, AccessFilePrefix)
 		case object.KindPolicy, object.KindOperatorPolicy, object.KindLink, object.KindRule:
 			return policymaker && c.sees(k.VirtualHost)
 		}

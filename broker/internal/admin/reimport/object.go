@@ -62,16 +62,21 @@ func (r *Record) Select() *Selection { return &Selection{r, make(map[object.Key]
 // which they can be applied.
 func (s *Selection) Due(o object.Object) (_ object.Object, isDue bool) {
 	present, exists := s.record.hub.Catalog().Get(o.Key)
+	was, known := s.record.stored[idOf(o.Key)]
+	is := s.record.current[idOf(o.Key)]
 	if !exists {
-		s.created[o.Key] = s.record.Changed(o.Key) || s.returns(o)
-		return o, s.created[o.Key]
+		isDue = s.record.Changed(o.Key) || s.returns(o)
+		if o.Kind == object.KindUser && known { // it was deleted, and must not return with its former password
+			isDue = is.Secret != was.Secret
+		}
+		s.created[o.Key] = isDue
+		return o, isDue
 	}
 	if !s.record.Changed(o.Key) {
 		return o, false
 	}
-	was, known := s.record.stored[idOf(o.Key)]
 	if user, isUser := userOf(o); isUser && known && !s.created[o.Key] {
-		switch is := s.record.current[idOf(o.Key)]; {
+		switch {
 		case is.Secret == was.Secret:
 			o.Spec = encode(withLogin(user, object.UserSpec{}))
 		case is.Settings == was.Settings:
@@ -81,11 +86,19 @@ func (s *Selection) Due(o object.Object) (_ object.Object, isDue bool) {
 	return o, true
 }
 
+// CreatesHost reports whether the selection has a virtual host that does not exist.
+func (s *Selection) CreatesHost(name string) bool {
+	return s.created[object.Key{Kind: object.KindVirtualHost, Name: name}]
+}
+
 // returns reports whether a missing object is created although its entry has not changed: it ends by itself, or it belongs to an
 // object that the import creates.
 func (s *Selection) returns(o object.Object) bool {
 	isCreated := func(kind object.Kind, name string) bool {
 		return s.created[object.Key{Kind: kind, VirtualHost: o.VirtualHost, Name: name}]
+	}
+	if s.CreatesHost(o.VirtualHost) {
+		return true
 	}
 	switch o.Kind {
 	case object.KindPermission:

@@ -3,6 +3,9 @@
 //
 // The record of a file is in the catalogue, and so is replicated and backed up with the objects that it describes. It is written after
 // them: an interrupted import is repeated.
+//
+// The members of a cluster may have different versions of a file. So each member has its own record beside the shared one, and an entry
+// has changed only if it differs from both.
 package reimport
 
 import (
@@ -82,42 +85,110 @@ type part struct {
 // rowsPerPart is the highest average of a part's rows. The size of a global parameter leaves room for half as many again.
 const rowsPerPart = 4096
 
-// A Record compares a file with the entries that were imported last. It serves one import.
-type Record struct {
+// A table is a stored record, and the rows that it will have after the import.
+type table struct {
 	hub     *hub.Hub
 	source  string
 	first   object.Object // the first part; it has no revision if there is no record
 	parts   int
 	stored  map[id]digest
-	current map[id]digest // of the file
+	current map[id]digest
 }
 
-// Open reads the record of a source, such as "definitions", and compares it with the entries that the source has now.
-func Open(h *hub.Hub, source string, entries map[object.Key]Entry) (*Record, error) {
-	r := &Record{hub: h, source: source, stored: make(map[id]digest), current: make(map[id]digest, len(entries))}
-	for ; ; r.parts++ {
-		o, exists := h.Catalog().Get(r.keyOf(r.parts))
+func openTable(h *hub.Hub, source string) (*table, error) {
+	t := &table{hub: h, source: source, stored: make(map[id]digest), current: make(map[id]digest)}
+	for ; ; t.parts++ {
+		o, exists := h.Catalog().Get(t.keyOf(t.parts))
 		if !exists {
-			break
+			return t, nil
 		}
-		if r.parts == 0 {
-			r.first = o
+		if t.parts == 0 {
+			t.first = o
 		}
-		if err := r.read(o); err != nil {
+		if err := t.read(o); err != nil {
 			return nil, fmt.Errorf("%s is no record of an import: start without the file, and delete it: %w", o.Key, err)
 		}
 	}
+}
+
+// A Record compares a file with the entries that were imported last. It serves one import.
+type Record struct {
+	*table        // the shared one
+	own    *table // nil on a standalone node
+	logins []id   // the file's users and permissions
+}
+
+// Open reads the record of a source, such as "definitions", and compares it with the entries that the source has now. Member is the
+// name of this member of a cluster, and empty on a standalone node.
+func Open(h *hub.Hub, source, member string, entries map[object.Key]Entry) (*Record, error) {
+	shared, err := openTable(h, source)
+	if err != nil {
+		return nil, err
+	}
+	r := &Record{table: shared}
+	if member != "" {
+		if r.own, err = openTable(h, fmt.Sprintf("%s@%x", source, idOf(object.Key{Name: member}))); err != nil {
+			return nil, err
+		}
+	}
 	for k, e := range entries {
-		r.current[idOf(k)] = digestOf(e, r.stored[idOf(k)])
+		r.compare(k, e)
+		if k.Kind == object.KindUser || k.Kind == object.KindPermission {
+			r.logins = append(r.logins, idOf(k))
+		}
+	}
+	if r.hasOwn() {
+		for key, d := range r.stored {
+			_, had := r.own.stored[key]
+			if _, has := r.own.current[key]; !had && !has { // it is in the file of another member
+				r.current[key] = d
+			}
+		}
 	}
 	return r, nil
 }
 
-func (r *Record) keyOf(part int) object.Key {
-	return object.Key{Kind: object.KindGlobalParameter, Name: definitions.RecordPrefix + r.source + "." + strconv.Itoa(part)}
+// hasOwn reports whether this member has recorded an import. Until then, the shared record stands for its own.
+func (r *Record) hasOwn() bool { return r.own != nil && r.own.parts > 0 && r.Exists() }
+
+// compare sets the current rows of an entry. The shared row takes only what has changed in this member's file.
+func (r *Record) compare(k object.Key, e Entry) {
+	key := idOf(k)
+	shared, isShared := r.stored[key]
+	next := digestOf(e, shared)
+	r.current[key] = next
+	if r.own == nil {
+		return
+	}
+	is := next
+	was, had := r.own.stored[key]
+	if was.Salt != [8]byte{} && was.Salt != next.Salt {
+		is = digestOf(e, was)
+	}
+	r.own.current[key] = is
+	if !had || !r.hasOwn() {
+		return
+	}
+	if !isShared { // the file of another member has lost it
+		if is == was || k.Kind == object.KindUser && is.Secret == was.Secret {
+			delete(r.current, key)
+		}
+		return
+	}
+	if is.Settings == was.Settings {
+		next.Settings = shared.Settings
+	}
+	if is.Secret == was.Secret {
+		next.Secret, next.Salt = shared.Secret, shared.Salt
+	}
+	r.current[key] = next
 }
 
-func (r *Record) read(o object.Object) error {
+func (t *table) keyOf(part int) object.Key {
+	return object.Key{Kind: object.KindGlobalParameter, Name: definitions.RecordPrefix + t.source + "." + strconv.Itoa(part)}
+}
+
+func (t *table) read(o object.Object) error {
 	var p part
 	if err := json.Unmarshal(catalog.Stored[object.GlobalParameterSpec](&o).Value, &p); err != nil {
 		return err
@@ -128,7 +199,7 @@ func (r *Record) read(o object.Object) error {
 		if err != nil {
 			return err
 		}
-		r.stored[next.ID], p.Rows = next.Digest, p.Rows[n:]
+		t.stored[next.ID], p.Rows = next.Digest, p.Rows[n:]
 	}
 	return nil
 }
@@ -139,8 +210,11 @@ func (r *Record) Exists() bool { return r.parts > 0 }
 // Changed reports whether an entry is new or differs.
 func (r *Record) Changed(k object.Key) bool { return r.stored[idOf(k)] != r.current[idOf(k)] }
 
+// Lost reports whether an object that the file does not state must be deleted. The file of another member may have brought it.
+func (r *Record) Lost(k object.Key) bool { return !r.hasOwn() || r.Changed(k) }
+
 // Begin must precede the changes of objects. It fails with errcode.Unavailable if this node has read an outdated record. With
-// wasImported, a source without a record counts as imported as it is now.
+// wasImported, the users and permissions of a source without a record count as imported as they are now.
 func (r *Record) Begin(ctx context.Context, wasImported bool) error {
 	if r.Exists() && maps.Equal(r.stored, r.current) {
 		return nil
@@ -152,58 +226,80 @@ func (r *Record) Begin(ctx context.Context, wasImported bool) error {
 	if err := r.apply(ctx, check); err != nil || r.Exists() {
 		return err
 	}
+	adopted := make(map[id]digest)
 	if wasImported {
-		return r.write(ctx, maps.Clone(r.current))
+		for _, key := range r.logins {
+			adopted[key] = r.current[key]
+		}
 	}
-	return r.write(ctx, make(map[id]digest))
+	if r.own != nil {
+		clear(r.own.stored) // it is older than the shared record
+	}
+	return r.write(ctx, adopted)
 }
 
 // Postpone leaves an entry for the next start, since it could not be applied.
 func (r *Record) Postpone(k object.Key) {
-	if former, exists := r.stored[idOf(k)]; exists {
-		r.current[idOf(k)] = former
+	r.restore(idOf(k), r.stored)
+	if r.hasOwn() {
+		r.own.restore(idOf(k), r.own.stored)
+	} else if r.own != nil {
+		r.own.restore(idOf(k), r.stored)
+	}
+}
+
+func (t *table) restore(key id, from map[id]digest) {
+	if former, exists := from[key]; exists {
+		t.current[key] = former
 	} else {
-		delete(r.current, idOf(k))
+		delete(t.current, key)
 	}
 }
 
 // Commit records that the entries were imported.
 func (r *Record) Commit(ctx context.Context) error {
-	if maps.Equal(r.stored, r.current) {
+	if err := r.commit(ctx); err != nil || r.own == nil {
+		return err
+	}
+	return r.own.commit(ctx)
+}
+
+func (t *table) commit(ctx context.Context) error {
+	if t.parts > 0 && maps.Equal(t.stored, t.current) {
 		return nil
 	}
-	return r.write(ctx, r.current)
+	return t.write(ctx, t.current)
 }
 
 // write stores digests. The number of parts only doubles, and the last part is written first, so that a row is in its new part before
 // it leaves the former.
-func (r *Record) write(ctx context.Context, digests map[id]digest) error {
-	n := max(r.parts, 1)
+func (t *table) write(ctx context.Context, digests map[id]digest) error {
+	n := max(t.parts, 1)
 	for n*rowsPerPart < len(digests) {
 		n *= 2
 	}
 	parts := make([]part, n)
-	parts[0].Revision = r.hub.Catalog().Revision()
+	parts[0].Revision = t.hub.Catalog().Revision()
 	for _, key := range slices.SortedFunc(maps.Keys(digests), func(a, b id) int { return slices.Compare(a[:], b[:]) }) {
 		p := &parts[binary.BigEndian.Uint64(key[:])%uint64(n)]
 		p.Rows, _ = binary.Append(p.Rows, binary.BigEndian, row{key, digests[key]}) // a row has a fixed size
 	}
 	for i, p := range slices.Backward(parts) {
 		value, invalid := json.Marshal(p)
-		o, err := object.New(object.KindGlobalParameter, "", r.keyOf(i).Name, object.GlobalParameterSpec{Value: value})
+		o, err := object.New(object.KindGlobalParameter, "", t.keyOf(i).Name, object.GlobalParameterSpec{Value: value})
 		if err = cmp.Or(invalid, err); err != nil {
 			return err
 		}
-		if err := r.apply(ctx, object.Change{Object: o}); err != nil {
+		if err := t.apply(ctx, object.Change{Object: o}); err != nil {
 			return err
 		}
 	}
-	r.parts, r.stored = n, digests
+	t.parts, t.stored = n, digests
 	return nil
 }
 
-func (r *Record) apply(ctx context.Context, c object.Change) error {
-	results, err := r.hub.Apply(ctx, catalog.Anyone, []object.Change{c}, hub.ApplyOptions{})
+func (t *table) apply(ctx context.Context, c object.Change) error {
+	results, err := t.hub.Apply(ctx, catalog.Anyone, []object.Change{c}, hub.ApplyOptions{})
 	if err != nil {
 		return fmt.Errorf("record the import: %w", err)
 	}
