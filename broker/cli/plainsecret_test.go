@@ -54,7 +54,8 @@ func TestPlainSecretsLeaveEveryMember(t *testing.T) {
 	t.Setenv(name, "level 8")
 	for _, m := range []*member{c, b, a} {
 		m.expect(0, "", "links", "pause", "l")
-		if m.stop(); !bytes.Contains(contentOf(t, m.data), []byte("planted")) {
+		m.stop()
+		if !bytes.Contains(contentOf(t, m.data), []byte("planted")) {
 			t.Fatalf("%s has no plain secret before the upgrade", m.name)
 		}
 		m.launch().awaitReadiness("")
@@ -64,7 +65,8 @@ func TestPlainSecretsLeaveEveryMember(t *testing.T) {
 	}
 	b.expect(0, "", "links", "resume", "l")
 	for _, m := range []*member{a, b, c} {
-		if m.kill(); bytes.Contains(contentOf(t, m.data), []byte("planted")) {
+		m.kill()
+		if bytes.Contains(contentOf(t, m.data), []byte("planted")) {
 			t.Errorf("%s still has the plain secret", m.name)
 		}
 	}

@@ -385,7 +385,8 @@ func TestPlantedSecretsAreFoundNowhere(t *testing.T) {
 	for where, content := range map[string][]byte{
 		"the data directory": contentOf(t, g.data), "the backup": contentOf(t, restored), "the log": g.wholeLog, "the audit log": audit, "the watch": changes,
 	} {
-		if g.search(where, content); !bytes.Contains(content, []byte("amqp091")) {
+		g.search(where, content)
+		if !bytes.Contains(content, []byte("amqp091")) {
 			t.Errorf("%s does not know the links", where)
 		}
 	}
