@@ -168,6 +168,13 @@ func TestAsterisk(t *testing.T) {
 	}
 }
 
+func TestDenialOfSystemTopicsSparesALeadingWildcard(t *testing.T) {
+	w := newWorld(t)
+	w.user("ann", "ann")
+	w.role("all", object.RoleSpec{Users: []string{"*"}, Topics: []object.RoleRule{deny(listen("$SYS/#")), listen("#")}})
+	w.may(w.as("ann", "c"), "subscribe +/status", "!subscribe $SYS/+")
+}
+
 func TestAssignedRoles(t *testing.T) {
 	w := newWorld(t)
 	w.user("ann", "ann")

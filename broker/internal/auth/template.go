@@ -159,6 +159,9 @@ func (t template) overlaps(filter string, n placeholders) bool {
 	if !ok || t.hides(levels, filter) {
 		return false
 	}
+	if n.mqtt && strings.HasPrefix(filter, "+") && levels[0].kind == literal && strings.HasPrefix(levels[0].text, "$") { // [MQTT-4.7.2-1]
+		return false
+	}
 	for {
 		text, rest, more := strings.Cut(filter, "/")
 		switch {
