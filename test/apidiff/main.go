@@ -28,6 +28,10 @@ var promised = []string{
 
 // announced are the breaking changes since the last release for which the changelog has an upgrade step.
 var announced = []string{
+	"github.com/turnstone-mq/turnstone/api/v1alpha1: Backup: old is comparable, new is not",
+	"github.com/turnstone-mq/turnstone/api/v1alpha1: Configuration: old is comparable, new is not",
+	"github.com/turnstone-mq/turnstone/api/v1alpha1: LDAPSource.StartTLS: changed from bool to *bool",
+	"github.com/turnstone-mq/turnstone/broker/config: LDAPSource.StartTLS: changed from bool to *bool",
 	"github.com/turnstone-mq/turnstone/broker/definitions: (*Imported).OmitLabels: removed",
 	"github.com/turnstone-mq/turnstone/broker/object: (*RuleSpec).BufferArguments: removed",
 	"github.com/turnstone-mq/turnstone/broker/object: DefaultRuleQueueBytes: removed",
