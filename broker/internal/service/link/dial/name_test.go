@@ -21,7 +21,7 @@ func TestAnyNameStillNeedsTheAuthority(t *testing.T) {
 		d.tls.ServerName = "other.invalid"
 		conn, err := tls.Dial("tcp", peer.Listener.Addr().String(), d.tls)
 		if err == nil {
-			conn.Close()
+			conn.Close() //nolint:errcheck // only the handshake counts
 		}
 		if (err == nil) != isAccepted {
 			t.Errorf("with the peer's authority: %t; the handshake gives %v", isAccepted, err)
