@@ -110,7 +110,7 @@ func (s *Server) warnOfLacks(context.Context) error {
 	r, err := readRestoreRecord(dir)
 	missing := slices.DeleteFunc(r.Lacks, func(name string) bool {
 		if name == encryptionKeyFile {
-			return s.encryption.exist() && !s.hub.Secrets().LackKey()
+			return s.encryption.exist()
 		}
 		_, err := os.Stat(filepath.Join(dir, name))
 		return err == nil

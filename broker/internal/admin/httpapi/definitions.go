@@ -35,16 +35,28 @@ func (s *Server) exportDefinitions(w http.ResponseWriter, r *http.Request) error
 	if err := callerOf(r).Reserve(exportSize(all, vhost), "an export"); err != nil {
 		return err
 	}
+	opens := r.URL.Query().Get("secrets") == "true" // for a migration, whose target has another key
 	for i := range all {
-		if catalog.HasPlainSecrets(&all[i]) { // the cluster has yet to seal them
-			all[i] = management.WithoutPasswords(all[i])
+		var err error
+		switch o := all[i]; {
+		case opens && o.Kind.HasSecrets() && (vhost == "" || o.VirtualHost == vhost):
+			all[i], err = s.Hub.Secrets().Open(o)
+		case catalog.HasPlainSecrets(&o): // the cluster has yet to seal them
+			all[i] = management.WithoutPasswords(o)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	file, err := definitions.Export(all, vhost, s.Version)
 	if err != nil {
 		return err
 	}
-	callerOf(r).Audit().Change("definitions exported", "vhost", vhost)
+	details := []any{"vhost", vhost}
+	if opens {
+		details = append(details, "secrets", true)
+	}
+	callerOf(r).Audit().Change("definitions exported", details...)
 	SetJSON(w)
 	w.Write(file) //nolint:errcheck // the peer is gone: no one can get the error
 	return nil

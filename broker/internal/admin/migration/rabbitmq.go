@@ -138,12 +138,15 @@ const (
 	pathDepths = "queues?disable_stats=true&enable_queue_totals=true&columns=vhost,name,type,exclusive,auto_delete,messages_ready,messages_unacknowledged"
 )
 
+// pathDefinitions asks a Turnstone in RabbitMQ's place for the passwords of its shovels too. RabbitMQ ignores the parameter.
+const pathDefinitions = "definitions?secrets=true"
+
 func (r *rabbitMQ) survey(ctx context.Context, present inventory) (*plan, error) {
 	var s rabbitSurvey
 	for _, request := range []struct {
 		path string
 		into any
-	}{{"overview", &s.overview}, {"definitions", &s.definitions}, {pathQueues, &s.queues}, {"bindings", &s.bindings}} {
+	}{{"overview", &s.overview}, {pathDefinitions, &s.definitions}, {pathQueues, &s.queues}, {"bindings", &s.bindings}} {
 		if err := r.get(ctx, request.path, request.into); err != nil {
 			return nil, err
 		}
