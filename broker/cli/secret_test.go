@@ -437,6 +437,15 @@ func TestOnlyAnEncryptedBackupHasTheKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.awaitUse(usedByHook...)
+	g.stop()
+
+	g.serve(t, path("keyless")) // with the key, as when that is copied before the first start
+	const export = "/api/definitions?secrets=true"
+	if !strings.Contains(g.send("GET", export, ""), "planted-password-secret") {
+		t.Error("a migration does not get the link's password")
+	}
+	_, response := g.call("eye", "GET", export, "")
+	g.search("the response to eye for "+export, []byte(response))
 }
 
 func TestMembersShareTheirEncryptionKey(t *testing.T) {
