@@ -441,7 +441,7 @@ func TestOnlyAnEncryptedBackupHasTheKeys(t *testing.T) {
 
 	g.serve(t, path("keyless")) // with the key, as when that is copied before the first start
 	const export = "/api/definitions?secrets=true"
-	if !strings.Contains(g.send("GET", export, ""), "planted-password-secret") {
+	if _, opened := g.call("root", "GET", export, ""); !strings.Contains(opened, "planted-password-secret") {
 		t.Error("a migration does not get the link's password")
 	}
 	_, response := g.call("eye", "GET", export, "")
