@@ -219,6 +219,7 @@ func TestMessagesAfterTheEndOfALoginNeedTheNextLogin(t *testing.T) {
 	check(t, b.subscribe(d, "kept/+"))
 	process.Receive(t, "the end of the login", d.disconnects)
 	s.broken.Store("/topic")
+	b.dropCache() // the broker has kept asking about the subscriptions while their client was connected
 	if _, code := b.connectWithSession(); code != unavailable {
 		t.Errorf("the login ends with %#x", code)
 	}
