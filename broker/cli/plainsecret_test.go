@@ -45,7 +45,7 @@ func TestPlainSecretsLeaveTheDirectory(t *testing.T) {
 
 func TestPlainSecretsLeaveEveryMember(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it restarts each member of a cluster")
+		t.Skip("it restarts each member of a cluster, so only the long tier runs it")
 	}
 	name, value, _ := strings.Cut(asPreviousRelease, "=")
 	t.Setenv(name, value)

@@ -22,7 +22,7 @@ func (a *Authority) AccessOfAuthor(i Identity, host string) *Access {
 	return access
 }
 
-// OthersMayRead reports whether a user who is no administrator may be able to read a queue that the peer may not read. It looks at all
+// OthersMayRead reports whether a user other than an administrator may be able to read a queue that the peer may not read. It looks at all
 // permissions of the virtual host.
 func (a *Access) OthersMayRead(queue string) bool {
 	au := a.authority

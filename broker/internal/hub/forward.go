@@ -122,7 +122,7 @@ func (v *VirtualHost) MayApplyPolicy(access *auth.Access, o object.Object) error
 	return refused
 }
 
-// AuthorsOfPolicy returns the authors of a policy that a user has written who is no administrator; none unless the policy forwards messages.
+// AuthorsOfPolicy returns the authors of a policymaker's policy; none unless the policy forwards messages.
 func (h *Hub) AuthorsOfPolicy(access *auth.Access, o object.Object) []string {
 	p, _ := object.Decode[object.PolicySpec](o) // the catalogue refuses one that cannot be read
 	if !forwards(p) {

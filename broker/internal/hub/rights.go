@@ -8,7 +8,7 @@ import (
 )
 
 // A right holds for as long as it is used. After each change of users, permissions, roles, tokens or the configuration, every node reviews
-// all that rests on a right: its consumers, including those of links and rules, and all subscriptions, bindings and forwarding.
+// all that rests on a right: its consumers, also in links and rules, and all subscriptions, bindings and forwarding.
 
 // After a review there is a pause of reviewRest times its duration, and maxReviewRest at most: many changes, one
 // after the other, take a tenth of a core, or are gathered for a second.

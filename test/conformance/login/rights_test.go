@@ -28,7 +28,7 @@ func (b broker) applyAs(as func(*http.Request), changes string) {
 	}
 }
 
-// addUser adds a user whose password is its name, and who may do everything but administer.
+// addUser adds a policymaker with all permissions, whose password is its name.
 func (b broker) addUser(name string) {
 	b.Helper()
 	b.applyAs(asRoot, fmt.Sprintf(`{"kind": "User", "name": %q, "spec": {"password": %[1]q, "tags": ["policymaker"]}}`, name))

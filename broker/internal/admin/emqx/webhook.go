@@ -125,7 +125,7 @@ func setHeaders(w *object.RuleWebhook, headers map[string]string) {
 	}
 }
 
-// restoreSecrets replaces the hidden values of a part by those of the stored one, unless they would go to another web service.
+// restoreSecrets replaces a part's hidden values by the stored part's values, unless they would go to another web service.
 func (r *request) restoreSecrets(s *object.RuleSpec, stored rule, exists bool) error {
 	var before object.RuleSpec
 	var unopened error

@@ -152,7 +152,7 @@ func MayActAs(by *auth.Access, o object.Object) error {
 	return nil
 }
 
-// mayReplace returns an error if a key has a link or a rule that acts as an administrator. It is for a user who is none.
+// mayReplace returns an error if a key has a link or a rule that acts as an administrator. Only administrators may replace these.
 func mayReplace(h *hub.Hub, by *auth.Access, k object.Key) error {
 	if k.Kind != object.KindLink && k.Kind != object.KindRule {
 		return nil
