@@ -28,7 +28,7 @@ func isEditor(a *auth.Access) bool {
 	return slices.ContainsFunc(a.Tags(), func(tag string) bool { return slices.Contains(fleet.EditorTags, tag) })
 }
 
-// presentOwner returns the user who has the account's name now.
+// presentOwner returns the current user with the name of the account.
 func (a account) presentOwner() owner {
 	user, _ := a.catalog.Get(object.Key{Kind: object.KindUser, Name: a.user}) // zero if there is none
 	return owner{user.ID}
