@@ -227,7 +227,7 @@ func (f *flags) serve(b Build, stdout, stderr io.Writer) error {
 		signal.Ignore(syscall.SIGPIPE) // or a reader of the audit log that ends would end the broker
 		stdout = stderr                // that reader expects nothing but records
 	}
-	stayWithin(config.ProcessMemory())
+	stayWithin(config.ProcessMemory)
 	keepHeadroom()
 	sampleLess()
 	ctx, cancel := context.WithCancel(ctx)

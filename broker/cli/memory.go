@@ -38,11 +38,16 @@ func keepHeadroom() {
 		debug.SetGCPercent(present)
 		return
 	}
-	memory := min(debug.SetMemoryLimit(ask), cmp.Or(cgroup.MachineMemory(), math.MaxInt64))
 	collected := make(chan struct{}, 1)
 	signalCollections(collected)
-	crash.Go(func() { adjust(collected, max(headroom, min(maxCrowdHeadroom, uint64(memory/8)))) }) // as long as the process lives
-	crash.Go(collectWhenQuiet)                                                                     // likewise
+	crash.Go(func() { adjust(collected) }) // as long as the process lives
+	crash.Go(collectWhenQuiet)             // likewise
+}
+
+// crowdHeadroom returns the headroom for a crowd within the present limit.
+func crowdHeadroom() uint64 {
+	memory := min(debug.SetMemoryLimit(ask), cmp.Or(cgroup.MachineMemory(), math.MaxInt64))
+	return max(headroom, min(maxCrowdHeadroom, uint64(memory/8)))
 }
 
 // sampleLess has heap profiles take a sample for every 4 MiB that are allocated, unless GODEBUG names a rate. Go's default of
@@ -64,7 +69,7 @@ func signalCollections(to chan<- struct{}) {
 }
 
 // adjust sets the percentage that gives the headroom for the live heap: after each collection, and when a crowd comes or is gone.
-func adjust(collected <-chan struct{}, crowdHeadroom uint64) {
+func adjust(collected <-chan struct{}) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}}
 	var nextLook <-chan time.Time // nil without a crowd
 	for present := normalPercent; ; {
@@ -81,7 +86,7 @@ func adjust(collected <-chan struct{}, crowdHeadroom uint64) {
 		live, stacks := samples[0].Value.Uint64(), samples[1].Value.Uint64()
 		wanted := percentFor(live, headroom)
 		if nextLook != nil {
-			wanted = max(wanted, percentFor(live+stacks, crowdHeadroom)) // the percentage applies to the stacks too
+			wanted = max(wanted, percentFor(live+stacks, crowdHeadroom())) // the percentage applies to the stacks too
 		}
 		if wanted*10 < present*9 || wanted*10 > present*11 { // setting it stops the world, if only for a moment
 			debug.SetGCPercent(wanted)
@@ -144,16 +149,16 @@ func (h *heapHistory) worthCollecting(allocated, held, live uint64) bool {
 // ask has debug.SetMemoryLimit only return the limit.
 const ask = -1
 
-// stayWithin has the collector run more often before the process needs so much memory; 0 is any. A GOMEMLIMIT of the user's takes
-// its place.
-func stayWithin(bytes int64) {
-	if bytes > 0 && debug.SetMemoryLimit(ask) == math.MaxInt64 {
-		debug.SetMemoryLimit(bytes)
+// stayWithin has the collector run more often before the process needs as much memory as limit returns. The limit may change, and
+// 0 is any. A GOMEMLIMIT of the user's takes its place.
+func stayWithin(limit func() int64) {
+	first := limit()
+	if fixed := debug.SetMemoryLimit(ask); fixed != math.MaxInt64 {
+		first, limit = fixed, func() int64 { return fixed }
 	}
-	if limit := debug.SetMemoryLimit(ask); limit < math.MaxInt64/2 {
-		g := guard{limit: limit + limit/tolerance, used: runtimeMemory(), collect: debug.FreeOSMemory}
-		crash.Go(g.run) // as long as the process lives
-	}
+	g := &guard{used: runtimeMemory(), collect: debug.FreeOSMemory}
+	g.setLimit(first)
+	crash.Go(func() { g.run(limit) }) // as long as the process lives
 }
 
 const (
@@ -166,19 +171,30 @@ const (
 // A guard enforces the runtime's memory limit. The runtime gives its limit up when the collector would need more than half of the
 // processors, so clients that cause garbage fast enough could get the process killed. They wait for a collection instead.
 type guard struct {
-	limit   int64
+	soft    int64 // the runtime's limit
+	limit   int64 // with the tolerance
 	used    func() int64
 	collect func()
 }
 
-func (g guard) run() {
+func (g *guard) run(limit func() int64) {
 	for {
 		time.Sleep(g.check())
+		g.setLimit(limit())
+	}
+}
+
+// setLimit sets the limits of the runtime and of the guard; 0 is any.
+func (g *guard) setLimit(bytes int64) {
+	const anyBytes = math.MaxInt64 / 2
+	if bytes = min(cmp.Or(bytes, anyBytes), anyBytes); bytes != g.soft {
+		g.soft, g.limit = bytes, bytes+bytes/tolerance
+		debug.SetMemoryLimit(bytes)
 	}
 }
 
 // check collects if the limit is exceeded, and returns the time until the next check.
-func (g guard) check() time.Duration {
+func (g *guard) check() time.Duration {
 	room := g.limit - g.used()
 	if room < 0 {
 		began := time.Now()

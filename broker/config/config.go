@@ -338,7 +338,7 @@ type Rates struct {
 
 // Storage configures the journal.
 type Storage struct {
-	// SegmentBytes is the size of the journal's files.
+	// SegmentBytes is the size of the journal's files. A broker with a small volume halves it until enough files fit.
 	SegmentBytes int64 `json:"segmentBytes,omitempty"`
 	// Durability is when stored messages are confirmed, unless their queue has the argument x-durability: "always" after an fsync,
 	// "interval" and "none" after the write.

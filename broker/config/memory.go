@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"math"
 	"runtime/debug"
 	"sync"
@@ -8,15 +9,24 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
 )
 
-// ProcessMemory returns how much memory the Go runtime should stay within here; 0 is any.
-func ProcessMemory() int64 { return cgroup.MemoryLimit() / 100 * processShare }
+// ProcessMemory returns how much memory the Go runtime should stay within here and now; 0 is any.
+func ProcessMemory() int64 {
+	impliedLimit() // before the caller sets the runtime's limit
+	return besideFiles(cgroup.MemoryLimit()) / 100 * processShare
+}
+
+// besideFiles returns what a data directory in memory leaves of some memory. The margin beyond processShare stays as large
+// as without files.
+func besideFiles(memory int64) int64 {
+	const minFraction = 8
+	return max(memory-cgroup.FileMemory()/processShare*100, memory/minFraction)
+}
 
 // memoryLimit returns the memory limit of the process: the limit of its control group, or else the limit that GOMEMLIMIT
 // implies. It is 0 if there is neither.
-var memoryLimit = sync.OnceValue(func() int64 {
-	if limit := cgroup.MemoryLimit(); limit > 0 {
-		return limit
-	}
+func memoryLimit() int64 { return cmp.Or(besideFiles(cgroup.MemoryLimit()), impliedLimit()) }
+
+var impliedLimit = sync.OnceValue(func() int64 {
 	const ask = -1
 	if soft := debug.SetMemoryLimit(ask); soft < math.MaxInt64/2 {
 		return soft / processShare * 100
@@ -27,16 +37,9 @@ var memoryLimit = sync.OnceValue(func() int64 {
 // unknownMachine is the memory that the broker assumes of a machine that does not report its own.
 const unknownMachine = 4 << 30
 
-var defaultBudget = sync.OnceValue(func() int64 {
-	available := memoryLimit()
-	if available == 0 {
-		available = cgroup.MachineMemory()
-	}
-	if available == 0 {
-		available = unknownMachine
-	}
-	return available / 100 * budgetShare
-})
+func defaultBudget() int64 {
+	return cmp.Or(memoryLimit(), besideFiles(cgroup.MachineMemory()), unknownMachine) / 100 * budgetShare
+}
 
 // MemoryBudget returns MemoryBudgetBytes, or its default here. The default lets one virtual host use all of MemoryBytes.
 func (l *Limits) MemoryBudget() int64 {

@@ -97,7 +97,7 @@ func lock(dir string) (release func() error, err error) {
 		}
 		return nil, fmt.Errorf("data directory %s is in use%s: stop that broker, or give this one another directory with --data", dir, heldBy(f))
 	}
-	if err := sign(f); err != nil && !errors.Is(err, syscall.ENOSPC) { // a broker on a full disk has to start: consumers make room
+	if err := sign(f); err != nil && !vfs.IsFull(err) { // a broker on a full disk has to start: consumers make room
 		return nil, errors.Join(fmt.Errorf("lock data directory %s: %w", dir, err), f.Close())
 	}
 	return f.Close, nil

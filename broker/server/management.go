@@ -8,7 +8,6 @@ import (
 	"os"
 	"runtime/metrics"
 	"slices"
-	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -34,12 +33,10 @@ func (s *Server) startManagement(ctx context.Context) error {
 	return nil
 }
 
-var machineMemory = sync.OnceValue(cgroup.MachineMemory)
-
 // node returns the resources of the process that the hub does not know.
 func (s *Server) node() client.Node {
 	n := client.Node{
-		MemoryLimit: cmp.Or(cgroup.MemoryLimit(), machineMemory()), DiskFree: max(s.freeSpace(), 0),
+		MemoryLimit: cmp.Or(cgroup.MemoryLimit(), cgroup.MachineMemory()), DiskFree: max(s.freeSpace(), 0),
 		Problems: s.problems(),
 	}
 	n.Sockets, n.SocketLimit = s.sockets.Sockets()

@@ -39,7 +39,7 @@ func (c *settings) state() (pending []string, content string, problem error) {
 }
 
 // watchFiles applies changes of the TLS files, of the configuration file, of the files of login sources and of administrators'
-// password files, when they happen and on Reload.
+// password files, and of the memory limit, when they happen and on Reload.
 func (s *Server) watchFiles(ctx context.Context) error {
 	s.onStop(background(func(stop <-chan struct{}) {
 		tick := time.NewTicker(pollInterval)
@@ -53,7 +53,7 @@ func (s *Server) watchFiles(ctx context.Context) error {
 				s.logger.Info("reload requested")
 			}
 			crash.Each(crash.Task{Logger: s.logger, Text: "files were not read again because of an internal error; please report it"},
-				s.reloadCertificates, s.settings.reload, s.reloadLoginSources, func() { s.passwords.reload(ctx) })
+				s.reloadCertificates, s.settings.followMemory, s.settings.reload, s.reloadLoginSources, func() { s.passwords.reload(ctx) })
 		}
 	}))
 	return nil

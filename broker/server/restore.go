@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
@@ -139,7 +138,7 @@ func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
 		return backup.Manifest{}, err
 	}
 	m, err := backup.Extract(from, vfs.OS, o.Dir, o.Progress)
-	if errors.Is(err, syscall.ENOSPC) {
+	if vfs.IsFull(err) {
 		return m, fmt.Errorf("the disk of %s has no room for the backup, which needs %d MiB: %w", o.Dir, m.Bytes>>20, err)
 	}
 	if err != nil {

@@ -87,7 +87,8 @@ type Server struct {
 	end         context.CancelCauseFunc // begins the stop
 	hub         *hub.Hub
 	logins      *loginsource.Chain // guarded by settings.mu
-	disk        *vfs.Watched       // of the journal
+	volume      *volume
+	disk        *vfs.Watched // of the journal
 	watchdog    *watchdog.Watchdog
 	scrubbed    scrub.Totals
 	directoryID string // also that of the cluster which the directory has founded
@@ -191,7 +192,7 @@ func (s *Server) notify(ready bool) {
 }
 
 func newServer(o Options) *Server {
-	s := &Server{options: o, level: new(slog.LevelVar), encryption: newEncryptionKeys(o.Config)}
+	s := &Server{options: o, level: new(slog.LevelVar), encryption: newEncryptionKeys(o.Config), volume: newVolume(o.Config.DataDir)}
 	s.logger = newLogger(o.LogTo, o.Config.Log, s.level)
 	s.settings, s.passwords.server, s.provisioner.server = &settings{server: s}, s, s
 	s.eraser.server = s
@@ -237,6 +238,7 @@ func levelOf(name string) slog.Level {
 func (s *Server) start(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
 		s.takeDirectory,
+		s.fitRoom,
 		s.warnOfLacks,
 		s.loadCertificates,
 		s.encryption.check,
@@ -324,7 +326,7 @@ func (s *Server) openHub(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	s.disk = vfs.NewWatched(vfs.NewBounded(vfs.OS, shareFiles().journal))
+	s.disk = vfs.NewWatched(s.volume)
 	formats := mapping.Formats{Logger: s.logger}
 	h, err := hub.Open(hub.Options{
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),

@@ -4,19 +4,17 @@ import (
 	"io/fs"
 	"path/filepath"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // storage returns how many bytes of the disk the data directory takes, and how many its file system has; zero when that is
 // unknown. Files of other programs on the same file system do not count.
 func (s *Server) storage() (used, size int64) {
 	dir := s.options.Config.DataDir
-	var of unix.Statfs_t
-	if unix.Statfs(dir, &of) != nil {
+	space, err := s.volume.Space(dir)
+	if err != nil {
 		return 0, 0
 	}
-	return diskUse(dir), int64(of.Blocks) * int64(of.Bsize)
+	return diskUse(dir), space.Size
 }
 
 // diskUse returns how many bytes of the disk the files below a directory take, which is less than their length where a part
@@ -38,9 +36,9 @@ func diskUse(dir string) (bytes int64) {
 // freeSpace returns how many bytes the file system of the data directory has left for the broker, or -1 when that is
 // unknown.
 func (s *Server) freeSpace() int64 {
-	var of unix.Statfs_t
-	if unix.Statfs(s.options.Config.DataDir, &of) != nil {
+	space, err := s.volume.Space(s.options.Config.DataDir)
+	if err != nil {
 		return -1
 	}
-	return int64(of.Bavail) * int64(of.Bsize)
+	return max(space.Free, 0)
 }

@@ -11,6 +11,7 @@ import (
 // Other programs' files on the same file system do not count as the broker's.
 func TestStorageCountsTheDataDirectory(t *testing.T) {
 	s := &Server{options: Options{Config: config.Config{DataDir: filepath.Join(t.TempDir(), "data")}}}
+	s.volume = newVolume(s.options.Config.DataDir)
 	write := func(path string, bytes int) {
 		t.Helper()
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -32,6 +33,7 @@ func TestStorageCountsTheDataDirectory(t *testing.T) {
 		t.Errorf("%d of %d bytes are used, wanted about %d", used, size, large)
 	}
 	s.options.Config.DataDir = filepath.Join(t.TempDir(), "none")
+	s.volume = newVolume(s.options.Config.DataDir)
 	if used, size := s.storage(); used != 0 || size != 0 {
 		t.Errorf("a directory that does not exist uses %d of %d bytes", used, size)
 	}

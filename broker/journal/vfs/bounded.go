@@ -31,6 +31,9 @@ func (b *Bounded) Open(name string) (File, error) { return b.add(name, b.FS.Open
 // OpenDirect implements DirectFS. The file is open until it is closed, and does not count.
 func (b *Bounded) OpenDirect(name string) (DirectFile, error) { return OpenDirect(b.FS, name) }
 
+// Space implements SpaceFS.
+func (b *Bounded) Space(dir string) (Space, error) { return SpaceOf(b.FS, dir) }
+
 // Create implements FS.
 func (b *Bounded) Create(name string) (File, error) { return b.add(name, b.FS.Create) }
 

@@ -26,7 +26,8 @@ type File interface {
 	io.WriterAt
 	io.Closer
 	Size() (int64, error)
-	// Preallocate reserves space up to size and makes the file that long, so that later writes need no new space.
+	// Preallocate reserves space up to size and makes the file that long, so that later writes need no new space,
+	// unless the file system has Space.CopyOnWrite.
 	Preallocate(size int64) error
 	// Sync makes the written data durable (fdatasync).
 	Sync() error

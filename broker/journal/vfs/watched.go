@@ -79,6 +79,12 @@ func (w *Watched) OpenDirect(name string) (DirectFile, error) {
 	return &watchedDirectFile{w, file}, nil
 }
 
+// Space implements SpaceFS.
+func (w *Watched) Space(dir string) (Space, error) {
+	defer w.end(w.begin())
+	return SpaceOf(w.fs, dir)
+}
+
 // Rename implements FS.
 func (w *Watched) Rename(from, to string) error {
 	defer w.end(w.begin())

@@ -11,11 +11,31 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
-// MemoryLimit returns how many bytes of memory the process may use before the kernel ends it; 0 if no limit is
-// known. It is read once.
-var MemoryLimit = sync.OnceValue(func() int64 { return memoryLimit(os.DirFS("/")) })
+var (
+	firstRead  sync.Once
+	limit      atomic.Int64
+	fileMemory atomic.Int64
+)
+
+// MemoryLimit returns how many bytes of memory the process may use before the kernel throttles or ends it; 0 if no limit is
+// known. It returns what the first call or the last Refresh has read.
+func MemoryLimit() int64 {
+	firstRead.Do(Refresh)
+	return limit.Load()
+}
+
+// Refresh reads the limit again, which may change while the process runs.
+func Refresh() { limit.Store(memoryLimit(os.DirFS("/"))) }
+
+// SetFileMemory records how many bytes of the memory are for files in a file system such as tmpfs. The kernel counts these files in
+// the group, and cannot evict them.
+func SetFileMemory(bytes int64) { fileMemory.Store(bytes) }
+
+// FileMemory returns what SetFileMemory has recorded.
+func FileMemory() int64 { return fileMemory.Load() }
 
 // memoryLimit returns the lowest limit of the process's group and of its parents, as far as they are visible: in a
 // container those outside are not.
@@ -26,13 +46,15 @@ func memoryLimit(root fs.FS) (lowest int64) {
 		if !known {
 			continue
 		}
-		file := "memory.max"
+		files := []string{"memory.max", "memory.high"}
 		if m.controller == "memory" {
-			file = "memory.limit_in_bytes"
+			files = []string{"memory.limit_in_bytes"}
 		}
 		for dir := m.folderOf(group); ; dir = path.Dir(dir) {
-			if n := limitIn(root, path.Join(dir, file)); n > 0 && (lowest == 0 || n < lowest) {
-				lowest = n
+			for _, file := range files {
+				if n := limitIn(root, path.Join(dir, file)); n > 0 && (lowest == 0 || n < lowest) {
+					lowest = n
+				}
 			}
 			if len(dir) <= len(m.point) {
 				break
@@ -118,7 +140,7 @@ func lines(root fs.FS, file string) iter.Seq[string] {
 }
 
 // MachineMemory returns how many bytes of memory the machine has, which bounds every group; 0 if that is not known.
-func MachineMemory() int64 { return machineMemory(os.DirFS("/")) }
+var MachineMemory = sync.OnceValue(func() int64 { return machineMemory(os.DirFS("/")) })
 
 func machineMemory(root fs.FS) int64 {
 	for line := range lines(root, "proc/meminfo") {

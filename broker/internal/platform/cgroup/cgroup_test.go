@@ -19,6 +19,9 @@ func TestMemoryLimit(t *testing.T) {
 		"a pod, version 2": {map[string]string{
 			"proc/self/mountinfo": v2, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n",
 		}, 512 << 20},
+		"throttled below its limit": {map[string]string{
+			"proc/self/mountinfo": v2, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "536870912\n", "sys/fs/cgroup/memory.high": "268435456\n",
+		}, 256 << 20},
 		"no limit, version 2": {map[string]string{
 			"proc/self/mountinfo": v2, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n",
 		}, 0},

@@ -86,13 +86,22 @@ func (c *Compactor) CheckpointAll() {
 // Always is the condition of a checkpoint that is wanted in any case.
 func Always(*raftgroup.Group) bool { return true }
 
-// checkpointStale makes checkpoints of groups whose recovery begins too far back. A group may also ask for one.
+// checkpointStale makes checkpoints of groups whose recovery begins too far back. A group may also ask for one. While the
+// room is short, every segment that a checkpoint can free counts.
 func (c *Compactor) checkpointStale() {
 	newest, segment := c.o.Journal.Newest(), c.o.SegmentBytes()
+	_, free := c.o.Journal.Room()
+	short, full := free < spareSegments*segment, c.o.Journal.CheckSpace() != nil // a quota may leave much free
+	// On a full disk a checkpoint cuts off the entries that peers lack. That pays only if the usual span would keep every segment.
+	shortWithPeers := short && (!full || c.o.Journal.Stats().Segments <= spareSegments)
 	for _, own := range c.o.Groups {
 		c.CheckpointIf(own, func(g *raftgroup.Group) bool {
 			oldest := g.Entries.Oldest()
-			return oldest != 0 && oldest+checkpointSpan(g.Checkpoints.Newest().Size, segment) <= newest || g.Checkpoints.Needed()
+			span := checkpointSpan(g.Checkpoints.Newest().Size, segment)
+			if shortWithPeers || (short || full) && !g.HasPeers() {
+				span = 1
+			}
+			return oldest != 0 && oldest+span <= newest || g.Checkpoints.Needed()
 		})
 	}
 }

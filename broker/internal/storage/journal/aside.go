@@ -21,7 +21,7 @@ func SetAside(fs vfs.FS, dir, to string) error {
 	for _, name := range append(slices.DeleteFunc(names, isSegment), segments...) {
 		switch from := filepath.Join(dir, name); {
 		case err != nil:
-		case strings.HasSuffix(name, spareSuffix):
+		case strings.HasSuffix(name, spareSuffix), name == ballastFile:
 			err = fs.Remove(from)
 		default:
 			err = fs.Rename(from, filepath.Join(to, name))

@@ -97,7 +97,7 @@ func (d *direct) write(padded []byte, length int, at int64) (written bool, err e
 	if d.needsCache.Load() {
 		return false, nil
 	}
-	if _, err = d.file.WriteAt(buffer[:d.kept+len(padded)], at-int64(d.kept)); errors.Is(err, syscall.EINVAL) { // the disk has larger blocks
+	if _, err = d.file.WriteAt(buffer[:d.kept+len(padded)], at-int64(d.kept)); errors.Is(err, syscall.EINVAL) || vfs.IsFull(err) { // the disk has larger blocks, or the write must be repeated
 		d.useCache()
 		return false, nil
 	}

@@ -16,7 +16,8 @@
 // A write or an fsync that fails is fatal: the content of the disk is then unknown, so nothing is retried, every
 // append fails, and the process has to end. A disk without space is not fatal: segments are made ahead of need, and
 // CheckSpace returns ErrFull from when the next one cannot be made until it can. Further appends use the reserve,
-// and then wait for space; releases overtake them. Damage is never repaired by deleting; see Open.
+// and then wait for space; releases overtake them. A write that finds no space is repeated; see space.go.
+// Damage is never repaired by deleting; see Open.
 package journal
 
 import (
@@ -30,7 +31,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // Options of Open. FS, SegmentBytes, Spares and Logger have defaults.
@@ -300,20 +300,9 @@ func (j *Journal) take(spare []request) (taken []request, due, ok bool) {
 
 // stall waits until there may be space for the waiting requests, and returns them again, with the releases that came first.
 func (j *Journal) stall(rest []request) []request {
-	retry := false
-	t := crash.AfterFunc(retryEvery, func() {
-		j.mu.Lock()
-		retry = true
-		j.mu.Unlock()
-		j.filled.Signal()
-	})
-	defer t.Stop()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for !retry && !j.closed && !slices.ContainsFunc(j.waiting, func(r request) bool { return r.own }) {
-		j.answerProbeLocked()
-		j.filled.Wait()
-	}
+	j.awaitRetryLocked(func() bool { return slices.ContainsFunc(j.waiting, func(r request) bool { return r.own }) })
 	own, rest := splitOwn(rest)
 	later, others := splitOwn(j.waiting)
 	j.waiting = others

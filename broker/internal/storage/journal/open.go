@@ -106,6 +106,7 @@ func (o *opener) recover() error {
 		if err := known.check(o.j.dir, Position{}, nil); err != nil {
 			return err
 		}
+		o.j.pool.findBallast()
 		if err := o.adoptSpares(spares); err != nil {
 			return err
 		}
@@ -122,6 +123,7 @@ func (o *opener) recover() error {
 		return err
 	}
 	old := o.splitReleased(tail.oldest)
+	o.j.pool.findBallast()
 	if err = o.checkSealed(tail); err == nil {
 		err = o.cut(tail)
 	}
@@ -382,7 +384,10 @@ func (o *opener) checkSealed(t tail) error {
 		f, _, err := s.readFooter()
 		var damage *DamageError
 		if errors.As(err, &damage) && n == o.j.newest-1 && t.end == headerSize {
-			f, err = s.sealAgain(t.header.previousEnd, damage)
+			err = o.j.writer.insist(func() (err error) {
+				f, err = s.sealAgain(t.header.previousEnd, damage)
+				return err
+			})
 		}
 		if err != nil {
 			return err
@@ -443,7 +448,7 @@ func (o *opener) cut(t tail) error {
 		o.j.logger.Warn("the journal ended in an unfinished commit, which was cut off", "file", t.segment.name, "offset", t.end, "bytes", whole-t.end)
 	}
 	if any = max(any, whole); any > t.end {
-		if _, err := t.segment.file.WriteAt(make([]byte, any-t.end), t.end); err != nil {
+		if err := o.j.writer.insist(func() error { return t.segment.writeDurably(make([]byte, any-t.end), t.end) }); err != nil {
 			return fmt.Errorf("cut segment %d: %w", o.j.newest, err)
 		}
 	}

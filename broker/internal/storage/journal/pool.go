@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -29,6 +30,8 @@ type pool struct {
 	manual  bool // no goroutine: files are made when one is taken
 
 	steps atomic.Uint64 // counts the writes to spare files, for which take may wait
+
+	ballast ballast
 
 	mu     sync.Mutex
 	change sync.Cond
@@ -72,6 +75,7 @@ func (p *pool) fill() {
 			p.trim()
 		}
 		p.refill()
+		p.checkBallast()
 		p.prepare()
 	}
 }
@@ -88,7 +92,7 @@ func (p *pool) want() {
 // change of the file's extents with every first write to it, which fdatasync has to make durable as well.
 func (p *pool) prepare() {
 	p.mu.Lock()
-	if !p.wanted || len(p.files) == 0 || slices.ContainsFunc(p.files, func(s *segment) bool { return s.written }) {
+	if !p.wanted || p.ballast.needed.Load() || len(p.files) == 0 || slices.ContainsFunc(p.files, func(s *segment) bool { return s.written }) {
 		p.mu.Unlock()
 		return
 	}
@@ -168,6 +172,9 @@ func (p *pool) name() string {
 }
 
 func (p *pool) create() (*segment, error) {
+	if p.exceedsMemory(p.size) {
+		return nil, fmt.Errorf("the directory is in memory, and has used up its room: %w", syscall.ENOSPC)
+	}
 	name := p.name()
 	f, err := p.fs.Create(name)
 	if err != nil {
@@ -193,19 +200,29 @@ func (p *pool) put(s *segment) {
 
 // SpaceWhenFull returns how many bytes can be appended while the disk is full.
 func (j *Journal) SpaceWhenFull() int64 {
-	j.pool.mu.Lock()
-	defer j.pool.mu.Unlock()
-	return j.left.Load() + int64(len(j.pool.files))*j.pool.size
+	p := &j.pool
+	p.mu.Lock()
+	space := j.left.Load() + int64(len(p.files))*p.size
+	p.mu.Unlock()
+	if p.ballast.needed.Load() {
+		if s, err := vfs.SpaceOf(p.fs, p.dir); err == nil {
+			return min(space, s.Free+p.ballast.bytes.Load())
+		}
+	}
+	return space
 }
 
 // minRoom is how many bytes the current segment must have left when the last spare file is removed: it gets the
 // record of the checkpoint, and the release that follows.
 const minRoom = 64 << 10
 
-// FreeSpare removes a spare file of a full disk, to make room for data that let segments be released, such as a
+// FreeSpare removes the ballast or a spare file of a full disk, to make room for data that let segments be released, such as a
 // checkpoint. No other file is made until done is called. It returns false when there is none to spare.
 func (j *Journal) FreeSpare() (done func(), ok bool) {
 	p, fewest := &j.pool, 1
+	if p.ballast.needed.Load() && p.spendBallast(syscall.ENOSPC) {
+		return func() {}, true
+	}
 	if j.left.Load() < minRoom {
 		fewest = 2
 	}
@@ -229,10 +246,13 @@ func (j *Journal) FreeSpare() (done func(), ok bool) {
 	}, true
 }
 
-// recycle takes a released segment's file, unless that has another size or content that must not stay.
+// recycle takes a released segment's file, unless that has another size or content that must not stay. Where a write needs new
+// blocks anyway, or memory is overdrawn, the space of the file is worth more than the file.
 func (p *pool) recycle(s *segment) {
+	useful, overdrawn := !p.ballast.needed.Load(), p.exceedsMemory(0)
 	p.mu.Lock()
-	keep := !p.closed && s.size == p.size && (p.unwanted == 0 || s.sequence > p.unwanted)
+	useful = useful && (!overdrawn || len(p.files) < p.reserve)
+	keep := useful && !p.closed && s.size == p.size && (p.unwanted == 0 || s.sequence > p.unwanted)
 	p.unused = 0
 	p.mu.Unlock()
 	if keep {
@@ -319,6 +339,9 @@ func (p *pool) take() (*segment, error) {
 func (p *pool) lean() error {
 	if p.manual {
 		p.refill()
+	}
+	if shortage := p.ballast.shortage.Load(); shortage != nil {
+		return *shortage
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

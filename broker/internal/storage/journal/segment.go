@@ -101,6 +101,13 @@ func (s *segment) readAt(buf []byte, at int64) error {
 	return nil
 }
 
+func (s *segment) writeDurably(data []byte, at int64) error {
+	if _, err := s.file.WriteAt(data, at); err != nil {
+		return err
+	}
+	return s.file.Sync()
+}
+
 // roll seals the current segment and begins the next one in a spare file.
 //
 // The next segment has its name before the current one gets its footer, and no record before that is durable. So a
@@ -114,23 +121,23 @@ func (w *writer) roll(next *segment) error {
 	if w.current != nil {
 		h = header{sequence: w.current.sequence + 1, oldest: w.releasing, previousEnd: uint32(w.end)}
 	}
-	if _, err := next.file.WriteAt(h.append(nil), 0); err != nil {
+	if err := w.insist(func() error { return next.writeDurably(h.append(nil), 0) }); err != nil {
 		return fmt.Errorf("write header of segment %d: %w", h.sequence, err)
-	}
-	if err := next.file.Sync(); err != nil {
-		return fmt.Errorf("sync header of segment %d: %w", h.sequence, err)
 	}
 	name := segmentName(w.j.dir, h.sequence)
 	if err := w.j.fs.Rename(next.name, name); err != nil {
 		// Nothing has changed: the disk refused the write and lost nothing.
 		w.j.pool.put(next)
+		if w.j.pool.ballast.needed.Load() && vfs.IsFull(err) {
+			w.j.pool.spendBallast(err)
+		}
 		return fmt.Errorf("%w: %s: %w", ErrFull, w.j.dir, err)
 	}
-	if err := w.j.fs.SyncDir(w.j.dir); err != nil {
+	if err := w.insist(func() error { return w.j.fs.SyncDir(w.j.dir) }); err != nil {
 		return fmt.Errorf("sync directory of segment %d: %w", h.sequence, err)
 	}
 	if w.current != nil {
-		if err := w.current.seal(w.index, w.end); err != nil {
+		if err := w.insist(func() error { return w.current.seal(w.index, w.end) }); err != nil {
 			return err
 		}
 	}

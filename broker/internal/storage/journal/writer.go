@@ -193,6 +193,10 @@ func (w *writer) flush(d Durability) error {
 	if err := w.write(d); err != nil {
 		return err
 	}
+	step := w.current.size / measuresPerSegment
+	if w.j.pool.ballast.needed.Load() && w.end/step != (w.end+int64(len(w.buf)))/step {
+		w.j.pool.nudge()
+	}
 	w.end += int64(len(w.buf))
 	w.measure()
 	if d == Always {
@@ -216,8 +220,16 @@ func (w *writer) write(durability Durability) error {
 		d.useCache()
 	}
 	written, err := d.write(padded, len(w.buf), w.end)
-	if !written {
-		_, err = w.current.file.WriteAt(padded, w.end)
+	alone := durability == Always && w.unsynced.bytes == 0 // the fsync covers only this write, so both can be repeated
+	switch {
+	case written:
+	case alone:
+		err = w.insist(func() error { return w.current.writeDurably(padded, w.end) })
+	default:
+		err = w.insist(func() error {
+			_, err := w.current.file.WriteAt(padded, w.end)
+			return err
+		})
 	}
 	switch {
 	case err != nil:
@@ -225,6 +237,7 @@ func (w *writer) write(durability Durability) error {
 	case written: // all commits before it in the segment were direct too
 		w.j.counters.direct.Add(1)
 		w.current.uncached.mark(w.end, len(w.buf))
+	case alone:
 	case durability == Always:
 		return w.sync()
 	default:

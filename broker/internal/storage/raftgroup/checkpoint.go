@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -166,7 +165,7 @@ func (s *Store) removeCheckpoint(name string) {
 // the segments that it replaces could never be released.
 func (s *Store) writeCheckpoint(group uint32, c Checkpoint, write func(*CheckpointWriter) error) (Checkpoint, error) {
 	written, err := s.tryCheckpoint(group, c, write)
-	if !errors.Is(err, syscall.ENOSPC) {
+	if !vfs.IsFull(err) {
 		return written, err
 	}
 	done, ok := s.journal.FreeSpare()

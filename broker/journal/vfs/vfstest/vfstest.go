@@ -124,6 +124,9 @@ func (f *Faulty) add(op Op, name string, open func(string) (vfs.File, error)) (v
 	return &faultyFile{File: file, fs: f, name: name}, nil
 }
 
+// Space implements vfs.SpaceFS.
+func (f *Faulty) Space(dir string) (vfs.Space, error) { return vfs.SpaceOf(f.FS, dir) }
+
 // Rename gives a file another name. Files that are open keep the name under which they were opened for Fault.Name.
 func (f *Faulty) Rename(from, to string) error {
 	if _, err := f.check(OpRename, from); err != nil {
