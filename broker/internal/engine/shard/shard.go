@@ -193,6 +193,9 @@ func (s *Shard) Apply(e raftgroup.Entry, proposed any) {
 // Proposing lets the service end the entry that is being built.
 func (s *Shard) Proposing(now int64) {
 	s.duplicates.proposed, s.duplicates.open = s.duplicates.open, nil
+	if s.store.Pressure().ExpectsMessages(s.Group().HasPeers()) {
+		s.SetAdmitted()
+	}
 	if s.service != nil {
 		s.service.Proposing(now)
 	}

@@ -176,6 +176,9 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 	if err := p.limit(r, m); err != nil {
 		return 0, p.refused(r, err)
 	}
+	if m.Retain && len(m.Payload) > 0 {
+		p.batch.AwaitDiskForRetained()
+	}
 	i := p.batch.Add(m)
 	published := p.batch.Message(i)
 	published.Origin, published.Mapping = p.origin, p.host.Mapping()
@@ -334,7 +337,7 @@ func (p *Publisher) Wait() {
 	}
 }
 
-// Submit hands the batch to its queues. It blocks while a shard's inbox is full.
+// Submit hands the batch to its queues. It blocks while a shard's inbox is full, and a connection's publisher also while the disk is full.
 func (p *Publisher) Submit() {
 	defer p.countMemory()
 	p.count()
@@ -342,6 +345,7 @@ func (p *Publisher) Submit() {
 	if p.observed != nil {
 		p.storeObserved()
 	}
+	p.batch.AwaitDisk() // outside of IfCurrent, for which the client's next connection waits
 	if s := p.onceFor; s != nil {
 		p.onceFor = nil
 		if s.IfCurrent(p.batch.Submit) == nil {

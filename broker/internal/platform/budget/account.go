@@ -22,6 +22,11 @@ type Account struct {
 	used     atomic.Int64 // near closed after Close
 	promised atomic.Int32 // the part of used that Promise has counted
 	kind     Kind
+
+	// See partial.go.
+	slowSeconds uint8  // for how long the partial messages have made too little progress
+	slowFrom    uint32 // the bytes that had been read before
+	partial     atomic.Int64
 }
 
 // closed replaces the count of a closed account. It is so low that later calls of Add leave it recognisable.
@@ -196,6 +201,7 @@ func (a *Account) Close() {
 	if a == nil {
 		return
 	}
+	a.ReleasePartial(a.partial.Load())
 	if held := a.used.Swap(closed); !isClosed(held) {
 		a.propagate(-held)
 		a.owner.budget.forget(a.owner)

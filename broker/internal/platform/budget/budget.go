@@ -14,7 +14,7 @@
 // Owners that fill their shares one after another would each leave a ninth of what the one before has left, and soon nothing. So the
 // last eighth of the budget, or for those requests the last sixteenth, is a reserve for owners that hold at most a quarter of what is free.
 //
-// Memory is admitted where a client's request enters the cluster, with Take, AwaitEither or Check. What follows from the log is counted
+// Memory is admitted where a client's request enters the cluster, with Take, AwaitPartial or Check. What follows from the log is counted
 // with Add, which never refuses: the state must not depend on the memory of the node that applies it.
 package budget
 
@@ -69,6 +69,8 @@ type Budget struct {
 	waiters waiters
 	lent    atomic.Bool // see Loan
 
+	partials partials
+
 	mu     sync.Mutex
 	owners map[ownerKey]*owner // guarded by mu; those with open accounts
 }
@@ -84,8 +86,9 @@ type owner struct {
 	ownerKey
 	budget    *Budget
 	used      atomic.Int64
-	allowance int64 // of a source; it does not follow the limit, so that Budget.allowed gets back what it was given
-	accounts  int   // guarded by Budget.mu
+	partial   atomic.Int64 // see partial.go
+	allowance int64        // of a source; it does not follow the limit, so that Budget.allowed gets back what it was given
+	accounts  int          // guarded by Budget.mu
 	line      line
 }
 

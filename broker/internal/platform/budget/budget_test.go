@@ -179,13 +179,13 @@ func TestAwait(t *testing.T) {
 		b := newBudget()
 		holder, a := b.Open(Retained, "/"), b.Open(Connections, "ann")
 		fill(holder)
-		if err := a.AwaitEither(51*mebibyte, "a test", nil, nil); !errors.Is(err, ErrExhausted) {
+		if err := a.AwaitPartial(51*mebibyte, "a test", nil); !errors.Is(err, ErrExhausted) {
 			t.Errorf("more than a connection can ever have: %v", err)
 		}
 		var first, second error
 		done := make(chan struct{})
-		ended := waits(func() { first = a.AwaitEither(30*mebibyte, "a test", done, nil) })
-		served := waits(func() { second = a.AwaitEither(30*mebibyte, "a test", nil, nil) })
+		ended := waits(func() { first = a.AwaitPartial(30*mebibyte, "a test", done) })
+		served := waits(func() { second = a.AwaitPartial(30*mebibyte, "a test", nil) })
 		if !ended() || !served() {
 			t.Fatal("does not wait")
 		}

@@ -23,24 +23,6 @@ type waiter struct {
 	woken chan struct{} // holds one signal
 }
 
-// AwaitEither is Take, but it waits for room until one of two channels is closed. It refuses at once what would not fit even if all
-// other accounts were empty. A caller must not wait while it holds memory that only it can release, unless a channel has a deadline.
-func (a *Account) AwaitEither(n int64, what string, done, stop <-chan struct{}) error {
-	f := factorOf(n)
-	if a.take(n, f) {
-		return nil
-	}
-	b, held := a.owner.budget, a.Used()+n
-	if a.allows(held, held, b.limit()-held, f) {
-		for b.Wait(func() bool { return a.fits(n, f) }, done, stop) {
-			if a.take(n, f) {
-				return nil
-			}
-		}
-	}
-	return a.refuse(n, what)
-}
-
 // Wait blocks until ready returns true, or one of the channels is closed, and reports whether ready did. Ready depends on the
 // budget's counters. Other goroutines call it too, so it must be quick and take no lock.
 func (b *Budget) Wait(ready func() bool, done, stop <-chan struct{}) bool {

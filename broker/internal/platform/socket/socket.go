@@ -15,3 +15,9 @@ import "syscall"
 func SetLowWater(fd uintptr, bytes int) error {
 	return syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVLOWAT, bytes)
 }
+
+// HasInput reports whether bytes wait to be read.
+func HasInput(fd uintptr) bool {
+	n, _, err := syscall.Recvfrom(int(fd), make([]byte, 1), syscall.MSG_PEEK)
+	return err == nil && n > 0
+}

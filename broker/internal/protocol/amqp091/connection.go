@@ -323,7 +323,7 @@ func (c *connection) submit() {
 		c.begun[i] = nil
 		ch.in.detachContent()
 	}
-	c.Account().Add(-c.completed)
+	c.Account().ReleasePartial(c.completed)
 	c.begun, c.routed, c.completed = c.begun[:0], 0, 0
 }
 

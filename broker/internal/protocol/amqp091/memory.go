@@ -6,7 +6,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
@@ -42,9 +41,9 @@ func (in *incoming) reserveContent() error {
 		return nil
 	}
 	n := int64(c.size) + int64(len(c.properties))
-	if !in.conn.Account().TryTake(n) {
+	if !in.conn.Account().TryTakePartial(n) {
 		in.conn.flush() // acknowledgements and messages before it do not wait, and may free memory
-		if err := endpoint.Reserve(in.conn.Account(), n, "a message", &in.conn.End); err != nil {
+		if err := in.conn.Reserve(n, "a message"); err != nil {
 			return &Error{Code: frame.ContentTooLarge, Text: err.Error(), Method: frame.BasicPublishID}
 		}
 	}

@@ -364,7 +364,7 @@ func (c *connection) submit() {
 		s.flush()
 		c.flushed = append(c.flushed, s)
 	}
-	c.Account().Add(-c.completed)
+	c.Account().ReleasePartial(c.completed)
 	c.touched, c.routed, c.completed = c.touched[:0], 0, 0
 }
 

@@ -79,7 +79,7 @@ func (l *incoming) appendBody(payload []byte, last bool) error {
 		size = int(min(int64(2*size), c.Config.Limits.MessageBytes))
 	}
 	if size = max(size, cap(d.body)); size > int(l.bodyBytes) {
-		if err := c.Account().Take(int64(size)-int64(l.bodyBytes), "a message"); err != nil {
+		if err := l.reserveBody(int64(size) - int64(l.bodyBytes)); err != nil {
 			return err
 		}
 		l.bodyBytes = uint32(size)
@@ -89,6 +89,17 @@ func (l *incoming) appendBody(payload []byte, last bool) error {
 		d.body = d.body[:len(d.body):size]
 	}
 	return nil
+}
+
+// reserveBody waits for n more bytes for the delivery at hand.
+func (l *incoming) reserveBody(n int64) error {
+	c := l.session.conn
+	if c.Account().TryTakePartial(n) {
+		return nil
+	}
+	c.submit() // dispositions and messages before it do not wait, and may free memory
+	l.session.touch()
+	return c.Reserve(n, "a message")
 }
 
 // releaseBody follows when the link no longer has a part of a delivery. The memory is released when the batch that may have it is submitted.

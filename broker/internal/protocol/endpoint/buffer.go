@@ -3,6 +3,7 @@ package endpoint
 import (
 	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -38,7 +39,8 @@ type Buffer struct {
 	start, end int    // of the bytes not yet handled
 
 	account *budget.Account // see Conn.openAccount
-	counted int             // bytes in the account: the size of buf, or more after grow
+	counted uint32          // bytes in the account: the size of buf, or more after grow
+	grown   bool            // counted is the memory of a partial message
 
 	raw    syscall.RawConn // nil when the connection cannot wait without a buffer
 	ready  func(fd uintptr) bool
@@ -89,27 +91,43 @@ func (b *Buffer) Trim() {
 
 // grow enlarges a buffer that is full with a part of a frame of a size. The memory grows with the bytes that arrive, not with the
 // announced size. The budget is asked for all of it at once, twice for the copy that a queue keeps: readers that each had a part
-// would wait for each other. End is nil for a reader that must not wait.
-func (b *Buffer) grow(size int, end *Ending) (err error) {
-	if len(b.buf) == bufferSize && 2*size <= largeBuffer && b.account.TryTake(int64(largeBuffer-b.counted)) {
+// would wait for each other. An open connection waits for the memory.
+func (c *Conn) grow(size int) error {
+	b := &c.In
+	c.countAsPartial()
+	if len(b.buf) == bufferSize && b.grown && 2*size <= largeBuffer && b.account.TryTakePartial(largeBuffer-int64(b.counted)) {
 		b.counted = largeBuffer
 		b.moveTo(largeBuffers.Get().(*[largeBuffer]byte)[:])
 		return nil
 	}
-	if more := 2*size - b.counted; more > 0 {
-		const what = "a packet or frame"
-		if end == nil {
-			err = b.account.Take(int64(more), what)
-		} else {
-			err = Reserve(b.account, int64(more), what, end)
-		}
-		if err != nil {
+	if more := 2*size - int(b.counted); more > 0 {
+		if err := c.reserveFrame(int64(more)); err != nil {
 			return err
 		}
-		b.counted += more
+		b.counted += uint32(more)
 	}
 	b.moveTo(make([]byte, min(size, 4*len(b.buf))))
 	return nil
+}
+
+// countAsPartial declares the buffer of an open connection as the memory of a partial message, until it is released.
+func (c *Conn) countAsPartial() {
+	if b := &c.In; c.opened && !b.grown {
+		b.account.CountAsPartial(int64(b.counted))
+		b.grown = true
+	}
+}
+
+func (c *Conn) reserveFrame(n int64) error {
+	const what = "a packet or frame"
+	if !c.opened {
+		return c.In.account.Take(n, what)
+	}
+	err := c.Reserve(n, what)
+	if err != nil && c.End.Begun() {
+		return os.ErrDeadlineExceeded // as for a read that Stop interrupts
+	}
+	return err
 }
 
 // borrow moves the unread bytes of a smaller buffer to memory of the pool. While the share of the connection is used up, it makes
@@ -127,8 +145,12 @@ func (b *Buffer) borrow() {
 // release frees the memory; its content is lost.
 func (b *Buffer) release() {
 	b.free()
-	b.account.Add(int64(-b.counted))
-	b.counted = 0
+	if b.grown {
+		b.account.ReleasePartial(int64(b.counted))
+	} else {
+		b.account.Add(-int64(b.counted))
+	}
+	b.counted, b.grown = 0, false
 }
 
 // count counts memory of the pool, once the buffer keeps it.
@@ -160,6 +182,16 @@ func (b *Buffer) canWait() bool {
 		}
 	}
 	return b.raw != nil
+}
+
+// mayHaveInput reports whether the peer may have sent bytes that were not read. Any goroutine may call it.
+func (b *Buffer) mayHaveInput() bool {
+	s, ok := b.conn.(syscall.Conn)
+	if !ok {
+		return true
+	}
+	raw, err := s.SyscallConn()
+	return err == nil && raw.Control(func(fd uintptr) { ok = socket.HasInput(fd) }) == nil && ok
 }
 
 // receive reads once, one byte at least. The buffer must have room. Only a buffer that canWait may have no memory.
@@ -286,8 +318,7 @@ func (c *Conn) Fill() error {
 	return c.In.receive()
 }
 
-// makeRoom prepares the buffer for a read. A frame that is larger than the buffer gets its own memory, or an error if the budget has
-// no room for that.
+// makeRoom prepares the buffer for a read. A frame that is larger than the buffer gets its own memory.
 func (c *Conn) makeRoom() error {
 	in := &c.In
 	left, small := in.end-in.start, len(in.buf) == smallBuffer
@@ -299,11 +330,7 @@ func (c *Conn) makeRoom() error {
 			in.compact()
 			return nil
 		}
-		var end *Ending
-		if c.opened && c.endpoint.wire.AwaitsMemory {
-			end = &c.End
-		}
-		return in.grow(max(c.endpoint.wire.FrameSize(in.Unread()), left+1), end)
+		return c.grow(max(c.endpoint.wire.FrameSize(in.Unread()), left+1))
 	}
 	switch {
 	case c.opened && in.canWait():

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 )
 
 // A heartbeat tracks the traffic of one connection for a caller that checks it at equal intervals. Times are in intervals.
@@ -82,15 +83,31 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	heard := c.heard.Load() && c.heard.Swap(false) // an idle connection is only read
 	reading := c.reading.Load()
 	listened := reading && c.wasReading // the second in which reads resume may be almost over
+	ignored := !reading && !c.wasReading && !heard
 	c.wasReading = reading
 	switch {
 	case c.silenceTimeout > 0 && (heard || listened) && c.traffic.silence(heard) >= c.silenceTimeout:
 		c.Stop(c.endpoint.wire.ErrSilent)
+	case listened && c.Account().Stalls(c.In.read.Load()):
+		c.Stop(errStalled)
+	case ignored && c.mayAwaitPong():
+		c.Out.Write(c.endpoint.wire.Pong)
 	case c.beatInterval == EverySecond, c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
 		c.Out.Write(c.endpoint.wire.Heartbeat)
 	}
 	c.Access.Tick(now)
 	c.handler.Tick(revised)
+}
+
+// mayAwaitPong reports whether a client that is blocked for memory or disk may have sent a ping, and is due for an answer. Some clients
+// wait only three seconds for the answer, and none longer than its keep-alive.
+func (c *Conn) mayAwaitPong() bool {
+	const shortTimeout = 3
+	limit := c.Blockage.Limit()
+	if c.endpoint.wire.Pong == nil || c.silenceTimeout == 0 || limit == counters.NoLimit || limit == counters.RateLimit {
+		return false
+	}
+	return (c.silenceTimeout <= shortTimeout || c.endpoint.Seconds()%2 == 0) && c.In.mayHaveInput()
 }
 
 // StopIfExpired ends the connection of a peer whose credential has expired, and reports whether it has.

@@ -1,10 +1,9 @@
 package endpoint
 
 import (
-	"context"
-	"time"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Estimates of the memory that a connection takes without its large buffers, in bytes.
@@ -20,8 +19,9 @@ const (
 // thousands of messages, each for thousands of queues.
 const MaxRouted = 1 << 14
 
-// reserveTimeout is how long a reader waits for the memory of a large message.
-const reserveTimeout = 30 * time.Second
+// errStalled ends a connection whose message does not arrive while others wait for its memory.
+var errStalled = errcode.Wrapf(errcode.TooMany, budget.ErrExhausted,
+	"a large message has made too little progress for %d seconds while other clients wait for its memory: send each message without a pause", budget.StallSeconds)
 
 // Account returns the account in which the connection's memory is counted.
 func (c *Conn) Account() *budget.Account { return c.In.account }
@@ -48,16 +48,14 @@ func (c *Conn) openAccount(owner string, size int) error {
 	return nil
 }
 
-// Reserve takes the memory for a message of which the size is announced. A connection that holds little waits for it, as its publishers
-// wait for consumers. One that holds more is refused at once, since other connections may wait for that memory.
-func Reserve(a *budget.Account, n int64, what string, end *Ending) error {
-	if a.TryTake(n) {
+// Reserve takes memory for a message that is arriving, which budget.Account.ReleasePartial releases. It waits for room until the
+// connection ends, and refuses only what could never fit. The caller first submits its work, which may free memory.
+func (c *Conn) Reserve(n int64, what string) error {
+	if c.Account().TryTakePartial(n) {
 		return nil
 	}
-	if a.Used() > n+4*bufferSize {
-		return a.Take(n, what)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), reserveTimeout)
-	defer cancel()
-	return a.AwaitEither(n, what, ctx.Done(), end.Done())
+	defer c.reading.Store(c.reading.Swap(false)) // the wait is not the peer's silence
+	c.Blockage.Set(counters.MemoryLimit)
+	defer c.Blockage.Set(counters.NoLimit)
+	return c.Account().AwaitPartial(n, what, c.End.Done())
 }

@@ -97,8 +97,8 @@ type Wire struct {
 	Name string
 	// FrameSize returns the size of the frame that src begins with, as far as src tells it.
 	FrameSize func(src []byte) int
-	// AwaitsMemory lets an open connection wait for the memory of a large frame. Otherwise the read fails with budget.ErrExhausted.
-	AwaitsMemory bool
+	// Pong is the answer to a ping, in a protocol whose clients leave without one. A blocked client gets it although its pings are not read.
+	Pong []byte
 	// Heartbeat is the frame that is sent to a peer which expects one.
 	Heartbeat []byte
 	// ErrSilent is the cause with which the connection of a silent peer is stopped.

@@ -36,7 +36,7 @@ type Endpoint struct {
 // NewEndpoint starts an endpoint, which the caller must shut down. The title is the protocol's name in texts, and the encoding is the one in
 // which its messages are stored.
 func NewEndpoint(o endpoint.Options, w endpoint.Wire, title string, encoding message.Encoding) *Endpoint {
-	w.ErrSilent, w.AwaitsMemory = errSilent, true
+	w.ErrSilent = errSilent
 	e := &Endpoint{Endpoint: endpoint.New(o, w), name: w.Name, title: title, encoding: encoding, holders: make(map[clientKey]*Client)}
 	e.Instance = "ID:turnstone-" + rand.Text()[:12]
 	e.Start()

@@ -77,9 +77,9 @@ func (c *Client) Scratch() *[]byte {
 
 // Reserve counts memory for a message until the next Flush. It may call Flush first, and wait.
 func (c *Client) Reserve(n int) error {
-	if !c.Account().TryTake(int64(n)) {
+	if !c.Account().TryTakePartial(int64(n)) {
 		c.Flush()
-		if err := endpoint.Reserve(c.Account(), int64(n), "a message", &c.End); err != nil {
+		if err := c.Conn.Reserve(int64(n), "a message"); err != nil {
 			return err
 		}
 	}
@@ -162,7 +162,9 @@ func (c *Client) provide(p *part, arguments func() (object.Arguments, error)) (e
 			return err
 		}
 	}
-	c.Flush()
+	if c.Flush(); !c.OwnFlowControl && c.IsBlocked() { // a full disk would refuse the queue
+		c.AwaitRoom()
+	}
 	return c.Space().EnsureQueue(p.Name, a)
 }
 
@@ -237,7 +239,7 @@ func (s *sender) submit(c *Client) {
 		scratches.Put(s.scratch)
 	}
 	if s.scratch = nil; s.reserved > 0 {
-		c.Account().Add(-s.reserved)
+		c.Account().ReleasePartial(s.reserved)
 		s.reserved = 0
 	}
 }

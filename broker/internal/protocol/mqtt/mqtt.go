@@ -68,7 +68,7 @@ type Stats struct {
 func New(o endpoint.Options) *Endpoint {
 	e := &Endpoint{wills: pendingWills{byClient: make(map[clientKey]map[*connection]chan struct{})}}
 	e.Endpoint = endpoint.New(o, endpoint.Wire{
-		Name: "mqtt", FrameSize: packetSize, AwaitsMemory: true, ErrSilent: errKeepAlive,
+		Name: "mqtt", FrameSize: packetSize, Pong: new(packet.Pingresp).Append(nil, packet.V311), ErrSilent: errKeepAlive,
 		OnTick:  func() { e.moved = e.Hub.Configuration().MQTT.ServerMoved },
 		OnWrite: func(n int) { e.stats.BytesOut.Add(uint64(n)) },
 	})

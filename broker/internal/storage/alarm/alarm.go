@@ -4,6 +4,7 @@ package alarm
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
@@ -11,19 +12,23 @@ import (
 // Gate blocks publishers while it is set.
 type Gate struct {
 	blocked atomic.Bool
+	since   atomic.Pointer[time.Time] // when the alarm was last raised
 	cleared syncs.Signal
 }
 
 // Set raises or clears the alarm.
 func (g *Gate) Set(blocked bool) {
+	if blocked {
+		g.since.Store(new(time.Now()))
+	}
 	if g.blocked.Store(blocked); !blocked {
 		g.cleared.Broadcast()
 	}
 }
 
-// Wait returns when the alarm is clear, when the broker stops, or when the connection ends.
-func (g *Gate) Wait(stop, ended <-chan struct{}) {
-	g.cleared.Await(func() bool { return !g.Blocked() }, ended, stop)
+// Wait returns true when the alarm is clear, and false when the broker stops or the connection ends.
+func (g *Gate) Wait(stop, ended <-chan struct{}) bool {
+	return g.cleared.Await(func() bool { return !g.Blocked() }, ended, stop)
 }
 
 // Blocked reports whether publishers wait.

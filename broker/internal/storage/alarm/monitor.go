@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -20,6 +21,11 @@ type Monitor struct {
 	journal *journal.Journal
 	logger  *slog.Logger
 	space   func() error
+
+	// See admission.go.
+	admitted atomic.Int64 // bytes
+	waiting  atomic.Int32 // publishers in AwaitHeadroom
+	finished syncs.Signal
 
 	memoryWarning int // for how many more checks without an alarm the last warning about memory holds; Run owns it
 }

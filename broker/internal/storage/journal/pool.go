@@ -31,6 +31,7 @@ type pool struct {
 
 	steps atomic.Uint64 // counts the writes to spare files, for which take may wait
 
+	free    atomic.Int64 // of Room, as the goroutine has last read it
 	ballast ballast
 
 	mu     sync.Mutex
@@ -76,6 +77,8 @@ func (p *pool) fill() {
 		}
 		p.refill()
 		p.checkBallast()
+		_, free := p.room()
+		p.free.Store(free)
 		p.prepare()
 	}
 }

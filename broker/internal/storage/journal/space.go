@@ -37,12 +37,20 @@ const unlimitedRoom = math.MaxInt64 >> 8
 // Room returns how many bytes the data directory may take, and how many of them are free beside the journal's reserve. For a directory in
 // memory, the room is its part of the memory limit. Each call asks the file system, so call Room for a batch and not for a message.
 func (j *Journal) Room() (size, free int64) {
-	s, err := vfs.SpaceOf(j.fs, j.dir)
+	return j.pool.room()
+}
+
+func (p *pool) room() (size, free int64) {
+	s, err := vfs.SpaceOf(p.fs, p.dir)
 	if err != nil || s.Size == 0 {
 		return unlimitedRoom, unlimitedRoom
 	}
-	return s.Size, max(0, s.Free-j.pool.unreserved())
+	return s.Size, max(0, s.Free-p.unreserved())
 }
+
+// Headroom returns how many bytes may be on their way to a journal that is not full. If the journal becomes full meanwhile, they fit into
+// the segment that it has just begun.
+func (j *Journal) Headroom() int64 { return j.pool.size/4*3 + j.pool.free.Load()/2 }
 
 // A ballast is the reserve on a file system that copies on write.
 type ballast struct {

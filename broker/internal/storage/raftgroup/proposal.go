@@ -22,6 +22,8 @@ type Proposal struct {
 	// Promised entries have requests that were admitted while the disk had room. If it has become full since, a leader that can hand
 	// over to a member with room stores them in its reserve.
 	Promised bool
+	// Admitted entries may have messages that left their publishers while there was room; see Store.takesAdmitted.
+	Admitted bool
 	// Durability is required before the entry is committed. Only a group without peers relaxes it.
 	Durability journal.Durability
 	Tag        any // for Machine.Apply or Dropped; not nil
@@ -107,6 +109,9 @@ func (ps *proposals) admit(p Proposal) error {
 	s := ps.g.store
 	err := s.CheckSpace()
 	if err != nil && p.Promised && ps.g.HasPeers() && !s.Shortage() && s.hasReserve(len(p.Data)) {
+		return nil
+	}
+	if err != nil && p.Admitted && s.takesAdmitted(len(p.Data), ps.g.HasPeers()) {
 		return nil
 	}
 	return err

@@ -72,6 +72,7 @@ type Store struct {
 
 	sending  atomic.Int32             // snapshots
 	shortage atomic.Bool              // see SetShortage
+	admitted atomic.Int64             // see takesAdmitted
 	full     atomic.Pointer[[]uint64] // see SetFull
 	replaced replaced
 	backlog  backlog

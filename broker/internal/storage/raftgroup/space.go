@@ -12,7 +12,11 @@ import (
 
 // SetShortage sets whether too few nodes have room for a majority. Leaders then accept only essential proposals, and followers
 // with a full disk store them in their reserve, so that consumers can make room. Any goroutine may call it.
-func (s *Store) SetShortage(short bool) { s.shortage.Store(short) }
+func (s *Store) SetShortage(short bool) {
+	if s.shortage.Swap(short) != short {
+		s.admitted.Store(0)
+	}
+}
 
 // Shortage reports what SetShortage has set.
 func (s *Store) Shortage() bool { return s.shortage.Load() }
@@ -41,6 +45,18 @@ func (s *Store) hasRoom(bytes int) bool {
 func (s *Store) hasReserve(bytes int) bool {
 	j := s.journal
 	return j.SpaceWhenFull() >= int64(j.Stats().Waiting+bytes)+j.SegmentBytes()
+}
+
+// admittedShare is the fraction of a segment that the leaders of a node may fill with admitted entries in one shortage. Followers need
+// the rest of their reserves for settlements.
+const admittedShare = 4
+
+// takesAdmitted reports whether a log without room takes an entry whose messages were admitted before.
+func (s *Store) takesAdmitted(bytes int, hasPeers bool) bool {
+	if !s.hasReserve(bytes) {
+		return false
+	}
+	return !hasPeers || s.Shortage() && s.admitted.Add(int64(bytes)) <= s.journal.SegmentBytes()/admittedShare
 }
 
 // A follower with a full disk drops entries, and with them the settlements that would make room. So its leader sends it a snapshot

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 )
 
 // A Batch gathers messages with the queues that they go to, and hands them over: with Submit, or as one transaction
@@ -32,7 +33,7 @@ type Batch struct {
 	Rerouter Rerouter
 	// Blockage gets the alarm for which Wait waits; it may be nil.
 	Blockage *counters.Blockage
-	// OnBlock is called before Submit waits for the memory of another node, which may take long. It may be nil.
+	// OnBlock is called before Submit waits for the disk or for the memory of another node, which may take long. It may be nil.
 	OnBlock func()
 	// Ended is closed when the connection ends: the batch then waits for nothing. Nil is never.
 	Ended <-chan struct{}
@@ -68,8 +69,9 @@ type Batch struct {
 	once            onceMessage            // state of the message that is being added; empty for most
 	held            heldMessages           // kept by Hold for Commit
 
-	hadMessages bool // the last Submit or Hold had messages
-	hadDurable  bool // some of them went to a shard
+	admitted    int64 // bytes that AwaitDisk has counted for the next Submit
+	hadMessages bool  // the last Submit or Hold had messages
+	hadDurable  bool  // some of them went to a shard
 
 	tokens  uint32 // how many tokens the batch has
 	partial bool   // during SubmitPart
@@ -300,9 +302,10 @@ func (b *Batch) Submit() {
 	b.submitLocal(b.host.Store().Now())
 	b.submitShortcuts()
 	var f *submission
-	if b.upTo != 0 || len(b.shard) > 0 || b.partial {
+	if b.upTo != 0 || len(b.shard) > 0 || b.partial || b.admitted > 0 {
 		f = b.order.begin(b.upTo, 1+len(b.shard)+len(b.retain), b.refused)
 		b.refused, f.tokens = nil, b.tokens
+		f.pressure, f.admitted, b.admitted = b.host.Store().Pressure(), b.admitted, 0
 		b.order.totals.ToConfirm.AddAny(uint64(b.tokens))
 	}
 	b.submitRemote(f, ephemeral.AtOnce)
@@ -472,6 +475,9 @@ type submission struct {
 	waiting atomic.Int32
 	tokens  uint32 // to count as confirmed
 
+	pressure *alarm.Monitor
+	admitted int64 // bytes; see Batch.AwaitDisk
+
 	mu      sync.Mutex
 	refused []Refusal // guarded by mu
 }
@@ -493,6 +499,9 @@ func (s *submission) Done() {
 		return
 	}
 	if s.waiting.Add(-1) == 0 {
+		if s.admitted > 0 {
+			s.pressure.Finish(s.admitted)
+		}
 		s.order.release()
 	}
 }

@@ -136,10 +136,3 @@ func (b *Batch) AwaitRoom() {
 	b.awaitDisk()
 	b.awaitMemory()
 }
-
-func (b *Batch) awaitDisk() {
-	store := b.host.Store()
-	b.Blockage.Set(counters.DiskLimit)
-	store.Pressure().Disk.Wait(store.Done(), b.Ended)
-	b.Blockage.Set(counters.NoLimit)
-}

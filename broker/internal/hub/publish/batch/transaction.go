@@ -24,6 +24,7 @@ type heldMessages struct {
 	transientDelays []shard.TransientDelay
 	delays          int64 // delayed messages, in memory and in shards
 	bytes           int64 // of the messages
+	logged          int64 // bytes of the messages for shards
 	memory          int64 // in the account: with the entries that Commit makes
 }
 
@@ -40,6 +41,7 @@ func (b *Batch) Hold() error {
 	for _, s := range b.shard {
 		part := h.parts.Part(s.shard)
 		had := len(part.Delays)
+		h.logged += b.cost(s.items) / copies
 		part.Add(b.keep(s.items))
 		h.delays += int64(len(part.Delays) - had)
 		s.items = s.items[:0]
@@ -163,6 +165,9 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 	h := b.held
 	b.held = heldMessages{}
 	defer b.Account.Add(-h.memory)
+	if b.waitsForDisk() {
+		defer b.host.Store().Pressure().Finish(b.admitToLog(h.logged))
+	}
 	var after []client.Settlement
 	for _, s := range settlements {
 		if !s.IsLogged() {

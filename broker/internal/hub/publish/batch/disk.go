@@ -1,0 +1,60 @@
+package batch
+
+import "github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+
+// waitsForDisk reports whether the publisher belongs to a connection. The broker's own publishers are refused at a full disk, and try again.
+func (b *Batch) waitsForDisk() bool { return b.Blockage != nil && b.Ended != nil }
+
+// AwaitDisk waits before Submit until the log has room for the messages that go to shards; see alarm.Monitor.TryAdmit.
+func (b *Batch) AwaitDisk() {
+	if !b.waitsForDisk() {
+		return
+	}
+	var n int64
+	for _, s := range b.shard {
+		n += b.cost(s.items) / copies
+	}
+	for _, r := range b.retain {
+		if m := &b.messages[r.message]; len(m.Payload) > 0 { // to clear a topic takes no room
+			n += int64(m.Size())
+		}
+	}
+	b.admitted += b.admitToLog(n)
+}
+
+// AwaitDiskForRetained waits before Stage while the disk is full, because new subscribers wait for staged messages.
+func (b *Batch) AwaitDiskForRetained() {
+	if b.waitsForDisk() && !b.Drains && b.host.Store().Pressure().Disk.Blocked() {
+		b.awaitDisk()
+	}
+}
+
+// admitToLog waits until n bytes are admitted, and returns n. It returns zero if the connection ends or the broker stops first.
+// The caller of a publisher with Drains holds messages back by itself.
+func (b *Batch) admitToLog(n int64) int64 {
+	store := b.host.Store()
+	for pressure := store.Pressure(); n > 0; {
+		switch {
+		case pressure.DiskIsFull() && !b.Drains:
+			if b.OnBlock != nil {
+				b.OnBlock()
+			}
+			if !b.awaitDisk() {
+				return 0
+			}
+		case pressure.TryAdmit(n):
+			return n
+		case !pressure.AwaitHeadroom(n, store.Done(), b.Ended):
+			return 0
+		}
+	}
+	return 0
+}
+
+// awaitDisk waits while the disk is full. It returns false if the connection ends or the broker stops first.
+func (b *Batch) awaitDisk() bool {
+	store := b.host.Store()
+	b.Blockage.Set(counters.DiskLimit)
+	defer b.Blockage.Set(counters.NoLimit)
+	return store.Pressure().Disk.Wait(store.Done(), b.Ended)
+}

@@ -1,0 +1,128 @@
+package budget
+
+import "sync/atomic"
+
+// A partial message is one of which the rest has yet to arrive. Its connection often needs more memory to finish it, so connections that
+// each hold a part could wait for each other for ever. Therefore one account at a time may overdraw, if only partial messages are in its
+// way. The overdraft is not charged: it would take the room of the deliveries that free memory.
+//
+// The partial messages of an owner have the share of one connection together. Their publishers may wait for as long as the disk is
+// full, and the owner's consumers need the rest to empty the disk.
+//
+// A client that stops in the middle of a message loses its connection while others wait; see Stalls.
+
+// partials are the partial messages of a budget.
+type partials struct {
+	bytes     atomic.Int64
+	overdrawn atomic.Pointer[Account]
+	overdraft int64 // owned by the reader of the overdrawn account
+}
+
+// TryTakePartial is TryTake for a partial message. Only the reader of a connection takes and releases such memory.
+func (a *Account) TryTakePartial(n int64) bool {
+	ok := a.sharesPartial(n) && a.TryTake(n)
+	if ok {
+		a.CountAsPartial(n)
+	}
+	return ok
+}
+
+// sharesPartial reports whether the share of the owner's partial messages has room for n more bytes.
+func (a *Account) sharesPartial(n int64) bool {
+	if a == nil || n <= smallRequest {
+		return true
+	}
+	b := a.owner.budget
+	held := a.owner.partial.Load() + n
+	return held <= b.limit()/tinyFraction || held <= b.limit()-b.used.Load()-n
+}
+
+// CountAsPartial declares that n bytes of the account belong to a partial message.
+func (a *Account) CountAsPartial(n int64) {
+	if a != nil {
+		a.partial.Add(n)
+		a.owner.partial.Add(n)
+		a.owner.budget.partials.bytes.Add(n)
+	}
+}
+
+// AwaitPartial takes n bytes for a partial message, and waits for them until done is closed. It refuses at once what would not fit even
+// if all other accounts were empty. What names the bytes in the error, as in "a message".
+func (a *Account) AwaitPartial(n int64, what string, done <-chan struct{}) error {
+	f := factorOf(n)
+	for !a.sharesPartial(n) || !a.take(n, f) {
+		b, held := a.owner.budget, a.Used()+n
+		if !a.allows(held, held, b.limit()-held, f) {
+			return a.refuse(n, what)
+		}
+		if a.mayOverdraw(n, f) && (b.partials.overdrawn.Load() == a || b.partials.overdrawn.CompareAndSwap(nil, a)) {
+			a.used.Add(n)
+			b.partials.overdraft += n
+			break
+		}
+		if !b.Wait(func() bool { return a.sharesPartial(n) && a.fits(n, f) || a.mayOverdraw(n, f) }, done, nil) {
+			return a.refuse(n, what)
+		}
+	}
+	a.CountAsPartial(n)
+	return nil
+}
+
+// mayOverdraw reports whether the account overdraws already, or none does and n bytes would fit without the partial messages of others.
+func (a *Account) mayOverdraw(n int64, f factor) bool {
+	b := a.owner.budget
+	if overdrawn := b.partials.overdrawn.Load(); overdrawn != nil {
+		return overdrawn == a
+	}
+	own := a.partial.Load()
+	ofOwner, ofAll := a.owner.partial.Load()-own, b.partials.bytes.Load()-own
+	return a.allows(a.Used()+n, a.owner.used.Load()-ofOwner+n, b.limit()-b.used.Load()+ofAll-n, f)
+}
+
+// ReleasePartial releases bytes of a message that is no longer partial. They repay an overdraft first.
+func (a *Account) ReleasePartial(n int64) {
+	if a == nil || n == 0 || isClosed(a.used.Load()) {
+		return
+	}
+	a.CountAsPartial(-n)
+	if b := a.owner.budget; b.partials.overdrawn.Load() == a {
+		repaid := min(n, b.partials.overdraft)
+		a.used.Add(-repaid)
+		n -= repaid
+		if b.partials.overdraft -= repaid; b.partials.overdraft == 0 {
+			b.partials.overdrawn.Store(nil)
+			defer b.Wake()
+		}
+	}
+	a.Add(-n)
+}
+
+const (
+	// A connection stalls if it brings less than a stallFraction of the memory of its partial messages in StallSeconds.
+	StallSeconds  = 10
+	stallFraction = 32
+	// crowdingFraction is the part of the budget from which partial messages count as a cause of waits.
+	crowdingFraction = 16
+)
+
+// Stalls reports whether the connection's partial messages arrive too slowly, while others wait for memory that such messages hold. One
+// goroutine calls it for each second in which the broker waits for the client, with the total of the bytes that were read.
+func (a *Account) Stalls(read uint64) bool {
+	if a == nil {
+		return false
+	}
+	held := a.partial.Load()
+	if held == 0 && a.slowSeconds == 0 {
+		return false
+	}
+	if held == 0 || a.slowSeconds == 0 || int64(uint32(read)-a.slowFrom) >= held/stallFraction {
+		a.slowFrom, a.slowSeconds = uint32(read), uint8(min(held, 1))
+		return false
+	}
+	if a.slowSeconds <= StallSeconds {
+		a.slowSeconds++
+		return false
+	}
+	b := a.owner.budget
+	return b.waiters.count.Load() > 0 && (b.partials.overdrawn.Load() == a || b.partials.bytes.Load() > b.limit()/crowdingFraction)
+}

@@ -1,0 +1,85 @@
+package budget
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+// partialUsers returns connections of one user whose partial messages of 10 MiB fill its share.
+func partialUsers(b *Budget) (all []*Account) {
+	for {
+		a := b.Open(Connections, "ann")
+		if !a.TryTakePartial(10 * mebibyte) {
+			a.Close()
+			return all
+		}
+		all = append(all, a)
+	}
+}
+
+func TestPartialMessagesDoNotWaitForEachOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget()
+		all := partialUsers(b)
+		full, finish := b.Used(), make(chan struct{})
+		var served []func() bool
+		for _, a := range all {
+			served = append(served, waits(func() {
+				if err := a.AwaitPartial(10*mebibyte, "a test", nil); err != nil {
+					t.Error(err)
+				}
+				<-finish
+				a.ReleasePartial(20 * mebibyte)
+			}))
+		}
+		synctest.Wait()
+		if more := b.partials.bytes.Load() - full; more != 10*mebibyte || b.Used() != full {
+			t.Errorf("%d bytes are overdrawn, and %d of them are charged", more, b.Used()-full)
+		}
+		close(finish)
+		for i, still := range served {
+			if still() {
+				t.Errorf("connection %d still waits", i)
+			}
+		}
+		if b.Used() != 0 || b.partials.bytes.Load() != 0 || b.partials.overdrawn.Load() != nil {
+			t.Errorf("%d bytes are left", b.Used())
+		}
+	})
+}
+
+func TestStallsOnlyWhileOthersWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget()
+		all := partialUsers(b)
+		stalls := func(a *Account, bytesPerSecond uint64) (stalled bool) {
+			for second := range uint64(2 * StallSeconds) {
+				stalled = a.Stalls(second*bytesPerSecond) || stalled
+			}
+			return stalled
+		}
+		if stalls(all[0], 0) {
+			t.Error("a connection stalls although none waits")
+		}
+		overdrawn := b.Open(Connections, "ann")
+		if err := overdrawn.AwaitPartial(10*mebibyte, "a test", nil); err != nil {
+			t.Fatal(err)
+		}
+		var err error
+		still := waits(func() { err = b.Open(Connections, "ann").AwaitPartial(10*mebibyte, "a test", nil) })
+		if !still() || !stalls(overdrawn, 100) || stalls(all[1], 100<<10) {
+			t.Error("only the trickling connection should stall")
+		}
+		if overdrawn.Close(); still() || err != nil {
+			t.Errorf("after the end of the stalled connection: %v", err)
+		}
+	})
+}
+
+func TestPartialMessagesLeaveRoomForDeliveries(t *testing.T) {
+	b := newBudget()
+	partialUsers(b)
+	if !b.Open(Connections, "ann").MayDeliver(20 * mebibyte) {
+		t.Errorf("partial messages of %d bytes leave no room for a delivery", b.Used())
+	}
+}
