@@ -288,12 +288,20 @@ type Limits struct {
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	DocumentBytes *int64 `json:"documentBytes,omitempty"`
+	// UnackedBytes of deliveries from which a consumer gets no more; unset, 256 MiB.
+	// +kubebuilder:validation:Minimum=65536
+	// +optional
+	UnackedBytes *int64 `json:"unackedBytes,omitempty"`
+	// BacklogBytes of one queue or session, beyond which its publishers wait; unset, only its share of the disk bounds it.
+	// +kubebuilder:validation:Minimum=1
+	// +optional
+	BacklogBytes *int64 `json:"backlogBytes,omitempty"`
 	// MemoryBudgetBytes is all memory that clients can cause on a node; unset, half of the memory that resources.limits allows the
 	// broker's container. Beyond their share of it, clients are blocked or refused.
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	MemoryBudgetBytes *int64 `json:"memoryBudgetBytes,omitempty"`
-	// MemoryBytes of transient messages in queues, beyond which publishers wait; unset, 40 % of the memory that resources.limits
+	// MemoryBytes of transient messages in queues, from a quarter of which backlogs move to the disk; unset, 40 % of the memory that resources.limits
 	// allows the broker's container, or 512 MiB if that is not limited.
 	// +kubebuilder:validation:Minimum=1
 	// +optional

@@ -308,6 +308,7 @@ type Limits struct {
 	Channels              int   `json:"channels,omitempty"`              // channels of an AMQP connection
 	ConsumersPerChannel   int   `json:"consumersPerChannel,omitempty"`   // consumers of an AMQP channel
 	UnackedPerChannel     int   `json:"unackedPerChannel,omitempty"`     // unacknowledged deliveries of an AMQP channel
+	UnackedBytes          int64 `json:"unackedBytes,omitempty"`          // size of the unacknowledged deliveries from which a consumer gets no more; at least 64 KiB. The default is 256 MiB
 	SuspendedLinks        int   `json:"suspendedLinks,omitempty"`        // links and dynamic nodes of AMQP 1.0 in a virtual host that may outlive their connections
 	SuspendedLinksPerUser int   `json:"suspendedLinksPerUser,omitempty"` // the same, of one user in a virtual host
 	UnsettledPerLink      int   `json:"unsettledPerLink,omitempty"`      // deliveries of a sending AMQP 1.0 link that the broker remembers until the client settles them
@@ -318,9 +319,10 @@ type Limits struct {
 	RetainedMessages      int   `json:"retainedMessages,omitempty"`      // retained messages of a virtual host
 	DelayedMessages       int   `json:"delayedMessages,omitempty"`       // delayed messages of a virtual host
 	DocumentBytes         int64 `json:"documentBytes,omitempty"`         // stored bytes of a virtual host's devices, documents, jobs and history. The default is 8 GiB
+	BacklogBytes          int64 `json:"backlogBytes,omitempty"`          // stored messages of one queue or session, beyond which its publishers wait. Zero leaves only its share of the disk
 	BodyCacheBytes        int64 `json:"bodyCacheBytes,omitempty"`        // memory for the bodies of durable messages, up to an eighth of memoryBudgetBytes
 	MemoryBudgetBytes     int64 `json:"memoryBudgetBytes,omitempty"`     // all memory that clients can cause. Beyond their share of it they are blocked or refused. The default is half of the memory of the container or machine, and at least five quarters of memoryBytes
-	MemoryBytes           int64 `json:"memoryBytes,omitempty"`           // memory for transient messages. Publishers are blocked beyond it. The default is 40 % of the memory of the container, where that is limited
+	MemoryBytes           int64 `json:"memoryBytes,omitempty"`           // memory for transient messages. From a quarter of it on, the largest backlogs move to the disk. The default is 40 % of the memory of the container, where that is limited
 	ShardInboxBytes       int64 `json:"shardInboxBytes,omitempty"`       // size of the messages that wait for one shard
 	AuthFailuresPerMin    int   `json:"authFailuresPerMinute,omitempty"` // failed logins for each user and address in a minute. Further logins are delayed
 	Rates                 Rates `json:"rates,omitzero"`

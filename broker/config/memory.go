@@ -54,3 +54,9 @@ const cacheFraction = 8
 
 // BodyCache returns BodyCacheBytes, or less where memory is short.
 func (l *Limits) BodyCache() int64 { return min(l.BodyCacheBytes, l.MemoryBudget()/cacheFraction) }
+
+// UnackedLimit returns UnackedBytes or its default. Default leaves the key unset, since older brokers would refuse it.
+func (l *Limits) UnackedLimit() int64 {
+	const usual = 256 << 20
+	return cmp.Or(l.UnackedBytes, usual)
+}

@@ -157,7 +157,10 @@ func (c Config) Validate() error {
 }
 
 // optionalLimits are the limits that may be zero.
-var optionalLimits = []string{"limits.memoryBudgetBytes", "limits.documentBytes", "limits.sessionQueueMessages", "limits.sessionQueueBytes"}
+var optionalLimits = []string{
+	"limits.memoryBudgetBytes", "limits.documentBytes", "limits.backlogBytes", "limits.unackedBytes",
+	"limits.sessionQueueMessages", "limits.sessionQueueBytes",
+}
 
 // problems are the errors in a configuration.
 type problems []error

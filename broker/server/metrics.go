@@ -285,6 +285,23 @@ func (m *monitor) exposeBudget() {
 		},
 	})
 	m.Group(m.byOwner())
+	m.Group(m.byBacklog())
+	m.Gauge("turnstone_scratch_bytes", "The size of the files with transient messages that have left memory.", func() float64 { return float64(m.hub.Storage().ScratchBytes()) })
+}
+
+// byBacklog returns the metrics of the large backlogs.
+func (m *monitor) byBacklog() metrics.Group {
+	return metrics.Group{
+		Labels: []string{"vhost", "queue", "consumer"},
+		Metrics: []metrics.Metric{
+			{Name: "turnstone_backlog_fill_ratio", Help: "The used part of a backlog's share, for up to 20 backlogs that have used half. At 1 the queue's publishers wait."},
+		},
+		Read: func(emit metrics.Emit) {
+			for _, b := range m.hub.LargeBacklogs() {
+				emit([]string{b.Queue.VirtualHost(), b.Queue.Name(), b.ConsumerName()}, b.Fill)
+			}
+		},
+	}
 }
 
 // byOwner returns the metrics of the largest users and virtual hosts.

@@ -95,6 +95,9 @@ func (h health) fields(url string) []field {
 	if h.Status == nil {
 		return fields
 	}
+	for _, b := range h.Backlogs {
+		fields = append(fields, field{"Large backlog", describeBacklog(b)})
+	}
 	fields = append(fields, field{"Node", h.Name}, field{"Members", summaryOf(h.Members)}, field{"Version", h.Version})
 	totals := totalFields(h.Totals)
 	if h.Clustered {
@@ -116,6 +119,17 @@ func (h health) fields(url string) []field {
 		field{"Disk", readable(size(n.DiskUsed)) + " used, " + readable(size(n.DiskFree)) + " free"},
 		field{"Files", fmt.Sprintf("%d of %d", n.Files, n.FileLimit)},
 		field{"Listeners", strings.Join(listeners, " ")})
+}
+
+func describeBacklog(b client.Backlog) string {
+	text := fmt.Sprintf("%s in %s has %s, %.0f %% of its share", b.Queue, b.VirtualHost, readable(size(b.Bytes)), 100*b.Fill)
+	if b.Consumer != "" {
+		text += "; consumer " + b.Consumer
+	}
+	if b.Full {
+		text += "; its publishers wait"
+	}
+	return text
 }
 
 func totalFields(t client.Totals) []field {

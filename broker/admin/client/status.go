@@ -16,10 +16,23 @@ type Status struct {
 	Time        time.Time `json:"time"`
 	MemoryAlarm bool      `json:"memoryAlarm"`
 	DiskAlarm   bool      `json:"diskAlarm"`
-	Totals      Totals    `json:"totals"`
-	Rates       Rates     `json:"rates"`              // without the tag monitoring only received, delivered and acknowledged, of the user's queues
-	Counters    *Counters `json:"counters,omitempty"` // needs the tag monitoring
-	Node        *Node     `json:"node,omitempty"`     // needs the tag monitoring
+	// Backlogs are up to 20 backlogs of this node that have used up half of their shares, the fullest first.
+	Backlogs []Backlog `json:"backlogs,omitempty"`
+	Totals   Totals    `json:"totals"`
+	Rates    Rates     `json:"rates"`              // without the tag monitoring only received, delivered and acknowledged, of the user's queues
+	Counters *Counters `json:"counters,omitempty"` // needs the tag monitoring
+	Node     *Node     `json:"node,omitempty"`     // needs the tag monitoring
+}
+
+// A Backlog is the messages that one queue or MQTT session keeps, beside their share of the disk or the memory.
+type Backlog struct {
+	VirtualHost string  `json:"vhost"`
+	Queue       string  `json:"queue"`
+	Bytes       int64   `json:"bytes"`
+	Fill        float64 `json:"fill"` // the used part of its share, from 0 to 1
+	Full        bool    `json:"full"` // its publishers wait
+	// Consumer is the node's consumer with the most unacknowledged messages; empty if the node has no consumer of the queue.
+	Consumer string `json:"consumer,omitempty"`
 }
 
 // Totals are the contents of a broker or of a virtual host.

@@ -35,6 +35,7 @@ func (s *counting) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 func (s *counting) Cancelled(*hub.Consumer) {}
 func (s *counting) Displaced()              {}
 func (s *counting) Denied(error)            {}
+func (s *counting) Disconnect(error)        {}
 func (s *counting) Withheld(int)            {}
 
 func benchHub(b *testing.B) (*hub.VirtualHost, *auth.Access) {

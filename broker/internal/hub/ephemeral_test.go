@@ -292,31 +292,26 @@ func TestSubscriberFindsWhatWasRetainedThroughAnotherNode(t *testing.T) {
 	})
 }
 
-func TestPublishersWaitForTheMemoryOfAnotherNode(t *testing.T) {
+func TestPublishersWaitForTheBacklogOnAnotherNode(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
-		home := f.nodes[2]
-		limited := f.config
-		limited.Limits.MemoryBytes = 1 << 20
-		home.hub.Reconfigure(limited)
+		home, want := f.nodes[2], bulk(400)
+		c := f.config
+		c.Limits.MemoryBytes, c.Limits.BacklogBytes = limited().Limits.MemoryBytes, limited().Limits.BacklogBytes
+		home.hub.Reconfigure(c)
 		q := home.exclusiveQueue("mine", nil, "t")
-		p, done := f.nodes[1].publisher(message.MQTT), make(chan struct{})
-		go func() {
-			defer close(done)
-			for range 100 {
-				p.send("amq.topic", "t", message.Message{Payload: make([]byte, 100<<10)})
-				p.Flush()
-				time.Sleep(time.Millisecond)
-			}
-		}()
-		if time.Sleep(10 * time.Second); q.Stats().Ready < 10 || q.Stats().Ready > 15 {
-			f.Errorf("%d messages of 100 KiB are in a mebibyte", q.Stats().Ready)
+		other := home.exclusiveQueue("other", nil, "u")
+		f.nodes[1].feed("amq.topic", "t", 0, want)
+		if n := q.Stats().Ready; n < 100 || n > 200 {
+			f.Errorf("%d messages are in a backlog for 100", n)
+		}
+		f.nodes[1].feed("amq.topic", "u", 0, bulk(3))
+		if n := other.Stats().Ready; n != 3 {
+			f.Errorf("%d of 3 messages have reached another queue of the node", n)
 		}
 		s := newSink()
 		home.consume("mine", s, hub.ConsumerOptions{NoAck: true})
-		<-done
-		if refused := p.await(); len(refused) > 0 || len(s.all()) != 100 {
-			f.Errorf("%d messages have arrived: %v", len(s.all()), refused)
-		}
+		time.Sleep(5 * time.Second)
+		expectBodies(f.T, s.all(), want)
 	})
 }
 
@@ -327,7 +322,7 @@ func TestFullNodeTakesTheMessagesOnTheirWay(t *testing.T) {
 		f.network.SetLatency(time.Millisecond)
 		home := f.nodes[2]
 		limited := f.config
-		limited.Limits.MemoryBudgetBytes = 16 << 20
+		limited.Limits.MemoryBudgetBytes, limited.Limits.BacklogBytes = 16<<20, 1<<20
 		home.hub.Reconfigure(limited)
 		var last *hub.Queue
 		for i := range queues {

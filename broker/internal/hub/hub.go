@@ -108,8 +108,9 @@ type Hub struct {
 	authority      *auth.Authority
 	sharedAccess   *sas.Verifier
 	sealer         *sealing.Sealer
-	parameters     *budget.Account // of global parameters and bans; it belongs to no virtual host
-	rightsChanged  chan struct{}   // has room for one
+	parameters     *budget.Account                // of global parameters and bans; it belongs to no virtual host
+	rightsChanged  chan struct{}                  // has room for one
+	largeBacklogs  atomic.Pointer[[]LargeBacklog] // see LargeBacklogs
 	uses           *review.Set
 	closing        chan struct{} // closed by Close
 	origins        atomic.Uint64
@@ -173,6 +174,7 @@ func open(o Options) (*Hub, error) {
 	}
 	h.running.Go(h.metadata.Follow) // ends when Close stops the metadata
 	h.running.Go(h.followRights)    // ends when the store stops
+	h.running.Go(h.followBacklogs)  // ends when the store stops
 	h.running.Go(h.followServers)   // ends when the store stops
 	if err = h.ensureDefaults(); err == nil {
 		err = h.node.Start()

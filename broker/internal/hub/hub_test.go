@@ -156,14 +156,15 @@ func (p *publisher) awaitFor(most time.Duration) []hub.Refusal {
 
 // sink collects deliveries.
 type sink struct {
-	mu        sync.Mutex
-	got       []queue.Delivery
-	bodies    []string
-	cancelled bool
-	displaced bool
-	denied    error
-	changed   chan struct{}
-	blocks    time.Duration // how long each call of Deliver occupies the queue's shard
+	mu           sync.Mutex
+	got          []queue.Delivery
+	bodies       []string
+	cancelled    bool
+	displaced    bool
+	denied       error
+	disconnected error
+	changed      chan struct{}
+	blocks       time.Duration // how long each call of Deliver occupies the queue's shard
 }
 
 func newSink() *sink { return &sink{changed: make(chan struct{}, 1)} }
@@ -209,6 +210,13 @@ func (s *sink) Denied(why error) {
 }
 
 func (s *sink) Withheld(int) {}
+
+func (s *sink) Disconnect(why error) {
+	s.mu.Lock()
+	s.disconnected = why
+	s.mu.Unlock()
+	s.signal()
+}
 
 func (s *sink) Displaced() {
 	s.mu.Lock()

@@ -20,6 +20,9 @@ func (s Storage) BodyBytes() int64 { return s.store.BodyBytes() }
 // MemoryBytes returns how many bytes of transient messages the broker holds.
 func (s Storage) MemoryBytes() int64 { return s.store.Pressure().Memory.Used() }
 
+// ScratchBytes returns the size of the files with evicted transient messages.
+func (s Storage) ScratchBytes() int64 { return s.store.Scratch().Bytes() }
+
 // Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
 func (s Storage) Alarm() string { return s.store.Pressure().Alarm() }
 

@@ -84,3 +84,6 @@ type Peers = node.Peers
 
 // NodeName returns the name of a member, or of a host, in the form of RabbitMQ's nodes.
 func NodeName(name string) string { return member.NodeName(name) }
+
+// FailsWhenFull is batch.Fails, for PublisherOptions.Patience.
+const FailsWhenFull = batch.Fails

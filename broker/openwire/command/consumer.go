@@ -11,7 +11,9 @@ type ConsumerInfo struct {
 	NoLocal      bool
 	Exclusive    bool
 	Retroactive  bool
-	Priority     int8
+	// OptimizedAcknowledge means that the client acknowledges only after about two thirds of its prefetch.
+	OptimizedAcknowledge bool
+	Priority             int8
 }
 
 // Decode reads the fields.
@@ -25,6 +27,8 @@ func (i *ConsumerInfo) Decode(fields []byte, v Version) error {
 	i.Subscription, i.NoLocal, i.Exclusive, i.Retroactive, i.Priority = c.text(), c.bool(), c.bool(), c.bool(), int8(c.byte())
 	c.skipIDs()
 	c.null("filter")
+	c.take(1) // whether the subscription belongs to a network
+	i.OptimizedAcknowledge = c.bool()
 	return c.err
 }
 
@@ -36,7 +40,8 @@ func (i *ConsumerInfo) Append(dst []byte, v Version) []byte {
 		dst = appendText(dst, nil)
 	}
 	dst = appendBool(appendBool(appendBool(appendText(dst, i.Subscription), i.NoLocal), i.Exclusive), i.Retroactive)
-	return end(append(dst, byte(i.Priority), 0, 0, 0, 0, 0, 0), at) // nothing of networks, and no hints about acknowledgements
+	dst = appendBool(append(dst, byte(i.Priority), 0, 0, 0), i.OptimizedAcknowledge) // nothing of networks
+	return end(append(dst, 0, 0), at)
 }
 
 // ConsumerControl changes a consumer's prefetch when a client sends it, and closes the consumer when a broker sends it.

@@ -54,6 +54,16 @@ groups:
     annotations:
       summary: "{{ $value | humanize }} messages wait in broker {{ $labels.namespace }}/{{ $labels.broker }}, and the number grows"
       description: Consumers are too slow or not connected.
+  - alert: TurnstoneBacklogLarge
+    # Each pod reports the backlog, and only the consumer's pod knows the consumer.
+    expr: >-
+      max by (namespace, broker, vhost, queue, consumer) (turnstone_backlog_fill_ratio{consumer!=""})
+      or on (namespace, broker, vhost, queue) max by (namespace, broker, vhost, queue) (turnstone_backlog_fill_ratio)
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: Queue {{ $labels.queue }} of broker {{ $labels.namespace }}/{{ $labels.broker }} has used {{ $value | humanizePercentage }} of its share
+      description: Its publishers wait at 100%. Its consumer is {{ or $labels.consumer "absent" }}.
   - alert: TurnstoneLinkDown
     # The series of a link move between pods with it, and can be missing for one scrape.
     expr: max by (namespace, broker, vhost, link) (max_over_time(turnstone_link_retrying[1m])) == 1

@@ -114,6 +114,25 @@ tests:
       exp_annotations:
         summary: '260k messages wait in broker n/b, and the number grows'
         description: 'Consumers are too slow or not connected.'
+- name: TurnstoneBacklogLarge
+  interval: 1m
+  input_series:
+  - {series: 'turnstone_backlog_fill_ratio{namespace="n",broker="b",pod="b-0",vhost="/",queue="q",consumer="worker"}', values: '0.6x10'}
+  - {series: 'turnstone_backlog_fill_ratio{namespace="n",broker="b",pod="b-1",vhost="/",queue="q"}', values: '0.6x10'}
+  - {series: 'turnstone_backlog_fill_ratio{namespace="n",broker="b",pod="b-1",vhost="/",queue="alone"}', values: '1x10'}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: TurnstoneBacklogLarge, exp_alerts: []}
+  - eval_time: 5m
+    alertname: TurnstoneBacklogLarge
+    exp_alerts:
+    - exp_labels: {namespace: n, broker: b, vhost: /, queue: q, consumer: worker, severity: warning}
+      exp_annotations:
+        summary: 'Queue q of broker n/b has used 60% of its share'
+        description: 'Its publishers wait at 100%. Its consumer is worker.'
+    - exp_labels: {namespace: n, broker: b, vhost: /, queue: alone, severity: warning}
+      exp_annotations:
+        summary: 'Queue alone of broker n/b has used 100% of its share'
+        description: 'Its publishers wait at 100%. Its consumer is absent.'
 - name: TurnstoneLinkDown
   interval: 1m
   input_series:

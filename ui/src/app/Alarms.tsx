@@ -3,6 +3,8 @@ import { Notice } from "../components/Notice";
 import { Text } from "../components/Text";
 import { sentence } from "../lib/text";
 
+const shownBacklogs = 3;
+
 /** Alarms shows the conditions that stop publishers or endanger a cluster, above every view. */
 export function Alarms({ status, cluster }: { status: Schema["Status"]; cluster?: Schema["Members"] }) {
   return (
@@ -17,6 +19,15 @@ export function Alarms({ status, cluster }: { status: Schema["Status"]; cluster?
           <b>Disk alarm.</b> Publishers are blocked. Consume or purge messages, or enlarge the disk.
         </Notice>
       )}
+      {status.backlogs?.slice(0, shownBacklogs).map((b) => (
+        <Notice key={`${b.vhost} ${b.queue}`} tone={b.full ? "bad" : "warn"}>
+          <b>
+            The backlog of <Text value={b.queue} /> has used {Math.round(100 * b.fill)} % of its share.
+          </b>{" "}
+          {b.full ? "Its publishers are blocked." : "Its publishers are blocked at 100 %."}{" "}
+          {b.consumer && <Text value={`Its consumer is ${b.consumer}.`} />}
+        </Notice>
+      ))}
       {ailingMembers(cluster).map((m) => (
         <Notice key={m.number} tone="bad">
           <b>

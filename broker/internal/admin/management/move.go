@@ -42,6 +42,7 @@ func (s *Service) Move(ctx context.Context, c *Caller, r client.MoveRequest) (cl
 	}
 	v := user.Host()
 	m := &move{host: v, formats: mapping.Formats{Logger: s.options.Logger}, batch: user.NewBatch(ctx, message.AMQP091)}
+	m.batch.SetSource(r.From)
 	if err := m.batch.Check("", r.To); err != nil {
 		return client.Moved{}, err
 	}

@@ -3,6 +3,7 @@ package management
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -180,6 +181,11 @@ func warningsOf(q *hub.Queue) (warnings []string) {
 	unknown := catalog.UnknownQueueArguments(q.Spec().Arguments)
 	if err := known.CheckQueueArguments(q.Spec().Arguments); err != nil { // an earlier version has stored it
 		warnings = append(warnings, "the "+err.Error())
+	}
+	if b := q.Backlog().Status(); b.Full {
+		warnings = append(warnings, "the backlog has used up its share: its publishers wait until it is consumed or purged")
+	} else if b.Fill >= hub.LargeFill {
+		warnings = append(warnings, fmt.Sprintf("the backlog has used up %.0f %% of its share, beyond which its publishers wait", 100*b.Fill))
 	}
 	slices.Sort(unknown)
 	for _, name := range unknown {

@@ -67,7 +67,7 @@ func (s *Service) reroute(ctx context.Context, c *Caller, user *inproc.Client, f
 		return out, err
 	}
 	defer source.Close()
-	r := rerouting{user: user, source: source, formats: mapping.Formats{Logger: s.options.Logger}}
+	r := rerouting{user: user, from: from, source: source, formats: mapping.Formats{Logger: s.options.Logger}}
 	r.links = link.Returner{Hub: s.hub, VirtualHost: user.Host().Name(), MayUse: func(k object.Key) error { return s.MayApply(c, k) }}
 	defer r.links.Close()
 	for d, err := range source.Get(ctx) {
@@ -87,6 +87,7 @@ func (s *Service) reroute(ctx context.Context, c *Caller, user *inproc.Client, f
 // A rerouting is the state of one call of reroute.
 type rerouting struct {
 	user    *inproc.Client
+	from    string // the queue of source
 	source  *inproc.Consumer
 	formats mapping.Formats
 	links   link.Returner
@@ -120,6 +121,7 @@ func (r *rerouting) add(ctx context.Context, d *inproc.Delivery) error {
 	}
 	if r.batch == nil {
 		r.batch, r.encoding = r.user.NewBatch(ctx, m.Encoding), m.Encoding
+		r.batch.SetSource(r.from)
 		r.batch.IgnoreDelays()
 		r.batch.SpareHeads()
 	}

@@ -20,6 +20,7 @@ func (s *Service) Status(c *Caller) (client.Status, error) {
 	}
 	out := client.Status{Version: s.options.Version, Name: s.options.Name, Clustered: s.hub.Node().Member() != 0, Time: time.Now().UTC(), Totals: s.sampler.census(maxCensusAge).sum(hosts)}
 	out.MemoryAlarm, out.DiskAlarm = s.hub.Storage().Alarms()
+	out.Backlogs = s.largeBacklogs(c, hosts)
 	if c.Has(Monitoring) {
 		out.Rates, out.Counters, out.Node = s.sampler.series.currentRates(), new(s.Counters()), new(s.node())
 	} else if samples := s.sampler.tracks.samplesOf(hosts); len(samples) > 0 {
@@ -27,6 +28,19 @@ func (s *Service) Status(c *Caller) (client.Status, error) {
 		out.Rates = client.Rates{Received: last.Received, Delivered: last.Delivered, Acknowledged: last.Acknowledged}
 	}
 	return out, nil
+}
+
+// largeBacklogs returns client.Status.Backlogs, of the queues that a caller sees in some virtual hosts.
+func (s *Service) largeBacklogs(c *Caller, hosts []*hub.VirtualHost) (all []client.Backlog) {
+	for _, b := range s.hub.LargeBacklogs() {
+		i := slices.IndexFunc(hosts, func(v *hub.VirtualHost) bool { return v.Name() == b.Queue.VirtualHost() })
+		if i >= 0 && c.seesQueue(hosts[i], b.Queue) {
+			all = append(all, client.Backlog{
+				VirtualHost: b.Queue.VirtualHost(), Queue: b.Queue.Name(), Bytes: b.Stored + b.Transient, Fill: b.Fill, Full: b.Full, Consumer: b.ConsumerName(),
+			})
+		}
+	}
+	return all
 }
 
 func (s *Service) node() client.Node {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scratch"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -31,6 +33,7 @@ type Node struct {
 	now         func() int64
 	journal     *journal.Journal
 	groups      *raftgroup.Store
+	scratch     *scratch.Store
 	budget      *budget.Budget
 	pressure    *alarm.Monitor
 	fatal       func(error)
@@ -61,6 +64,9 @@ type Options struct {
 	Peers       *Peers // nil for a node that cannot have any
 }
 
+// scratchFolder is the folder of the scratch files, within the journal's folder.
+const scratchFolder = "scratch"
+
 // Open opens the log of a data directory.
 func Open(o Options) (*Node, error) {
 	n := &Node{
@@ -86,6 +92,9 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n.scratch, err = scratch.Open(o.FS, filepath.Join(o.Dir, scratchFolder)); err != nil {
+		return nil, errors.Join(err, n.journal.Close())
+	}
 	groups := raftgroup.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}
 	if o.Peers != nil {
 		groups.MaxLagBytes = o.Peers.MaxLagBytes
@@ -99,13 +108,16 @@ func Open(o Options) (*Node, error) {
 		})
 	}
 	n.budget = budget.New(n.budgetBytes.Load)
-	n.pressure = alarm.NewMonitor(n.journal, n.groups.CheckSpace, n.budget, func() int64 { return n.Limits().MemoryBytes }, n.logger)
+	n.pressure = alarm.NewMonitor(alarm.Options{
+		Journal: n.journal, Scratch: n.scratch, Space: n.groups.CheckSpace, Budget: n.budget, Limits: n.Limits, Logger: n.logger,
+	})
 	return n, nil
 }
 
 // StartMonitor starts to watch memory and disk.
 func (n *Node) StartMonitor() {
 	n.running.Go(func() { n.pressure.Run(n.stop) })                   // ends when stop is closed
+	n.running.Go(func() { n.pressure.RunEvictions(n.stop) })          // ends when stop is closed
 	n.watching.Go(func() { n.pressure.WatchSync(n.closed, n.fatal) }) // ends when the journal is closed
 }
 
@@ -125,7 +137,7 @@ func (n *Node) Shutdown(closeGroups func()) error {
 	close(n.stop)
 	closeGroups()
 	n.awaitGroups()
-	err := n.journal.Close()
+	err := errors.Join(n.journal.Close(), n.scratch.Close())
 	close(n.closed)
 	n.watching.Wait()
 	return err
@@ -133,6 +145,9 @@ func (n *Node) Shutdown(closeGroups func()) error {
 
 // Journal returns the write-ahead log of all groups.
 func (n *Node) Journal() *journal.Journal { return n.journal }
+
+// Scratch returns the files for evicted messages that no log has.
+func (n *Node) Scratch() *scratch.Store { return n.scratch }
 
 // Groups returns the raft groups over the journal.
 func (n *Node) Groups() *raftgroup.Store { return n.groups }

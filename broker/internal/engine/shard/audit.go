@@ -3,9 +3,11 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
@@ -38,6 +40,9 @@ func (st *Store) Audit(queues []*Queue) error {
 			if inMemory != q.held {
 				errs = append(errs, fmt.Errorf("queue %q counts %d bytes in memory and has %d", q.name, q.held, inMemory))
 			}
+			if err := q.auditSizes(); err != nil {
+				errs = append(errs, fmt.Errorf("queue %q: %w", q.name, err))
+			}
 			memory, bodies, states = memory+inMemory, bodies+inCache, states+q.log.StateBytes()
 		}), wait)
 	}
@@ -51,4 +56,32 @@ func (st *Store) Audit(queues []*Queue) error {
 		errs = append(errs, fmt.Errorf("%d bytes of durable messages are counted in memory, there are %d", n, bodies))
 	}
 	return errors.Join(errs...)
+}
+
+// auditSizes compares the size of a queue, and the parts of its scratch.Set, with its items.
+func (q *Queue) auditSizes() error {
+	var size int64
+	q.Items().Each(func(it *queue.Item) { size += int64(it.Size) })
+	if size != q.Items().Size() {
+		return fmt.Errorf("%d bytes of messages are counted, there are %d", q.Items().Size(), size)
+	}
+	if q.IsSubQueue() || q.spilled() == nil {
+		return nil
+	}
+	parts := []*queue.Queue{q.Items(), q.log.Dead.Pending()}
+	if sub := q.ExistingSubQueue(); sub != nil {
+		parts = append(parts, sub.Items(), sub.log.Dead.Pending())
+	}
+	spilled := 0
+	for _, part := range slices.DeleteFunc(parts, func(p *queue.Queue) bool { return p == nil }) {
+		part.Each(func(it *queue.Item) {
+			if it.IsSpilled() {
+				spilled++
+			}
+		})
+	}
+	if spilled != q.spilled().Parts() {
+		return fmt.Errorf("the scratch files keep %d messages, and %d are spilled", q.spilled().Parts(), spilled)
+	}
+	return nil
 }

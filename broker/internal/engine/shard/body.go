@@ -6,24 +6,64 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/body"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
-// load reads the bodies of deliveries that only the log holds. A message that cannot be read stays nil; the first
-// error is returned.
-func (s *Shard) load(q *Queue, ds []queue.Delivery) (first error) {
+// load reads the bodies of deliveries that only the disk holds. A message that cannot be read stays nil; load logs and returns the first
+// error.
+func (q *Queue) load(ds []queue.Delivery) (first error) {
 	for i := range ds {
 		if ds[i].Message != nil {
 			continue
 		}
-		m, err := s.bodies.Read(ds[i].Ref)
+		m, err := q.read(&ds[i].Item)
 		if err == nil {
 			ds[i].Message = m
 		} else if first == nil {
-			first = fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.Name(), ds[i].ID, err)
+			first = q.reportUnreadable(&ds[i].Item, err)
 		}
 	}
 	return first
+}
+
+func (q *Queue) read(it *queue.Item) (*message.Message, error) {
+	if !it.IsSpilled() {
+		return q.shard.bodies.Read(it.Ref)
+	}
+	m := new(message.Message)
+	return m, q.readSpilled(m, it.Ref)
+}
+
+// readInto is read without an allocation.
+func (q *Queue) readInto(m *message.Message, it *queue.Item) error {
+	if it.IsSpilled() {
+		return q.readSpilled(m, it.Ref)
+	}
+	return q.shard.bodies.ReadInto(m, it.Ref)
+}
+
+// reportUnreadable logs why the message of an item cannot be read, and returns the error with the item's name.
+func (q *Queue) reportUnreadable(it *queue.Item, err error) error {
+	err = fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.Name(), it.ID, err)
+	if it.IsSpilled() {
+		q.reportLost(err)
+	} else {
+		q.shard.damaged(err)
+	}
+	return err
+}
+
+// setUnreadableAside takes an item that has left the queue because its message cannot be read. A spilled item can never be repaired.
+func (q *Queue) setUnreadableAside(it queue.Item) {
+	if it.Durable {
+		q.log.Unreadable = append(q.log.Unreadable, it)
+		return
+	}
+	const dead = false
+	q.Items().FinishWithdrawn(&it, dead)
+	q.CountUnlogged(fate.Purged, 1)
 }
 
 // A message that cannot be read from the log, because of a bad sector or a changed file, is neither delivered nor
@@ -60,17 +100,15 @@ func (s *Shard) damaged(err error) {
 
 // readable reads the bodies of deliveries, and returns the deliveries whose bodies it could read.
 func (q *Queue) readable(c *queue.Consumer, ds []queue.Delivery) []queue.Delivery {
-	err := q.shard.load(q, ds)
-	if err == nil {
+	if q.load(ds) == nil {
 		return ds
 	}
-	q.shard.damaged(err)
 	return slices.DeleteFunc(ds, func(d queue.Delivery) bool {
 		if d.Message != nil {
 			return false
 		}
 		if it, ok := c.Reclaim(&d); ok {
-			q.log.Unreadable = append(q.log.Unreadable, it)
+			q.setUnreadableAside(it)
 		}
 		return true
 	})

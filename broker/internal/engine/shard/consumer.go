@@ -54,7 +54,7 @@ func (q *Queue) AddConsumer(c *Consumer, o ConsumerOptions) error {
 	}
 	c.add(q, o.Sink, queue.ConsumerOptions{
 		NoAck: o.NoAck, Passive: o.Passive, Limit: o.Limit, Priority: o.Priority, Flow: o.Flow, Credited: o.Credited,
-		Filter: q.selection().filter(o.Select), Discard: o.Discard, Browse: o.Browse, Locks: o.Locks, Group: o.Group,
+		Filter: q.selection().filter(o.Select), Discard: o.Discard, Browse: o.Browse, Locks: o.Locks, Group: o.Group, AnyBytes: o.SettlesInBatches,
 	})
 	return nil
 }
@@ -164,7 +164,7 @@ func (r *get) handle(_ *Queue, now int64) { r.delivery, r.remaining, r.ok = r.co
 func (c *Consumer) GetNow(now int64) (d queue.Delivery, remaining int, ok bool) {
 	q := c.queue
 	for q.expiry.Renew(); ; {
-		if d, remaining, ok = c.state.Get(now); !ok || q.shard == nil {
+		if d, remaining, ok = c.state.Get(now); !ok || d.Message != nil {
 			return d, remaining, ok
 		}
 		if one := q.readable(c.state, []queue.Delivery{d}); len(one) > 0 {

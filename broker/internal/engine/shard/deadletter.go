@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"math"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
@@ -34,7 +35,7 @@ func (q DeadLetters) write(dead []queue.Dead) {
 		entry, _ := s.Write(s.store.Now(), q.durability)
 		*entry = deadletter.AppendPending(*entry, q.log.ID, durable)
 	}
-	s.OnCommit(&deadAction{letters: letters, to: q.exchange()})
+	s.OnCommit(&deadAction{letters: q.pinned(letters), to: q.exchange()})
 }
 
 // deadAction begins the first attempt of dead letters.
@@ -56,6 +57,7 @@ func (a *deadAction) Fail(s *Shard, err error) {
 
 // Sent handles the outcome of an attempt: it settles the dead letters that are done with and keeps the others as pending.
 func (q DeadLetters) Sent(batch []deadletter.Letter) {
+	q.unspillLetters(batch) // the attempt may have ended before Load
 	q.later(func(_ *Queue, now int64) { q.finish(now, batch) })
 	if q.shard != nil { // the queue may be about to end
 		q.shard.Later(func(s *Shard, _ int64) { s.lastLetters.release(s, q.Queue, batch) })
@@ -165,22 +167,32 @@ func (q DeadLetters) release(discard bool) (n int, err error) {
 		q.burySomePending()
 		return before - pending.Ready(), nil
 	}
-	items := pending.TakeNext(0, before)
 	if discard {
 		q.log.Dead.TakeReceipts()
-		q.CountUnlogged(fate.Purged, len(items))
-		return len(items), nil
+		n = pending.Purge(math.MaxUint64, before)
+		pending.Effects.TakeUnlogged(q.CountUnlogged)
+		q.releaseSpilled(pending)
+		return n, nil
 	}
 	var stay []queue.Item
-	for _, it := range items {
-		m := *it.Message
+	for _, it := range pending.TakeNext(0, before) {
+		d := queue.Delivery{Item: it}
+		if n > 0 && q.Backlog().Full() != nil || q.ownMessage(&d) != nil { // the messages are in memory until the next eviction
+			stay = append(stay, it)
+			continue
+		}
+		m := *d.Message
 		m.Expiry = 0 // or it would die again at once
 		if q.limits().fullFor(&m, record.FlagSparesHead) {
 			stay = append(stay, it)
 			continue
 		}
 		q.log.Dead.Forget(it.ID)
+		if it.IsSpilled() {
+			q.spilled().Release(it.Ref.Run())
+		}
 		LockedQueue{q.Queue}.Enqueue(q.host.store.Now(), &m, it.QoS)
+		q.limits().countMemory()
 		n++
 	}
 	for _, it := range stay {
@@ -195,13 +207,14 @@ func (q DeadLetters) release(discard bool) (n int, err error) {
 
 func (q DeadLetters) sendPending(n int) {
 	if q.exchange() != nil && q.log.Dead.CanRetry() && !q.host.store.stopping.Load() {
-		q.exchange().Publish(q.log.Dead.Retry(n, q.Items()))
+		q.exchange().Publish(q.pinned(q.log.Dead.Retry(n, q.Items())))
 	}
 }
 
 // Load returns the messages of a batch, also after the queue has ended. One is nil if it cannot be read from the log, and is then
 // pending. A deposed leader gets no durable ones: the next leader sends them.
 func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
+	q.unspillLetters(batch)
 	bodies := make([]*message.Message, len(batch))
 	if q.shard != nil && q.shard.following.Load() {
 		for i := range batch {
@@ -213,7 +226,7 @@ func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
 	}
 	var stored []queue.Delivery // that only the journal holds
 	for i := range batch {
-		if bodies[i] = batch[i].Message; bodies[i] == nil {
+		if bodies[i] = batch[i].Message; bodies[i] == nil && batch[i].Durable {
 			stored = append(stored, queue.Delivery{Item: batch[i].Item})
 		}
 	}
@@ -221,11 +234,11 @@ func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
 		return bodies
 	}
 	var unreadable error
-	if !q.shard.Ask(func(s *Shard) { unreadable = s.load(q.Queue, stored) }) {
+	if !q.shard.Ask(func(*Shard) { unreadable = q.load(stored) }) {
 		return bodies
 	}
 	for i := range batch {
-		if bodies[i] == nil {
+		if bodies[i] == nil && batch[i].Durable {
 			if bodies[i] = stored[0].Message; bodies[i] == nil {
 				batch[i].Err = unreadable
 			}

@@ -311,3 +311,5 @@ type noSession struct{ noSink }
 func (noSession) Displaced()   {}
 func (noSession) Denied(error) {}
 func (noSession) Withheld(int) {}
+
+func (noSession) Disconnect(error) {}

@@ -87,11 +87,8 @@ func (q groups) nameOf(key uint64) (name string, read int, err error) {
 		return g.State.Name, 0, nil
 	}
 	one := []queue.Delivery{{Item: *g.First}}
-	if q.shard != nil {
-		if err := q.shard.load(q.Queue, one); err != nil {
-			q.shard.damaged(err)
-			return "", 0, errcode.Errorf(errcode.Unavailable, "message %d of queue '%s' cannot be read", g.First.ID, q.name)
-		}
+	if q.load(one) != nil {
+		return "", 0, errcode.Errorf(errcode.Unavailable, "message %d of queue '%s' cannot be read", g.First.ID, q.name)
 	}
 	text, _ := q.keySource().Key(&q.host.store.Options.Keys, one[0].Message)
 	return string(text), int(g.First.Size), nil

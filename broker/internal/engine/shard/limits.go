@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -125,22 +126,27 @@ func (q limits) countMemory() {
 	if q.log.Closed { // Dropped has released its counts
 		return
 	}
-	transient, backlog := q.Items().MemoryBytes(), q.Items().IndexBytes()
+	size, transient, index := q.Items().Size(), q.Items().MemoryBytes(), q.Items().IndexBytes()
 	if pending := q.log.Dead.Pending(); pending != nil {
+		size += pending.Size()
 		transient += pending.MemoryBytes()
-		backlog += pending.IndexBytes()
+		index += pending.IndexBytes()
 	}
-	if q.shard == nil { // the size of a transient message includes its place
-		backlog = 0
+	if set := q.workView().spilled; set != nil {
+		index += set.MemoryBytes()
+	} else if q.shard == nil { // the size of a message in memory includes its place
+		index = 0
 	}
-	q.setMemory(transient, q.log.StateBytes(), uint32(backlog/backlogUnit))
+	q.setMemory(alarm.Usage{Stored: max(0, size-transient), Transient: transient, Index: index}, q.log.StateBytes())
 }
 
-func (q limits) setMemory(transient, states int64, backlog uint32) {
+func (q limits) setMemory(u alarm.Usage, states int64) {
+	index := uint32(u.Index / backlogUnit)
 	q.host.memory.AddStates(states - q.swapStates(states))
-	q.host.memory.AddTransient(transient - q.held)
-	q.host.memory.AddBacklog((int64(backlog) - int64(q.backlog)) * backlogUnit)
-	q.held, q.backlog = transient, backlog
+	q.host.memory.AddTransient(u.Transient - q.held)
+	q.host.memory.AddBacklog((int64(index) - int64(q.backlog)) * backlogUnit)
+	q.held, q.backlog = u.Transient, index
+	backlog(q).count(u)
 }
 
 // checkStates returns an error if consumers may not store n more bytes in the queue.
@@ -166,10 +172,17 @@ func AnnotationBytes(annotations []byte, items int) int64 {
 // acknowledge at a time.
 const manyUnsettled = 4096
 
+// unsettledFraction is the part of a backlog's share of memory that the places of its unsettled deliveries may take.
+const unsettledFraction = 4
+
 // holdsTooMany reports whether consumers must settle deliveries before they get more. A stored message takes far more memory with a
 // consumer than in the backlog.
 func (q limits) holdsTooMany() bool {
-	return q.shard != nil && q.Items().Unacked() >= manyUnsettled && q.host.memory.Excess() > 0
+	n := int64(q.Items().Unacked())
+	if n < manyUnsettled || q.Backlog() == nil {
+		return false
+	}
+	return n*queue.UnsettledBytes > q.Backlog().Share()/unsettledFraction || q.shard != nil && q.host.memory.Excess() > 0
 }
 
 // throttleInterval is how often a queue checks whether its consumers must still be throttled. They may settle nothing meanwhile.
@@ -194,7 +207,7 @@ func (q limits) reviewThrottles(now int64) {
 		return
 	}
 	q.Items().Consumers.Each(func(c *queue.Consumer) { c.Throttle(false) })
-	if q.active() {
+	if q.shard == nil || q.active() {
 		q.Items().Pump(now)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 )
 
 // replicaOwner is a Shard as the owner of its replica.
@@ -103,7 +104,10 @@ func (q queueOwner) Clearing() {
 	}
 }
 
-func (q queueOwner) Inherited() { q.limits().setMemory(0, 0, 0) }
+func (q queueOwner) Inherited() {
+	q.limits().setMemory(alarm.Usage{}, 0)
+	backlog(q).end()
+}
 
 func (q queueOwner) Replaced() { q.publishState() }
 
@@ -113,7 +117,8 @@ func (q queueOwner) Dropped() {
 		q.shard.endedEmpty.add(q.Identity())
 	}
 	q.Removal().Unlock()
-	q.limits().setMemory(0, 0, 0)
+	q.limits().setMemory(alarm.Usage{}, 0)
+	backlog(q).end()
 	if q.timer != nil {
 		q.timer.Stop()
 	}

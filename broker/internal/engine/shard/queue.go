@@ -102,10 +102,11 @@ func (q *Queue) effects() afterUnlock {
 		if len(dead) > 0 && q.DeadLetters().logged() {
 			q.DeadLetters().write(dead)
 		} else if len(dead) > 0 {
-			after.dead, after.to = append(after.dead, q.log.Dead.Add(dead)...), q.exchange()
+			after.dead, after.to = append(after.dead, q.DeadLetters().pinned(q.log.Dead.Add(dead))...), q.exchange()
 		}
 		yields = round >= maxRounds && q.shard != nil && q.Items().Yield()
 	}
+	q.releaseSpilled(q.Items())
 	q.Items().Effects.TakeUnlogged(q.CountUnlogged)
 	q.Items().Effects.Release()
 	if !yields { // a drain is not over yet
@@ -137,9 +138,7 @@ func (q *Queue) FinishStep() {
 
 // deliver passes deliveries to the sink of their consumer. In a cluster that is a consumer of package service, which sends them on.
 func (q *Queue) deliver(c *queue.Consumer, ds []queue.Delivery) {
-	if q.shard != nil {
-		ds = q.readable(c, ds)
-	}
+	ds = q.readable(c, ds)
 	if len(ds) == 0 {
 		return
 	}

@@ -38,7 +38,7 @@ func (q *Queue) activateDue(now int64) {
 	for _, it := range q.Items().WithdrawDue(now, maxActivated, maxDueBytes) {
 		d := queue.Delivery{Item: it}
 		if q.ownMessage(&d) != nil {
-			q.log.Unreadable = append(q.log.Unreadable, it)
+			q.setUnreadableAside(it)
 			continue
 		}
 		settled = append(settled, it)

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"fmt"
 	"maps"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -56,31 +55,33 @@ func (q *Queue) selection() selection { return selection{q} }
 // readPerStep is how many bytes of a stored message count as one step of a queue.Effort.
 const readPerStep = 8
 
-// filter returns sel for the queue's items, some of which have their bodies only in the log.
+// filter returns sel for the queue's items, some of which have their bodies only on the disk.
 func (q selection) filter(sel queue.Filter) queue.Filter {
 	if sel == nil {
 		return nil
 	}
 	sel = q.reporting(sel)
 	s := q.shard
-	if s == nil {
+	var e *examiner
+	if s != nil {
+		e = s.examiners.of(q.host)
+		q.Items().Effort = &e.effort
+	} else if q.Items().Effort == nil {
 		q.Items().Effort = new(queue.Effort)
-		return sel
 	}
-	e := s.examiners.of(q.host)
-	q.Items().Effort = &e.effort
+	effort := q.Items().Effort
 	var whole queue.Item  // shared by all calls, which avoids an allocation
 	var m message.Message // likewise
 	return func(it *queue.Item) (matches bool, cost int) {
-		if !e.working {
+		if e != nil && !e.working {
 			e.working, s.examiners.working = true, append(s.examiners.working, e)
 		}
 		if it.Message != nil {
 			return sel(it)
 		}
-		e.effort.Add(int(it.Size) / readPerStep)
-		if err := s.bodies.ReadInto(&m, it.Ref); err != nil {
-			s.damaged(fmt.Errorf("queue %q in vhost %q: item %d: %w", q.name, q.host.Name(), it.ID, err))
+		effort.Add(int(it.Size) / readPerStep)
+		if err := q.readInto(&m, it); err != nil {
+			q.reportUnreadable(it, err)     //nolint:errcheck // it returns what it has logged
 			return false, queue.MaxCost + 1 // a subscription must not discard it
 		}
 		whole = *it

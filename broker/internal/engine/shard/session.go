@@ -58,12 +58,7 @@ func (q SessionQueue) ListShared(from uint64) (left []queue.Delivery, next uint6
 				left = append(left, queue.Delivery{Item: it})
 			}
 		}
-		if q.shard == nil {
-			return
-		}
-		if err := q.shard.load(q, left); err != nil {
-			q.shard.damaged(err)
-		}
+		q.load(left) //nolint:errcheck // it is logged, and the delivery has no message
 	}), wait)
 	return left, max(next, 1), more
 }

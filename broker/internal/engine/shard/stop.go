@@ -14,7 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
-// A standalone node keeps transient messages only in memory, until an orderly stop logs its durable queues' transient messages. They keep
+// A standalone node keeps transient messages only in memory and in scratch files, until an orderly stop logs its durable queues' transient messages. They keep
 // their IDs, and thus their places among the persistent ones. The shard applies these entries from their bytes, as the next start does.
 
 // The stop waits up to deadLetterTimeout for the dead letters that are on their way to other queues.
@@ -35,7 +35,7 @@ func (st *Store) StoreTransient() {
 	for _, s := range st.shards {
 		var queues []*Queue
 		s.Ask(func(s *Shard) {
-			queues = slices.DeleteFunc(slices.Collect(s.Queues), func(q *Queue) bool { return q.held == 0 })
+			queues = slices.DeleteFunc(slices.Collect(s.Queues), func(q *Queue) bool { return q.held == 0 && q.spilled() == nil })
 		})
 		w := stopWriter{shard: s}
 		for _, q := range queues {
@@ -89,23 +89,43 @@ func (w *stopWriter) add(size int, write func(now int64)) {
 }
 
 func (w *stopWriter) storeQueue(q *Queue) {
-	var items, dead []queue.Transient
+	w.storeItems(q, q.Items, func(now int64, it *queue.Transient) { q.writeTransient(now, it) })
+	w.storeItems(q, q.log.Dead.Pending, func(now int64, it *queue.Transient) {
+		entry := q.writeTransient(now, it)
+		*entry = record.AppendDead(*entry, q.log.ID, queue.DeathReason(it.Priority), []queue.Item{it.Item})
+	})
+}
+
+// storeItems takes the transient items out of a part of a queue, which may be nil. It reads spilled messages for one entry at a time.
+func (w *stopWriter) storeItems(q *Queue, part func() *queue.Queue, write func(now int64, it *queue.Transient)) {
+	var taker *queue.TransientTaker
 	q.do(func(*Queue, int64) {
-		items = q.Items().TakeTransient()
-		if pending := q.log.Dead.Pending(); pending != nil {
-			dead = pending.TakeTransient()
+		if items := part(); items != nil {
+			taker = items.TakeTransient()
 		}
 	})
-	for i := range items {
-		w.add(int(items[i].Size)+len(items[i].Annotations), func(now int64) { q.writeTransient(now, &items[i]) })
+	for more := taker != nil; more; {
+		var items []queue.Transient
+		q.do(func(*Queue, int64) { items = taker.Next() })
+		for _, it := range items {
+			if err := q.readTransient(&it); err != nil {
+				w.lost, w.err = w.lost+1, cmp.Or(w.err, err)
+				continue
+			}
+			w.add(int(it.Size)+len(it.Annotations), func(now int64) { write(now, &it) })
+		}
+		more = len(items) > 0
 	}
-	for i := range dead {
-		it := &dead[i]
-		w.add(int(it.Size), func(now int64) {
-			entry := q.writeTransient(now, it)
-			*entry = record.AppendDead(*entry, q.log.ID, queue.DeathReason(it.Priority), []queue.Item{it.Item})
-		})
+}
+
+// readTransient gives a spilled item its message. It frees the disk space unless the item stays with its consumer.
+func (q *Queue) readTransient(t *queue.Transient) (err error) {
+	if !t.Stays || !t.IsSpilled() {
+		return q.unspill(&t.Item)
 	}
+	t.Message, err = q.read(&t.Item)
+	t.Ref = queue.Ref{}
+	return err
 }
 
 // writeTransient writes the records that restore an item, and returns their entry.

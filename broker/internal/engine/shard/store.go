@@ -30,12 +30,13 @@ type Store struct {
 	clock           *delay.Clock
 	transientDelays *delay.Transient[*Host]
 	outlines        body.Allowance
+	sharedRuns      sharedRuns
 	sources         queue.Sources // of all queues
 	bodies          atomic.Int64  // bytes of durable messages that queues hold in memory
 
 	stopping atomic.Bool // see StoreTransient
 
-	unretained, unexamined occasion // of warnings
+	unretained, unexamined, unreadable occasion // of warnings
 
 	// Set by the goroutine that starts the store, before clients are admitted.
 	withPeers bool // see StartedWithPeers
@@ -87,6 +88,7 @@ const outlineShare = 8
 // NewStore returns a store without shards.
 func NewStore(n *node.Node, o Options) *Store {
 	st := &Store{Node: n, Options: o, member: standalone{}, clock: delay.NewClock(n.Now), sources: queue.Sources{Now: n.Now, Secret: NewSecret}}
+	st.sources.MaxHeldBytes = func() int64 { return n.Limits().UnackedLimit() }
 	st.outlines.Limit = func() int64 { return n.Budget().Limit() / outlineShare }
 	st.transientDelays = delay.NewTransient(st.clock, deliverTransient)
 	st.replicas = state.NewSet(n.Replication() != nil, st.newHost)

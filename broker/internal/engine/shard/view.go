@@ -8,6 +8,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scratch"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -29,11 +31,13 @@ type view struct {
 	live         liveState
 }
 
-// A workView is the part of a view that only work queues have. The queue's owner replaces it to change it.
+// A workView is the part of a view that only work queues and large queues have. The queue's owner replaces it to change it.
 type workView struct {
 	aside   queue.AsideCounts
-	states  int64  // bytes of the kind budget.States that are counted for the queue
-	related *Queue // its sub-queue, or the parent of a sub-queue; nil for none
+	states  int64          // bytes of the kind budget.States that are counted for the queue
+	related *Queue         // its sub-queue, or the parent of a sub-queue; nil for none
+	backlog *alarm.Backlog // nil while the queue has always been small
+	spilled *scratch.Set   // see Queue.spilled
 }
 
 func (q *view) workView() (w workView) {
@@ -43,24 +47,44 @@ func (q *view) workView() (w workView) {
 	return w
 }
 
+func (q *view) changeWorkView(change func(*workView)) {
+	w := q.workView()
+	change(&w)
+	q.rare.Store(&w)
+}
+
 func (q *view) setAside(counts queue.AsideCounts) {
-	if w := q.workView(); w.aside != counts {
-		q.rare.Store(&workView{counts, w.states, w.related})
+	if q.workView().aside != counts {
+		q.changeWorkView(func(w *workView) { w.aside = counts })
 	}
 }
 
 // swapStates sets the bytes of states, and returns their former number.
 func (q *view) swapStates(bytes int64) int64 {
-	w := q.workView()
-	if w.states != bytes {
-		q.rare.Store(&workView{w.aside, bytes, w.related})
+	before := q.workView().states
+	if before != bytes {
+		q.changeWorkView(func(w *workView) { w.states = bytes })
 	}
-	return w.states
+	return before
 }
 
 func (q *view) setRelated(related *Queue) {
+	q.changeWorkView(func(w *workView) { w.related = related })
+}
+
+// Backlog returns the queue's size beside its shares on this node; nil for a queue that has always been small, and for a proxy.
+func (q *view) Backlog() *alarm.Backlog { return q.workView().backlog }
+
+// FullBacklog returns the backlog for which the queue's publishers wait: its own or its sub-queue's. It returns nil if neither is full.
+func (q *view) FullBacklog() *alarm.Backlog {
 	w := q.workView()
-	q.rare.Store(&workView{w.aside, w.states, related})
+	if w.backlog.Full() != nil {
+		return w.backlog
+	}
+	if w.related != nil && !q.IsSubQueue() && w.related.Backlog().Full() != nil {
+		return w.related.Backlog()
+	}
+	return nil
 }
 
 // liveState is the state of a queue that other goroutines may read at any time; its owner stores it after each step.

@@ -259,12 +259,11 @@ func (q *Queue) readWithin(room int64, d *queue.Delivery) (size int64, err error
 
 // ownMessage gives a delivery a message that outlasts the step. A consumer that cannot return a delivery holds no message.
 func (q *Queue) ownMessage(d *queue.Delivery) error {
-	if d.Message != nil || !d.Durable {
+	if d.Message != nil || !d.IsStored() {
 		return nil
 	}
 	one := []queue.Delivery{*d}
-	if err := q.shard.load(q, one); err != nil {
-		q.shard.damaged(err)
+	if q.load(one) != nil {
 		return errcode.Errorf(errcode.Unavailable, "message %d of queue '%s' cannot be read", d.ID, q.name)
 	}
 	d.Message = one[0].Message.Clone()

@@ -248,14 +248,17 @@ func (tx *Tx) admit() error {
 
 // admitNotices waits for room for the notices. A rule does not wait, since the messages that it has yet to settle may be what fills the memory.
 func (tx *Tx) admitNotices() error {
-	switch h := tx.store.host; {
-	case len(tx.edit.Notices) == 0:
+	if len(tx.edit.Notices) == 0 {
 		return nil
-	case Trail(tx.ctx) != nil:
-		return batch.AdmitAtOnce(h.State)
-	default:
-		return h.AdmitOwn(tx.ctx.Done())
 	}
+	h := tx.store.host
+	if err := h.CheckBacklogs(tx.edit.Notices); err != nil {
+		return err
+	}
+	if Trail(tx.ctx) != nil {
+		return batch.AdmitAtOnce(h.State)
+	}
+	return h.AdmitOwn(tx.ctx.Done())
 }
 
 func (tx *Tx) commit() error {

@@ -195,12 +195,12 @@ func (p *Publisher) addCopies(i int32, copies []*changedCopy, token uint64) (ori
 
 // askingOnce returns a Publisher.skip that repeats its first answer for a queue. A dead letter's skip notes the queues that get the
 // letter, and would keep all further copies from them; the next letter has another skip.
-func askingOnce(skip func(queue string) bool) func(string) bool {
+func askingOnce(skip func(*client.Queue) bool) func(*client.Queue) bool {
 	answers := make(map[string]bool)
-	return func(queue string) bool {
-		if _, asked := answers[queue]; !asked {
-			answers[queue] = skip(queue)
+	return func(q *client.Queue) bool {
+		if _, asked := answers[q.Name()]; !asked {
+			answers[q.Name()] = skip(q)
 		}
-		return answers[queue]
+		return answers[q.Name()]
 	}
 }

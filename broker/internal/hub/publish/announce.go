@@ -3,6 +3,7 @@ package publish
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
@@ -16,7 +17,7 @@ type Announcer struct {
 // NewAnnouncer makes an Announcer for the virtual host.
 func (h *Host) NewAnnouncer() *Announcer {
 	return &Announcer{
-		publisher: h.NewPublisher(Options{Access: internal, Encoding: message.MQTT}),
+		publisher: h.NewPublisher(Options{Access: internal, Encoding: message.MQTT, Patience: batch.SkipsOverrun}),
 		exchange:  h.Node.Configuration().MQTT.Exchange, own: make(map[string]bool),
 	}
 }

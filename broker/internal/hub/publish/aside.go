@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
@@ -11,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 )
 
 // A message that the broker cannot pass on to a durable queue goes to the queue's sub-queue, with the reason. A transient queue keeps it as a
@@ -64,6 +66,7 @@ func (d *deadLetter) setAside(letters []deadletter.Letter) {
 		switch l := &letters[i]; {
 		case l.Err == nil || len(l.Has) > 0 || l.Message == nil || l.WasPending() || l.Reason > queue.FilterFailed:
 		case l.ID == 0 || l.Durable || l.Final || d.atLeastOnce:
+		case errors.Is(l.Err, batch.ErrBacklogFull): // it counts in the backlog of its own queue, whose publishers wait in turn
 		case (pending+1)*(l.Message.Size()+message.Overhead) <= deadletter.MaxPendingBytes:
 			pending++
 		case d.queue.Durable() || !d.Takes(l.Reason):

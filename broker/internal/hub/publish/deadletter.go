@@ -39,6 +39,7 @@ type Dead struct {
 	ExtraKeys  []string                // its further keys
 	Attributes router.Attributes       // nil: none
 	Cycle      func(queue string) bool // reports whether the message must not go to a queue again; nil: it may go to all
+	DiedIn     func(queue string) bool // reports whether the message has ever died in a queue; may be nil
 }
 
 // deadLetter publishes the dead letters of a queue, and the messages that it forwards, according to its arguments. It is replaced when
@@ -276,6 +277,7 @@ func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e messag
 	if !d.atMostOnce {
 		p.KeepRefused()
 	}
+	p.SetSource(d.queue.Name())
 	p.batch.ReportEachRefusal()
 	p.batch.Rerouter = nil // a refused dead letter stays pending, and must know which queues have it
 	for i := range letters {
@@ -317,6 +319,11 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 // queue: only submit can tell which queues take which letters then.
 func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
 	p, taken := d.routeAll(letters, dead, e, nil), false
+	if slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return errors.Is(l.Err, batch.ErrBacklogFull) }) {
+		p.batch.Discard()
+		postpone(letters, batch.ErrBacklogFull)
+		return false
+	}
 	err := p.batch.MoveDead(d.queue.Shard(), func(id record.TransactionID, deadline time.Time) (err error) {
 		taken, err = d.queue.DecideMove(id, deadline, letters)
 		return err
@@ -355,15 +362,19 @@ var (
 // why it is pending.
 func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token uint64) error {
 	done, why := len(a.Has) > 0, errNoQueue
-	p.skip = func(queue string) bool {
+	waits := false // for the backlog of one of its queues
+	p.skip = func(q *client.Queue) bool {
 		switch {
-		case dead.Cycle != nil && dead.Cycle(queue):
+		case dead.Cycle != nil && dead.Cycle(q.Name()):
 			why = errCycle
 			return true
-		case slices.Contains(a.Has, queue):
+		case slices.Contains(a.Has, q.Name()):
+			return true
+		case p.batch.IsOverrun(q) && (dead.DiedIn == nil || !dead.DiedIn(q.Name())): // the queues of a cycle would wait for each other
+			waits = true
 			return true
 		}
-		a.Has = append(a.Has, queue)
+		a.Has = append(a.Has, q.Name())
 		return false
 	}
 	r, err := p.RouteKeys([]byte(dead.Message.Exchange), []byte(dead.Message.Key), dead.ExtraKeys)
@@ -372,6 +383,8 @@ func (d *deadLetter) route(p *Publisher, a *deadletter.Letter, dead Dead, token 
 		routed, err = p.Publish(r, dead.Message, dead.Attributes, token)
 	}
 	switch {
+	case err == nil && waits && d.keeps(a):
+		return batch.ErrBacklogFull
 	case err == nil && (routed > 0 || done):
 		return nil
 	case !d.keeps(a):

@@ -96,6 +96,9 @@ func (p *Publisher) publishDelayed(r *Route, m *message.Message, asks demands, t
 	if err != nil {
 		return 0, p.refused(r, err)
 	}
+	for i := range r.to {
+		p.batch.Feeds(r.to[i].Queue)
+	}
 	if p.host.Traces.On() {
 		p.traceDelay(r, m, due)
 	}

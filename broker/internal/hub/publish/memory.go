@@ -53,3 +53,9 @@ func (p *Publisher) MustWait() bool {
 
 // AwaitRoom blocks while memory or disk is short. It is for a publisher with Options.Drains, whose caller decides when to wait.
 func (p *Publisher) AwaitRoom() { p.batch.AwaitRoom() }
+
+// AwaitBacklog blocks until a channel of Options.OnFull is closed, or the connection ends.
+func (p *Publisher) AwaitBacklog(over <-chan struct{}) { p.batch.AwaitBacklog(over, nil) }
+
+// SetSource names a queue whose messages the publisher passes on. It does not wait for that queue's backlog, which only it can shrink.
+func (p *Publisher) SetSource(queue string) { p.batch.Source = queue }

@@ -2,11 +2,13 @@ package publish
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"slices"
 )
 
 // OwnMessage returns a durable message of the broker itself, for a topic of MQTT. It keeps the payload.
@@ -33,6 +35,21 @@ func (h *Host) AdmitOwn(ended <-chan struct{}) error {
 	if memory := h.State.Memory(); memory.Excess() > 0 {
 		if memory.Wait(h.Node.Done(), ended); syncs.Closed(ended) {
 			return errcode.Errorf(errcode.Unavailable, "the messages in vhost '%s' exceed its share of limits.memoryBudgetBytes", h.Name())
+		}
+	}
+	return nil
+}
+
+// CheckBacklogs returns an error if a result of OwnMessage goes to a queue that is overrun.
+func (h *Host) CheckBacklogs(all []*message.Message) error {
+	if !h.State.Memory().HasFullBacklog() {
+		return nil
+	}
+	p := h.NewPublisher(Options{Access: internal, Encoding: message.MQTT})
+	for _, m := range all {
+		r, err := p.Route([]byte(m.Exchange), []byte(m.Key))
+		if err == nil && slices.ContainsFunc(r.to, func(d destination) bool { return p.batch.IsOverrun(d.Queue) }) {
+			return batch.ErrBacklogFull
 		}
 	}
 	return nil

@@ -40,7 +40,7 @@ type Publisher struct {
 	batch       batch.Batch
 	picker      session.Picker
 	counts      counts                        // of the batch, by Publish
-	skip        func(queue string) bool       // reports whether messages must not go to a queue; nil if they may go to all
+	skip        func(*client.Queue) bool      // reports whether messages must not go to a queue; nil if they may go to all
 	onceFor     *session.Session              // the session whose messages of QoS 2 are in the batch; nil for none
 	rateLimiter *throttle.Limiter             // nil: there are no rate limits
 	delayUntil  int64                         // when the next message is routed; zero is at once
@@ -78,6 +78,10 @@ type Options struct {
 	Blockage *counters.Blockage
 	// OnBlock sets batch.Batch.OnBlock.
 	OnBlock func()
+	// OnFull sets batch.Batch.OnFull.
+	OnFull func(over <-chan struct{})
+	// Patience sets batch.Batch.Patience.
+	Patience batch.Patience
 	// ReportsUnretained sets batch.Batch.ReportsUnretained.
 	ReportsUnretained bool
 	// Drains sets batch.Batch.Drains.
@@ -101,6 +105,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 	}
 	p.batch.Blockage, p.batch.Ended, p.batch.Account, p.batch.Drains = o.Blockage, o.Ended, o.Account, o.Drains
 	p.batch.OnBlock, p.batch.ReportsUnretained, p.batch.Rerouter = o.OnBlock, o.ReportsUnretained, h
+	p.batch.OnFull, p.batch.Origin, p.batch.Patience = o.OnFull, o.Origin, o.Patience
 	p.batch.OnLate = func(i int32, share *client.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
 		p.picker.Done()
@@ -272,7 +277,7 @@ func (p *Publisher) add(i int32, d *destination, token uint64) int {
 	if d.options.NoLocal && p.isOwn(published, d.Queue) { // [MQTT5-3.8.3-3]
 		return 0
 	}
-	if p.skip != nil && p.skip(d.Queue.Name()) {
+	if p.skip != nil && p.skip(d.Queue) {
 		return 0
 	}
 	qos := min(published.QoS, d.options.QoS) | d.burial // [MQTT-3.8.4-6], [MQTT5-4.8.2-3]
@@ -324,6 +329,7 @@ func (p *Publisher) Flush() {
 // FlushPart is Flush with batch.Batch.SubmitPart, for a token with more messages than one batch should have.
 func (p *Publisher) FlushPart() {
 	p.picker.Done()
+	p.batch.AwaitBacklogs()
 	p.batch.SubmitPart()
 	p.Wait()
 }
@@ -337,11 +343,13 @@ func (p *Publisher) Wait() {
 	}
 }
 
-// Submit hands the batch to its queues. It blocks while a shard's inbox is full, and a connection's publisher also while the disk is full.
+// Submit hands the batch to its queues. It blocks while a shard's inbox is full. A connection's publisher also blocks while the disk
+// or the backlog of one of the queues is full.
 func (p *Publisher) Submit() {
 	defer p.countMemory()
 	p.count()
 	p.picker.Done()
+	p.batch.AwaitBacklogs()
 	if p.observed != nil {
 		p.storeObserved()
 	}

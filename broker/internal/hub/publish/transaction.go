@@ -8,6 +8,9 @@ func (p *Publisher) Hold() error {
 	defer p.countMemory()
 	p.count()
 	p.picker.Done()
+	if err := p.batch.AwaitBacklogsToHold(); err != nil {
+		return err
+	}
 	return p.batch.Hold()
 }
 

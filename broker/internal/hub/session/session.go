@@ -76,6 +76,8 @@ type Sink interface {
 	// Denied is called when the user may no longer have a subscription, with the reason. It must not block, and must
 	// not call the hub.
 	Denied(why error)
+	// Disconnect is called when the connection must end for a reason that its client should learn. It must not block.
+	Disconnect(why error)
 	// Withheld is called when n deliveries, which counted in the consumer's flow, were settled instead of sent.
 	Withheld(n int)
 }
@@ -263,6 +265,16 @@ func (c *Client) DeliverNow(ds []queue.Delivery) {
 		c.full.Store(true)
 	}
 	c.host.o.Stats.Delivered.Add(uint64(len(ds)))
+}
+
+// Disconnect implements state.Subscriber.
+func (c *Client) Disconnect(why error) {
+	c.mu.Lock()
+	current := c.current
+	c.mu.Unlock()
+	if current != nil {
+		current.sink.Disconnect(why)
+	}
 }
 
 // State returns the shard's state of the session.

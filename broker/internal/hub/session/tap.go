@@ -48,3 +48,5 @@ type tapSink struct{ client.Sink }
 func (t tapSink) Displaced() { t.Cancelled(nil) }
 func (tapSink) Denied(error) {}
 func (tapSink) Withheld(int) {}
+
+func (tapSink) Disconnect(error) {}

@@ -132,7 +132,7 @@ func (q *Queue) RecordAnnotations(d *Dead) {
 // RestoreCount sets how often a ready item came back, from the log.
 func (q *Queue) RestoreCount(id uint64, count uint32) {
 	due := q.retryOf(id)
-	for _, it := range q.extract(id, id) {
+	for _, it := range q.extractCounted(id, id) {
 		it.Count = count
 		if it.markReturned(&q.options); due != 0 {
 			q.putAside(it, due)

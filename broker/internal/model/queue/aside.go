@@ -225,7 +225,7 @@ func (q *Queue) endRetry(id uint64) {
 
 // RestoreAside repeats a change from the log.
 func (q *Queue) RestoreAside(change Aside) {
-	for _, it := range q.extract(change.ID, change.ID) {
+	for _, it := range q.extractCounted(change.ID, change.ID) {
 		switch change.Due {
 		case Forever:
 			it.SetFlag(Deferred, true)
@@ -286,9 +286,8 @@ func (q *Queue) WithdrawDue(now int64, n int, bytes int64) (items []Item) {
 			break
 		}
 		it := q.work.takeAside(id)
-		if bytes -= int64(it.Size); !it.Durable {
-			q.held -= it.held()
-		}
+		bytes -= int64(it.Size)
+		q.uncount(&it)
 		items = append(items, it)
 	}
 	return items

@@ -36,6 +36,7 @@ type Consumer struct {
 	onlyAgain bool // it gets only redeliveries, though it is stopped
 
 	keepsLocks bool // see ConsumerOptions.Locks
+	anyBytes   bool // see ConsumerOptions
 
 	offered int32          // bytes of pending
 	pending loan[Delivery] // deliveries for Effects.Take
@@ -56,6 +57,7 @@ type ConsumerOptions struct {
 	Credited bool   // gets as many messages as it has credit for; see Grant
 	Final    bool   // the queue is transient and ends with it, so only shared deliveries can go to another consumer
 	Locks    bool   // its deliveries have locks in any queue, and stay locked when it leaves
+	AnyBytes bool   // Sources.MaxHeldBytes does not apply
 	Group    uint64 // the secret of its locked group, for which MayJoinGroup holds; zero for none
 	Owner    any
 }
@@ -63,6 +65,7 @@ type ConsumerOptions struct {
 // AddConsumer adds a consumer. It gets nothing before the next Pump.
 func (q *Queue) AddConsumer(o ConsumerOptions) *Consumer {
 	c := &Consumer{Owner: o.Owner, queue: q, noAck: o.NoAck, passive: o.Passive, final: o.Final, priority: o.Priority, limit: o.Limit, flow: o.Flow, credit: credit{counted: o.Credited}}
+	c.anyBytes = o.AnyBytes
 	if c.keepsLocks, c.tenure = o.Locks, q.tenureOf(o.Group); c.tenure != nil {
 		c.tenure.consumer = c
 	}
@@ -159,7 +162,17 @@ func (c *Consumer) wants() bool { return c.hasRoom() && c.flow.Open(c.noAck) }
 // hasRoom is wants without the flow, which other queues change. A change that can make it true is followed by review.
 func (c *Consumer) hasRoom() bool {
 	return !c.passive && !c.paused && !c.starved && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0) &&
-		(c.noAck || c.limit == 0 || c.held.live < c.limit) && (c.throttle == 0 || c.held.live < int(c.throttle))
+		(c.noAck || c.limit == 0 || c.held.live < c.limit) && (c.throttle == 0 || c.held.live < int(c.throttle)) &&
+		(c.held.bytes < MinHeldBytes || c.mayHoldMore())
+}
+
+// MinHeldBytes is the lowest value of Sources.MaxHeldBytes that has an effect.
+const MinHeldBytes = 64 << 10
+
+// mayHoldMore reports whether the consumer's unsettled deliveries are below their limit in bytes.
+func (c *Consumer) mayHoldMore() bool {
+	s := c.queue.Sources
+	return c.anyBytes || s == nil || s.MaxHeldBytes == nil || c.held.bytes < s.MaxHeldBytes()
 }
 
 // offer adds a delivery for Effects.Take, which is valid until the next one.
@@ -337,6 +350,12 @@ func (c *Consumer) forgets(shared bool) bool { return c.final && !shared }
 func (c *Consumer) hold(it *Item) uint64 {
 	if c.forgets(it.Has(Shared)) {
 		tag, kept := c.held.add(it)
+		if !kept.IsStored() { // only its place takes memory
+			c.queue.uncount(kept)
+			c.held.bytes -= int64(kept.Size)
+			kept.Size, kept.Head = 0, 0
+			c.queue.count(kept)
+		}
 		kept.Message = nil
 		return tag
 	}

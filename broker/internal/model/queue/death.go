@@ -55,9 +55,7 @@ func (q *Queue) die(it Item, why DeathReason) {
 	q.Totals.Settled++
 	left := q.Annotations.Of(it.ID)
 	q.forget(&it)
-	if !it.Durable {
-		q.held -= it.held()
-	}
+	q.uncount(&it)
 	q.Deaths.unfinished++
 	rare := q.Effects.addRare()
 	rare.dead = append(rare.dead, Dead{Item: it, Reason: why, Annotations: left})
@@ -94,6 +92,6 @@ func (q *Queue) Shed(id uint64) {
 // Bypass numbers and counts a transient item that the owner keeps outside the queue.
 func (q *Queue) Bypass(it *Item) {
 	q.arrive(it)
-	q.held -= it.held()
+	q.uncount(it)
 	q.Totals.Settled++
 }

@@ -28,6 +28,7 @@ type rareEffects struct {
 	fates      []fate.Fate         // of the first gone items
 	takenFates []fate.Fate         // see TakenFates
 	unlogged   [fate.Number]uint32 // see TakeUnlogged
+	released   []uint64            // see TakeReleased
 	asking     []*Consumer         // consumers for which ReportCredit must report the credit
 }
 
@@ -66,7 +67,8 @@ func (e *Effects) Take(deliver func(*Consumer, []Delivery)) (gone []Item, dead [
 // Release frees the memory of the effects that were taken, and the messages that they refer to.
 func (e *Effects) Release() {
 	e.taken.end(&itemLender)
-	if r := e.rare; r != nil && len(r.returned)+len(r.aside)+len(r.evicted)+len(r.received)+len(r.dead)+len(r.fates) == 0 && r.unlogged == [fate.Number]uint32{} {
+	if r := e.rare; r != nil && len(r.returned)+len(r.aside)+len(r.evicted)+len(r.received)+len(r.dead)+len(r.fates)+len(r.released) == 0 &&
+		r.unlogged == [fate.Number]uint32{} {
 		if *r = (rareEffects{asking: r.asking}); len(r.asking) == 0 {
 			e.rare = nil
 		}

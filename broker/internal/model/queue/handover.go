@@ -89,10 +89,7 @@ func (c *Consumer) claimAll(r Run) {
 			q.endRetry(id)
 		}
 	}
-	for _, it := range q.extract(r.ID, last) {
-		if !it.Durable {
-			q.held += it.held()
-		}
+	for _, it := range q.extractCounted(r.ID, last) {
 		if r.Count > it.Count { // the log lacks a return
 			it.Count = r.Count
 			q.Effects.addReturn(&it, nil)
@@ -122,6 +119,7 @@ func (h *holding) restore(tag uint64, it Item) bool {
 	}
 	h.old[tag] = it
 	h.live++
+	h.bytes += int64(it.Size)
 	return true
 }
 

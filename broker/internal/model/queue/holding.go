@@ -14,6 +14,7 @@ type holding struct {
 	first uint64 // tag at ring[first&mask]; zero before the first delivery
 	next  uint64 // the tag after the newest
 	live  int
+	bytes int64           // of the live items
 	old   map[uint64]Item // tags below first
 }
 
@@ -35,6 +36,7 @@ func (h *holding) add(it *Item) (tag uint64, kept *Item) {
 	s.item, s.live = *it, true
 	h.next++
 	h.live++
+	h.bytes += int64(it.Size)
 	return tag, &s.item
 }
 
@@ -150,6 +152,7 @@ func (h *holding) each(from, to uint64, fn func(*Item)) {
 				h.old = nil // it may have been large
 			}
 			h.live--
+			h.bytes -= int64(it.Size)
 			fn(&it)
 		})
 	}
@@ -161,6 +164,7 @@ func (h *holding) each(from, to uint64, fn func(*Item)) {
 		if s := h.slot(t); s.live {
 			s.live = false
 			h.live--
+			h.bytes -= int64(s.item.Size)
 			fn(&s.item)
 			s.item.Message = nil
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // Ref is the position of a message in the log of the queue's shard: an entry, and an offset in it. It is the same on
-// every replica. The zero Ref refers to nothing.
+// every replica. The zero Ref refers to nothing, and SpilledAt makes the Ref of a message in a scratch file.
 type Ref struct {
 	Index uint64 // of the entry
 	At    uint32 // of the record in the entry
@@ -19,7 +19,7 @@ type Ref struct {
 type Item struct {
 	// ID grows by one with each message of the queue and is never reused; order in the queue is the order of IDs.
 	ID uint64
-	// Message is nil when only the journal holds the body, at Ref.
+	// Message is nil when only the journal or a scratch file holds the body, at Ref.
 	Message *message.Message
 	Ref     Ref
 	// Expiry is when the item may no longer be delivered; zero is never. With the flag Scheduled it is when the item is due.
@@ -76,7 +76,12 @@ func (it *Item) IsTransferable() bool {
 func (it *Item) BodySize() uint32 { return it.Size - uint32(it.Head) }
 
 // held returns how many bytes an item counts against the memory of messages that are in memory only.
-func (it *Item) held() int64 { return int64(it.Size) + message.Overhead }
+func (it *Item) held() int64 {
+	if it.IsStored() {
+		return 0
+	}
+	return int64(it.Size) + message.Overhead
+}
 
 // Outcome is a consumer's decision about a delivery.
 type Outcome uint8
@@ -124,7 +129,7 @@ func (d DeathReason) String() string {
 	return [...]string{"rejected", "expired", "maxlen", "delivery_limit", "forwarded", "looped", "unroutable", "filter_failed", "failed"}[d]
 }
 
-// Delivery is one item on its way to one consumer. Item.Message is nil when its body must be read from the journal.
+// Delivery is one item on its way to one consumer. Item.Message is nil when its body must be read from the disk.
 // With an acknowledging consumer, Tag is the number of the delivery at that consumer, from 1, without gaps.
 type Delivery struct {
 	Item

@@ -13,11 +13,12 @@ import (
 func (q *Queue) leave(it *Item, f fate.Fate) {
 	q.Totals.Settled++
 	q.forget(it)
+	q.uncount(it)
 	if it.Durable {
 		q.Effects.addGone(it, f)
 		return
 	}
-	q.held -= it.held()
+	q.Effects.release(it)
 	q.Effects.CountUnlogged(f)
 }
 

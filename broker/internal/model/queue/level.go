@@ -128,7 +128,7 @@ func (l *level) insertPacked(it Item) {
 	i := l.pageOf(it.ID)
 	if l.pages[i] != l.edited {
 		l.endEdit()
-		l.edited = &page{items: slices.Clone(l.pages[i].unpacked())}
+		l.edited = &page{items: slices.Clone(l.pages[i].unpacked()), transient: true}
 		l.pages[i] = l.edited
 	}
 	p := l.edited
@@ -165,7 +165,7 @@ func (l *level) afterPages(id uint64) bool {
 
 // packHead packs the newest items of the head. A queue whose messages are in memory only gains nothing from that.
 func (l *level) packHead() {
-	if !l.packs && !l.head.at(l.head.len()-1).Durable {
+	if !l.packs && !l.head.at(l.head.len()-1).IsStored() {
 		return
 	}
 	l.merge()

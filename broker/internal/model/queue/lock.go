@@ -39,6 +39,8 @@ func TokenOf(u [16]byte) Token {
 type Sources struct {
 	Now    func() int64
 	Secret func() uint64 // returns one that no earlier lock had, under any leader
+	// MaxHeldBytes returns the size of unsettled deliveries from which a consumer gets no more; nil for no limit.
+	MaxHeldBytes func() int64
 }
 
 // locks holds the locks of a queue's items.

@@ -22,6 +22,7 @@ type page struct {
 	n           int
 	data        []byte
 	items       []Item // instead of data when only memory has some of them
+	transient   bool   // some of its items are not durable
 }
 
 // A span is a range of entries of the log. Positions mostly rise with IDs, but not for transient items that a stop has written.
@@ -131,14 +132,15 @@ func (p *packer) append(dst []byte, it *Item) []byte {
 // pack makes a page of items in the order of their IDs, which are not zero, and returns how many bytes of bodies it dropped.
 func pack(items []Item) (pg *page, freed int64) {
 	pg = &page{first: items[0].ID, last: items[len(items)-1].ID, entries: spanOf(items), n: len(items)}
-	durable := true
+	stored := true
 	for i := range items {
-		durable = durable && items[i].Durable
+		stored = stored && items[i].IsStored()
+		pg.transient = pg.transient || !items[i].Durable
 		if items[i].Durable && items[i].Message != nil {
 			freed += int64(items[i].Size)
 		}
 	}
-	if !durable {
+	if !stored {
 		pg.items = slices.Clone(items)
 		for i := range pg.items {
 			if pg.items[i].Durable {
@@ -160,7 +162,7 @@ func EncodeItems(items []Item) []byte {
 // DecodeItems reads the items that EncodeItems wrote.
 func DecodeItems(data []byte) ([]Item, error) { return unpack(nil, data) }
 
-// encode packs durable items.
+// encode packs stored items.
 func encode(items []Item) []byte {
 	var p packer
 	data := make([]byte, 0, 4*len(items)+16)
@@ -178,7 +180,7 @@ func unpack(dst []Item, data []byte) ([]Item, error) {
 	c := codec.NewReader(data, errPage)
 	var p packer
 	for c.More() {
-		it := Item{Durable: true}
+		var it Item
 		flags := c.Byte()
 		it.ID = p.id + 1
 		if flags&pagedGap != 0 {
@@ -189,6 +191,7 @@ func unpack(dst []Item, data []byte) ([]Item, error) {
 			it.Ref.Index += c.Uvarint()
 			p.at = 0
 		}
+		it.Durable = !it.IsSpilled()
 		it.Ref.At = p.at + uint32(c.Uvarint())
 		if flags&pagedSize != 0 {
 			p.sizes = c.Uvarint()

@@ -38,7 +38,8 @@ type Queue struct {
 	levels    levels // nil while there was no item
 	ready     int    // in levels
 	bytes     int64  // of ready items
-	held      int64  // of items that are in memory only: ready and unacked ones that are not durable
+	held      int64  // of items that are in memory only: ready and unacked ones that are not stored
+	size      int64  // of all items, with their heads
 	unacked   int
 	next      uint64 // ID of the next item
 	selection selection
@@ -103,6 +104,20 @@ func (q *Queue) Bytes() int64 {
 
 // MemoryBytes returns how much memory the items take that are in memory only, waiting or with consumers.
 func (q *Queue) MemoryBytes() int64 { return q.held }
+
+// Size returns the size of all messages that the queue keeps, waiting or with consumers, including their keys and properties.
+func (q *Queue) Size() int64 { return q.size }
+
+// count adds an item to Size and MemoryBytes; uncount is the reverse.
+func (q *Queue) count(it *Item) {
+	q.size += int64(it.Size)
+	q.held += it.held()
+}
+
+func (q *Queue) uncount(it *Item) {
+	q.size -= int64(it.Size)
+	q.held -= it.held()
+}
 
 // StateBytes estimates the memory of what consumers have stored: annotations, and the states of groups.
 func (q *Queue) StateBytes() int64 {
@@ -272,16 +287,14 @@ func (q *Queue) Restore(it Item) {
 // EndRestore marks the present items as restored. It is unknown which of them were delivered before: they count as returned.
 func (q *Queue) EndRestore() { q.MaybeDelivered = max(q.MaybeDelivered, q.next) }
 
-// admit records an item's ID, and its size if it is in memory only.
+// admit records an item's ID and its size.
 func (q *Queue) admit(it *Item) {
 	if q.next = max(q.next, it.ID+1); q.selection.cursors > 0 {
 		for c := range q.Consumers.with(selecting) {
 			c.review()
 		}
 	}
-	if !it.Durable {
-		q.held += it.held()
-	}
+	q.count(it)
 }
 
 // put adds an item to the ready ones, in the place of its ID: their order is that of the publishes, also of returned
@@ -461,9 +474,7 @@ func (q *Queue) Purge(before uint64, limit int) (n int) {
 func (q *Queue) Remove(first, last uint64, fn func(*Item)) {
 	removed := func(it *Item) {
 		q.forget(it)
-		if !it.Durable {
-			q.held -= it.held()
-		}
+		q.uncount(it)
 		fn(it)
 	}
 	for i := range q.levels {
@@ -483,6 +494,15 @@ func (q *Queue) Remove(first, last uint64, fn func(*Item)) {
 // extract is Remove that returns the items.
 func (q *Queue) extract(first, last uint64) (items []Item) {
 	q.Remove(first, last, func(it *Item) { items = append(items, *it) })
+	return items
+}
+
+// extractCounted is extract for items that stay in the queue, in another place.
+func (q *Queue) extractCounted(first, last uint64) []Item {
+	items := q.extract(first, last)
+	for i := range items {
+		q.count(&items[i])
+	}
 	return items
 }
 
@@ -517,13 +537,13 @@ func (q *Queue) EachRef(first, last uint64, fn func(Ref)) {
 // Estimates of the memory that a stored item takes without its body, in bytes. Items that are not packed count as message.Overhead,
 // since the cache may keep their messages.
 const (
-	packedBytes    = 12 // in a page, with the position of its entry if it has one to itself
-	unsettledBytes = 160
+	packedBytes    = 12  // in a page, with the position of its entry if it has one to itself
+	UnsettledBytes = 160 // with a consumer
 )
 
 // IndexBytes estimates the memory of the places of the items, waiting or with consumers.
 func (q *Queue) IndexBytes() int64 {
-	n := int64(q.unacked) * unsettledBytes
+	n := int64(q.unacked) * UnsettledBytes
 	if w := q.work; w != nil {
 		n += int64(w.aside.items.Len()*asideBytes + w.locks.byID.Len()*lockBytes + (w.groups.byKey.Len()-w.groups.states.len())*groupBytes)
 		if w.exclusive != nil {

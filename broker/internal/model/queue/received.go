@@ -25,7 +25,7 @@ func (q *Queue) ResetReceived() {
 
 // MarkReceived marks ready items with IDs from first to last as received, from the log.
 func (q *Queue) MarkReceived(first, last uint64) {
-	for _, it := range q.extract(first, last) {
+	for _, it := range q.extractCounted(first, last) {
 		it.Received, it.Returned, it.Expiry = true, true, 0
 		q.put(it)
 	}

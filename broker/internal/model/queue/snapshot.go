@@ -29,7 +29,7 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 		l.head.each(s.levels[i].add)
 		l.tail.each(s.levels[i].add)
 		for _, p := range l.pages {
-			if p.items == nil {
+			if !p.transient {
 				s.levels[i].pages = append(s.levels[i].pages, p)
 			} else {
 				p.each(s.levels[i].add)
@@ -154,6 +154,7 @@ func (q *Queue) RestoreBlock(block []byte, fn func(*Item)) error {
 	for i := range items {
 		it := &items[i]
 		q.next = max(q.next, it.ID+1)
+		q.count(it)
 		if whole {
 			q.ready++
 			q.bytes += int64(it.BodySize())

@@ -121,10 +121,7 @@ func (c *Consumer) Claim(ids []uint64) {
 		if q.isParked(id) {
 			continue
 		}
-		for _, it := range q.extract(id, id) {
-			if !it.Durable {
-				q.held += it.held()
-			}
+		for _, it := range q.extractCounted(id, id) {
 			if !it.Durable || !c.mayHold(&it) {
 				q.put(it)
 				continue

@@ -6,54 +6,94 @@ import (
 	"slices"
 )
 
-// A Transient is an item that only memory has, with what its queue knows about it.
+// A Transient is an item that no log has, with what its queue knows about it.
 type Transient struct {
 	Item
 	Due         int64 // as in an Aside
 	Annotations []byte
+	Stays       bool // it is a copy of an item that a consumer holds
 }
 
-// TakeTransient removes the items that only memory has, and returns them in the order of their IDs. Those with consumers stay, and it
+// maxTaken is how many items a TransientTaker removes at a time. Removed items take much more memory than packed ones.
+const maxTaken = 16 << 10
+
+// A TransientTaker removes the items that no log has from a queue that is on hold.
+type TransientTaker struct {
+	queue *Queue
+	level int
+	from  uint64 // the lowest ID in the level that was not examined
+	done  bool
+}
+
+// TakeTransient returns a taker for the queue.
+func (q *Queue) TakeTransient() *TransientTaker { return &TransientTaker{queue: q} }
+
+// Next removes some items and returns them in the order of their IDs; none at the end. The items with consumers stay, and Next
 // returns copies of them.
-func (q *Queue) TakeTransient() (all []Transient) {
-	if q.held == 0 {
+func (t *TransientTaker) Next() []Transient {
+	q := t.queue
+	for ; t.level < len(q.levels); t.level, t.from = t.level+1, 0 {
+		items := q.takeFrom(&q.levels[t.level], t.from, chooseTransient)
+		if len(items) == 0 {
+			continue
+		}
+		t.from = items[len(items)-1].ID + 1
+		taken := make([]Transient, len(items))
+		for i, it := range items {
+			taken[i] = t.take(it, 0)
+		}
+		return taken
+	}
+	if t.done {
 		return nil
 	}
-	add := func(it Item, due int64) {
-		if it.Has(Deferred) {
-			due = Forever
-		}
-		all = append(all, Transient{Item: it, Due: due, Annotations: q.Annotations.Of(it.ID)})
+	t.done = true
+	return t.rest()
+}
+
+func chooseTransient(it *Item, taken int) verdict {
+	switch {
+	case taken == maxTaken:
+		return stop
+	case it.Durable:
+		return leave
 	}
-	takeTransient := func(it *Item, _ int) verdict {
-		if it.Durable {
-			return leave
-		}
-		return take
-	}
-	for i := range q.levels {
-		for _, it := range q.takeFrom(&q.levels[i], 0, takeTransient) {
-			add(it, 0)
-		}
-	}
+	return take
+}
+
+// rest returns the items that are aside or delivered.
+func (t *TransientTaker) rest() (all []Transient) {
+	q := t.queue
 	if q.work != nil {
 		for _, id := range q.work.aside.find(0, math.MaxUint64, math.MaxInt, func(e *asideItem) bool { return !e.Durable }) {
 			due := q.retryOf(id)
-			add(q.work.takeAside(id), due)
+			all = append(all, t.take(q.work.takeAside(id), due))
 		}
-	}
-	for i := range all {
-		q.forget(&all[i].Item)
-		q.held -= all[i].held()
 	}
 	q.eachDelivered(func(it *Item) {
 		if !it.Durable {
-			add(*it, 0)
-			all[len(all)-1].Returned = true
+			delivered := t.describe(*it, 0)
+			delivered.Returned, delivered.Stays = true, true
+			all = append(all, delivered)
 		}
 	})
 	slices.SortFunc(all, func(a, b Transient) int { return cmp.Compare(a.ID, b.ID) })
 	return all
+}
+
+// take describes an item that has left its place, and ends the queue's count of the item.
+func (t *TransientTaker) take(it Item, due int64) Transient {
+	taken := t.describe(it, due)
+	t.queue.forget(&it)
+	t.queue.uncount(&it)
+	return taken
+}
+
+func (t *TransientTaker) describe(it Item, due int64) Transient {
+	if it.Has(Deferred) {
+		due = Forever
+	}
+	return Transient{Item: it, Due: due, Annotations: t.queue.Annotations.Of(it.ID)}
 }
 
 // Span returns the lowest ID of the ready and delivered items, and the ID of the next item. They are equal if there are no such items.

@@ -23,9 +23,7 @@ func (c *Consumer) Withdraw(from, to uint64) (items []Item) {
 func (q *Queue) withdrawn(it *Item) {
 	q.unacked--
 	q.unlock(it)
-	if !it.Durable {
-		q.held -= it.held()
-	}
+	q.uncount(it)
 	if q.groups != nil && it.Key != 0 {
 		q.groups.settled(q, it.Key)
 	}
@@ -37,6 +35,7 @@ func (q *Queue) FinishWithdrawn(it *Item, dead bool) {
 	q.Totals.Settled++
 	if q.forget(it); !dead {
 		q.Annotations.Trim(it.ID)
+		q.Effects.release(it)
 	}
 }
 
@@ -70,10 +69,7 @@ func (c *Consumer) Reclaim(d *Delivery) (it Item, ok bool) {
 
 // Discard purges an item if it is ready or aside, and reports whether it was.
 func (q *Queue) Discard(id uint64) (found bool) {
-	for _, it := range q.extract(id, id) {
-		if !it.Durable {
-			q.held += it.held() // Remove has uncounted it, as leave does
-		}
+	for _, it := range q.extractCounted(id, id) {
 		q.leave(&it, fate.Purged)
 		found = true
 	}
@@ -93,9 +89,7 @@ func (q *Queue) TakeNext(after uint64, n int) (items []Item) {
 		return take
 	})
 	for i := range items {
-		if !items[i].Durable {
-			q.held -= items[i].held()
-		}
+		q.uncount(&items[i])
 	}
 	return items
 }

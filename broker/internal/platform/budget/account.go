@@ -210,3 +210,16 @@ func (a *Account) Close() {
 		}
 	}
 }
+
+// Room returns about how many more bytes the account's owner may store, if the owner releases so many bytes first.
+func (a *Account) Room(released int64) int64 {
+	if a == nil {
+		return 0
+	}
+	b := a.owner.budget
+	limit := b.limit()
+	held, free := a.owner.used.Load()-released, limit-b.used.Load()+released
+	ordinary := min((int64(usual)*free-held)/int64(usual+1), free-limit/(2*int64(usual)))
+	modest := (free - modestFraction*held) / (modestFraction + 1)
+	return max(ordinary, modest, limit/tinyFraction-held, 0)
+}

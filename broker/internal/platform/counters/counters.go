@@ -92,6 +92,7 @@ const (
 	PeerMemoryLimit // of the node that has a clean session or an exclusive queue
 	DiskLimit
 	RateLimit
+	BacklogLimit // of a queue that the publisher feeds
 )
 
 // A Blockage tells other goroutines why the publishers of a connection wait. It is written only around a wait.

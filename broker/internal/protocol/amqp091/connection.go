@@ -313,6 +313,9 @@ func (c *connection) flush() {
 // submit hands the collected work of the channels to the hub: settled deliveries first, to free space for published
 // messages. Data that aliases the read buffer is invalid afterwards.
 func (c *connection) submit() {
+	for _, ch := range c.touched { // the messages of any channel may have to wait
+		ch.flushSettled()
+	}
 	for i, ch := range c.touched {
 		c.touched[i] = nil
 		ch.flush()

@@ -145,10 +145,10 @@ func TestConsumersOfDeletedQueuesAreDropped(t *testing.T) {
 	}
 }
 
-// TestBacklogBlocksItsPublishers: stored messages are counted too, and a consumer of the same user frees their memory.
+// TestBacklogBlocksItsPublishers: the client is told, and goes on when consumers have made room.
 func TestBacklogBlocksItsPublishers(t *testing.T) {
 	c := defaults()
-	c.Limits.MemoryBudgetBytes = 2 << 20
+	c.Limits.BacklogBytes = 100_000
 	b := start(t, c)
 	conn, ch := b.client()
 	blocked := conn.NotifyBlocked(make(chan amqp.Blocking, 2))
@@ -160,7 +160,7 @@ func TestBacklogBlocksItsPublishers(t *testing.T) {
 	check(t, ch.Confirm(false))
 	confirms := ch.NotifyPublish(make(chan amqp.Confirmation, messages+1))
 	publish := func() {
-		check(t, ch.Publish("amq.fanout", "", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent}))
+		check(t, ch.Publish("amq.fanout", "", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 1000)}))
 	}
 	go func() { // ends with the last confirm
 		for range messages {
@@ -169,7 +169,7 @@ func TestBacklogBlocksItsPublishers(t *testing.T) {
 		}
 		publish()
 	}()
-	if got := receive(t, "connection.blocked", blocked); !got.Active || got.Reason != "low on memory" {
+	if got := receive(t, "connection.blocked", blocked); !got.Active || !strings.Contains(got.Reason, "backlog") {
 		t.Fatalf("got %+v", got)
 	}
 	_, other := b.client()

@@ -50,8 +50,11 @@ func (c *connection) Tick(bool) {
 	if e.alarmed {
 		reason = cmp.Or(reason, c.Host.Alarm())
 	}
-	if c.Blockage.Limit() == counters.PeerMemoryLimit {
+	switch c.Blockage.Limit() {
+	case counters.PeerMemoryLimit:
 		reason = cmp.Or(reason, "low on memory on another node")
+	case counters.BacklogLimit:
+		reason = cmp.Or(reason, "a queue that this connection publishes to has used up the share of a backlog")
 	}
 	c.alarm(reason)
 	if now := e.Seconds(); now%unacked.CheckInterval == 0 && c.isOverdue(now) {

@@ -359,6 +359,9 @@ func (c *connection) flush() {
 // submit hands the collected work of the sessions to the hub: settled deliveries first, to free space for published
 // messages. Data that aliases the read buffer is invalid afterwards.
 func (c *connection) submit() {
+	for _, s := range c.touched { // the messages of any session may have to wait
+		s.flushSettled()
+	}
 	for i, s := range c.touched {
 		c.touched[i] = nil
 		s.flush()

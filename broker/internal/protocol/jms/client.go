@@ -48,6 +48,7 @@ type Client struct {
 
 	// Shared with other goroutines.
 	id           atomic.Pointer[clientID]
+	fullBacklog  atomic.Pointer[<-chan struct{}] // see onFull
 	tasks        endpoint.Tasks
 	backpressure endpoint.Backpressure
 	reviewed     atomic.Uint64 // the generation at which patterns were last matched; zero without patterns

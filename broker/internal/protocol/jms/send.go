@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/destination"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -52,10 +53,14 @@ func (s *sender) newPublisher(c *Client, confirmed func(hub.Confirmation)) (*hub
 	if err := c.Account().Take(publisherBytes, "a producer"); err != nil {
 		return nil, err
 	}
-	return c.Host.NewPublisher(hub.PublisherOptions{
+	o := hub.PublisherOptions{
 		Access: c.Access, Origin: c.Origin, Encoding: c.endpoint.encoding, Peer: c, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: s.limiter,
 		Blockage: &c.Blockage, Account: c.Account(), Drains: c.OwnFlowControl, Sequences: true,
-	}), nil
+	}
+	if c.OwnFlowControl {
+		o.OnFull = c.onFull
+	}
+	return c.Host.NewPublisher(o), nil
 }
 
 func (c *Client) closeSender() {
@@ -254,8 +259,14 @@ func (s *sender) wait(c *Client) {
 	s.waits = s.waits[:0]
 }
 
-// IsBlocked reports whether the publishers of the virtual host must wait for memory or disk. Any goroutine may call it.
-func (c *Client) IsBlocked() bool { return c.Host.HoldsBack() }
+// onFull records that the client feeds a backlog which is full until a channel is closed.
+func (c *Client) onFull(over <-chan struct{}) { c.fullBacklog.Store(&over) }
+
+// IsBlocked reports whether the client's messages must wait for memory, disk or a backlog. Any goroutine may call it.
+func (c *Client) IsBlocked() bool {
+	over := c.fullBacklog.Load()
+	return over != nil && !syncs.Closed(*over) || c.Host.HoldsBack()
+}
 
 // AwaitRoom waits until the client may send again or must end.
 func (c *Client) AwaitRoom() {
@@ -265,4 +276,7 @@ func (c *Client) AwaitRoom() {
 	}
 	c.submit()
 	c.sender.publisher.AwaitRoom()
+	if over := c.fullBacklog.Load(); over != nil {
+		c.sender.publisher.AwaitBacklog(*over)
+	}
 }

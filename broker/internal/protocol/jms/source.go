@@ -91,6 +91,7 @@ func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	}
 	options := hub.ConsumerOptions{
 		Tag: s.Tag, Sink: k, NoAck: s.AutoAck, Exclusive: o.exclusive, Limit: s.limit(0), Priority: s.Priority, Credited: s.Credited, Browse: s.Browse, Origin: c.Origin,
+		SettlesInBatches: s.SettlesInBatches || s.Credited && o.ofTopics,
 	}
 	if s.Exclusive && !s.Browse {
 		options.Priority = queue.SolePriority + min(max(s.Priority, 0), math.MaxInt8)

@@ -41,6 +41,8 @@ type Options struct {
 	Browse    bool // it needs Credited
 	Exclusive bool // other consumers wait until this one leaves
 	Priority  int  // from 0 to 127, with Exclusive
+	// SettlesInBatches is hub.ConsumerOptions.SettlesInBatches. A Credited subscriber of topics may do so without saying it.
+	SettlesInBatches bool
 }
 
 // A Receiver is a front end's side of a subscription. Any goroutine may call its Append methods, with locks held.

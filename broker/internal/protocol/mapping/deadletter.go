@@ -29,6 +29,15 @@ func addDeath(deaths []death, d hub.Death, also []string) []death {
 	return append([]death{{queue: d.Queue, reason: d.Reason, exchange: d.Exchange, keys: keys, count: 1, first: d.At, last: d.At}}, deaths...)
 }
 
+// withHistory returns a dead letter that answers questions about its deaths.
+func withHistory(d hub.Dead, deaths []death) hub.Dead {
+	d.Cycle = func(queue string) bool { return isCycle(deaths, queue) }
+	d.DiedIn = func(queue string) bool {
+		return slices.ContainsFunc(deaths, func(d death) bool { return d.queue == queue })
+	}
+	return d
+}
+
 // isCycle reports whether the message died in the queue before, and no consumer has rejected it since.
 func isCycle(deaths []death, queue string) bool {
 	for _, d := range deaths {

@@ -45,7 +45,7 @@ func deadLetterAMQP091(m *message.Message, d hub.Death) hub.Dead {
 	c := *m
 	c.Encoding, c.Key, c.Properties, c.Retain, c.Dead = message.AMQP091, key, b.Append(nil), false, true
 	seen := attributesOfBasic(&b)
-	return hub.Dead{Message: &c, ExtraKeys: also, Attributes: seen, Cycle: func(queue string) bool { return isCycle(deaths, queue) }}
+	return withHistory(hub.Dead{Message: &c, ExtraKeys: also, Attributes: seen}, deaths)
 }
 
 // deathFields returns the fields of a new entry of x-death.

@@ -34,7 +34,7 @@ func deadLetterAMQP10(m *message.Message, d hub.Death) hub.Dead {
 	if d.Rekeyed {
 		also = nil
 	}
-	return hub.Dead{Message: &c, ExtraKeys: also, Attributes: attributesOfAMQP10(&c), Cycle: func(queue string) bool { return isCycle(deaths, queue) }}
+	return withHistory(hub.Dead{Message: &c, ExtraKeys: also, Attributes: attributesOfAMQP10(&c)}, deaths)
 }
 
 func deathsOfAMQP10(m *message.Message) []death {

@@ -432,6 +432,12 @@ func (c *connection) Denied(why error) {
 	}
 }
 
+// Disconnect implements session.Sink.
+func (c *connection) Disconnect(why error) {
+	defer crash.ContainCallback(c)
+	c.Stop(why)
+}
+
 // stopDenied ends the connection because of a subscription, which is the only way in which MQTT can tell a client.
 func (c *connection) stopDenied(why error) {
 	if !c.StopIfExpired(time.Now()) { // a review may notice an expiry before the next tick

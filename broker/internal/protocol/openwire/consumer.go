@@ -56,6 +56,7 @@ func (c *connection) subscribe(i *command.ConsumerInfo) (err error) {
 	o := jms.Options{
 		Receiver: k, Tag: fmt.Sprintf("%s:%d:%d", text(k.id.Connection), k.id.Session, k.id.Value), Selector: strings.TrimSpace(text(i.Selector)),
 		Durable: text(i.Subscription), Prefetch: int(max(i.Prefetch, 0)), Credited: true, Browse: i.Browser, Exclusive: i.Exclusive, Priority: int(i.Priority),
+		SettlesInBatches: i.OptimizedAcknowledge,
 	}
 	if i.NoLocal { // unlike the connection in the hub, this id outlasts a failover
 		prefix := strings.NewReplacer("'", "''", "!", "!!", "%", "!%", "_", "!_").Replace(text(k.id.Connection))

@@ -26,9 +26,12 @@ func (c *Client) NewPipeline(ctx context.Context, keys message.Encoding, onConfi
 }
 
 // NewDrainingPipeline is NewPipeline for a service that settles messages of the virtual host only when it has published. It does not wait
-// for their memory. Far over the virtual host's share, its messages are refused with budget.ErrExhausted.
-func (c *Client) NewDrainingPipeline(ctx context.Context, keys message.Encoding, onConfirm func(hub.Confirmation)) *Pipeline {
-	return c.newPipeline(ctx, hub.PublisherOptions{Encoding: keys, Confirmed: onConfirm, Drains: true})
+// for their memory. Far over the virtual host's share, its messages are refused with budget.ErrExhausted. Source is the
+// queue that the service consumes.
+func (c *Client) NewDrainingPipeline(ctx context.Context, source string, keys message.Encoding, onConfirm func(hub.Confirmation)) *Pipeline {
+	p := c.newPipeline(ctx, hub.PublisherOptions{Encoding: keys, Confirmed: onConfirm, Drains: true})
+	p.publisher.SetSource(source)
+	return p
 }
 
 func (c *Client) newPipeline(ctx context.Context, o hub.PublisherOptions) *Pipeline {

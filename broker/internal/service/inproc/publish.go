@@ -72,7 +72,7 @@ func (c *Client) NewBatch(ctx context.Context, keys message.Encoding) *Batch {
 	}
 	b := &Batch{ctx: ctx, client: c, confirmed: make(chan []hub.Refusal, 1)}
 	b.publisher = c.host.NewPublisher(hub.PublisherOptions{
-		Access: c.access, Encoding: keys, Ended: ctx.Done(), ReportsUnretained: true, RateLimiter: c.limiter,
+		Access: c.access, Encoding: keys, Ended: ctx.Done(), ReportsUnretained: true, RateLimiter: c.limiter, Patience: hub.FailsWhenFull,
 		Confirmed: func(c hub.Confirmation) { b.confirmed <- slices.Clone(c.Refused) },
 	})
 	return b
@@ -80,6 +80,9 @@ func (c *Client) NewBatch(ctx context.Context, keys message.Encoding) *Batch {
 
 // SpareHeads is hub.Publisher.SpareHeads.
 func (b *Batch) SpareHeads() { b.publisher.SpareHeads() }
+
+// SetSource is hub.Publisher.SetSource.
+func (b *Batch) SetSource(queue string) { b.publisher.SetSource(queue) }
 
 // KeepSenders is hub.Publisher.KeepSenders.
 func (b *Batch) KeepSenders() { b.publisher.KeepSenders() }

@@ -1,5 +1,5 @@
-// Package alarm blocks publishers while the broker is short of disk space (Gate) or memory (Memory). Their connections are not
-// read meanwhile, so the publishers' sockets fill.
+// Package alarm blocks publishers while a queue has used up its share (Backlog), or the broker is short of disk space (Gate) or memory
+// (Memory). Their connections are not read meanwhile, so the publishers' sockets fill. It also has backlogs evicted from memory.
 package alarm
 
 import (

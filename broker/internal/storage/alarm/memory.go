@@ -7,12 +7,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
-// Memory bounds the messages in the queues of a node. The publishers of a virtual host wait while its messages exceed its share of
-// the budget, or while the transient messages of all virtual hosts exceed their own limit and that one has many of them. Consumers continue.
+// Memory bounds the messages in the queues of a node. The Monitor evicts large backlogs, and the publishers of a full Backlog wait. As a last
+// resort all publishers of a virtual host wait: while its messages exceed its share of the budget, or while the transient messages of all virtual
+// hosts exceed their own limit and that virtual host has many of them. Consumers continue.
 type Memory struct {
 	budget    *budget.Budget
 	limit     func() int64 // of transient messages
 	transient atomic.Int64
+	spillable atomic.Int64 // the part of transient that evictions can free
+	backlogs  backlogs
 	waiting   atomic.Int32 // publishers
 	heldBack  atomic.Int32 // updates for which a publisher that does not block still counts as waiting
 	low       atomic.Bool  // transient messages exceed their limit, or did lately
@@ -23,7 +26,11 @@ type Memory struct {
 const fewFraction = 16
 
 // NewMemory takes the limit of transient messages in bytes, which may change.
-func NewMemory(b *budget.Budget, limit func() int64) *Memory { return &Memory{budget: b, limit: limit} }
+func NewMemory(b *budget.Budget, limit func() int64) *Memory {
+	m := &Memory{budget: b, limit: limit}
+	m.backlogs.init()
+	return m
+}
 
 // Used returns the size of all transient messages.
 func (m *Memory) Used() int64 { return m.transient.Load() }
@@ -53,6 +60,8 @@ type Host struct {
 	memory             *Memory
 	name               string
 	transient, backlog *budget.Stock
+	evictable          atomic.Int64 // the part of both stocks that evictions can free
+	full               atomic.Int32 // backlogs
 
 	open           sync.Once
 	writes, states *budget.Account // opened at their first use

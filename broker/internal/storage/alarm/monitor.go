@@ -8,9 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scratch"
 )
 
 // A Monitor raises and clears the alarms of one broker, and detects a disk that hangs.
@@ -21,19 +23,35 @@ type Monitor struct {
 	journal *journal.Journal
 	logger  *slog.Logger
 	space   func() error
+	scratch *scratch.Store
+	limits  func() *config.Limits
 
 	// See admission.go.
 	admitted atomic.Int64 // bytes
 	waiting  atomic.Int32 // publishers in AwaitHeadroom
 	finished syncs.Signal
 
-	memoryWarning int // for how many more checks without an alarm the last warning about memory holds; Run owns it
+	compactionFailed bool // RunEvictions owns it
+	memoryWarning    int  // for how many more checks without an alarm the last warning about memory holds; Run owns it
 }
 
-// NewMonitor returns a monitor for the disk of a journal and for a limit of memory in bytes, which may change. Space returns
-// why no messages can be stored: on this disk, or on too many of a cluster.
-func NewMonitor(j *journal.Journal, space func() error, b *budget.Budget, memoryLimit func() int64, logger *slog.Logger) *Monitor {
-	return &Monitor{Memory: NewMemory(b, memoryLimit), journal: j, logger: logger, space: space}
+// Options of NewMonitor.
+type Options struct {
+	Journal *journal.Journal
+	Scratch *scratch.Store
+	// Space returns why no messages can be stored: on this disk, or on too many of a cluster.
+	Space  func() error
+	Budget *budget.Budget
+	Limits func() *config.Limits // the current ones
+	Logger *slog.Logger
+}
+
+// NewMonitor returns a monitor without alarms.
+func NewMonitor(o Options) *Monitor {
+	m := &Monitor{journal: o.Journal, logger: o.Logger, space: o.Space, scratch: o.Scratch, limits: o.Limits}
+	m.Memory = NewMemory(o.Budget, func() int64 { return o.Limits().MemoryBytes })
+	m.Memory.backlogs.limit = func() int64 { return o.Limits().BacklogBytes }
+	return m
 }
 
 // HandleRefusal raises the disk alarm as soon as the journal refuses an entry for lack of space; updateAlarms clears it.
@@ -121,6 +139,8 @@ const checkInterval = time.Second
 // Run updates the alarms until stop is closed.
 func (m *Monitor) Run(stop <-chan struct{}) {
 	for syncs.Sleep(checkInterval, stop) {
+		m.measureDisk()
+		m.Memory.backlogs.review()
 		m.updateAlarms()
 	}
 }

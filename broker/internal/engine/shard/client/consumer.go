@@ -43,6 +43,8 @@ type ConsumerOptions struct {
 	Flow *queue.Flow
 	// Credited consumers get as many messages as they have credit for, see Grant; their Sink is a CreditSink.
 	Credited bool
+	// SettlesInBatches exempts the consumer from limits.unackedBytes: its client settles nothing before it has much of its prefetch.
+	SettlesInBatches bool
 	// Passive consumers take messages by Get alone.
 	Passive bool
 	// Select decides whether the consumer takes a message, wherever it waits; nil selects all. The queue's owner
@@ -129,7 +131,7 @@ func (q *Queue) newConsumer(o ConsumerOptions) (*Consumer, shard.ConsumerOptions
 	return c, shard.ConsumerOptions{
 		Options: shardrpc.Options{
 			Limit: o.Limit, Priority: o.Priority, Selector: o.Selector, Locks: o.Locks, Group: o.Group,
-			Exclusive: o.Exclusive, Credited: o.Credited, Passive: o.Passive, Discard: o.Discard, Browse: o.Browse,
+			Exclusive: o.Exclusive, Credited: o.Credited, Passive: o.Passive, Discard: o.Discard, Browse: o.Browse, SettlesInBatches: o.SettlesInBatches,
 		},
 		Sink: &linkSink{c, o.Sink}, NoAck: o.NoAck, Flow: o.Flow, Select: o.Select,
 	}

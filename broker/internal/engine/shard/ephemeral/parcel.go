@@ -17,7 +17,7 @@ import (
 //	content    = message as in the journal | origin; with flagSibling only: properties | payload
 //	reply      = (index of the message | id | reason u8)…
 //	completion = 2 | key…
-//	alarm      = 3 | on u8 | virtual host
+//	alarm      = 3 | on u8 | virtual host | [id]
 //	outcome    = 4 | ticket | commits u8
 //	passage    = 5 | shard | consumer | permit | (message as in the journal | origin)…
 //	key        = producer | packet identifier | tag
@@ -195,7 +195,8 @@ func (p *Peer) Send(vhost string, parcel *Parcel, await func(over <-chan struct{
 	}
 	cost := parcel.Len() + parcel.items*itemBytes
 	room := p.parcels.AwaitRoom(cost)
-	for over := p.Full(vhost); over != nil; over = p.Full(vhost) {
+	all := Alarm{VirtualHost: vhost}
+	for over := p.Full(all); over != nil; over = p.Full(all) {
 		p.parcels.Release(room) // other virtual hosts need it meanwhile
 		waited := await(over)
 		if room = p.parcels.AwaitRoom(cost); !waited {
@@ -281,7 +282,11 @@ func (r *parcelReader) apply(data []byte) (reply []byte) {
 		}
 	case kindAlarm:
 		on := in.Byte() != 0
-		r.peer.alarms.set(in.Text(), on)
+		what := Alarm{VirtualHost: in.Text()}
+		if in.More() {
+			what.Object = in.Uvarint()
+		}
+		r.peer.alarms.set(what, on)
 	case kindOutcome:
 		if t, commits := Ticket(in.Uvarint()), in.Byte() != 0; in.Err() == nil {
 			r.inbox.Resolve(t, commits)

@@ -359,7 +359,7 @@ func codeMarks(c *coder, marks *queue.Marks) {
 func (o *Options) code(c *coder) {
 	numbers(c, &o.Limit, &o.Priority)
 	leased, grouped := o.Lease != 0, o.Group != 0
-	c.Flags(&o.Exclusive, &o.Credited, &o.Passive, &o.Discard, &o.Browse, &leased, &o.Locks, &grouped)
+	c.Flags(&o.Exclusive, &o.Credited, &o.Passive, &o.Discard, &o.Browse, &leased, &o.Locks, &grouped, &o.SettlesInBatches)
 	if c.Bytes(&o.Selector); leased {
 		number(c, &o.Lease)
 	}

@@ -206,6 +206,7 @@ type Registration struct {
 type Options struct {
 	Limit, Priority                               int
 	Exclusive, Credited, Passive, Discard, Browse bool
+	SettlesInBatches                              bool
 	Selector                                      []byte
 	Lease                                         uint64 // of the claim of a session; see Leased. Zero for none
 

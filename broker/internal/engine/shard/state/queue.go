@@ -118,6 +118,7 @@ func (q *Queue) inherit(orphan *Queue) {
 func (q *Queue) BodyBytes() (inMemory, inCache int64) {
 	add := func(it *queue.Item) {
 		switch {
+		case it.IsSpilled():
 		case !it.Durable:
 			inMemory += int64(it.Size) + message.Overhead
 		case it.Message != nil:

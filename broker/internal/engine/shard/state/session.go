@@ -46,6 +46,8 @@ const (
 type Subscriber interface {
 	// DeliverNow gives deliveries of QoS 0 to the connection, if there is one. It must not wait.
 	DeliverNow(ds []queue.Delivery)
+	// Disconnect ends the connection, if there is one, and tells its client why. It must not wait.
+	Disconnect(why error)
 }
 
 // NewTransientSession returns a session that belongs to no shard. NewQueue makes its queue.

@@ -33,8 +33,17 @@ type Batch struct {
 	Rerouter Rerouter
 	// Blockage gets the alarm for which Wait waits; it may be nil.
 	Blockage *counters.Blockage
-	// OnBlock is called before Submit waits for the disk or for the memory of another node, which may take long. It may be nil.
+	// OnBlock is called before the batch waits for a backlog, the disk or the memory of another node, which may take long. It may be nil.
 	OnBlock func()
+	// OnFull is for a front end that holds messages back by itself, and nil for others. It gets a channel of alarm.Backlog.Full, and the
+	// batch that has met the full backlog does not wait.
+	OnFull func(over <-chan struct{})
+	// Origin is the publisher's connection; zero for none.
+	Origin uint64
+	// Source is the queue that the publisher drains, and whose backlog it never waits for; empty for none.
+	Source string
+	// Patience is what the publisher does at a full backlog.
+	Patience Patience
 	// Ended is closed when the connection ends: the batch then waits for nothing. Nil is never.
 	Ended <-chan struct{}
 	// Account counts what Hold keeps; it may be nil.
@@ -63,6 +72,7 @@ type Batch struct {
 	room      int                // capacity of the entries of all targets
 	load      int                // see TakeLoad; in parts of which an entry has entryLoad
 
+	full            []*client.Queue // see backlog.go
 	retain          []retaining
 	retainsOnce     bool                   // one of them is published only once
 	transientDelays []shard.TransientDelay // messages that wait in memory for their time

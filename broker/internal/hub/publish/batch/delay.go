@@ -10,7 +10,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
-// Delay makes a message wait until due. A message that is logged waits in the shard of its key.
+// Delay makes a message wait until due. A message that is logged waits in the shard of its key. So does a transient message while memory is
+// short, because a delayed message is in no queue that could be evicted.
 func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) error {
 	if err := b.host.AdmitDelayed(1); err != nil {
 		return err
@@ -27,7 +28,7 @@ func (b *Batch) DelayAgain(m *message.Message, due int64, extraKeys []string) {
 }
 
 func (b *Batch) delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) {
-	if !b.host.Store().Logs(m.Durable) {
+	if !b.host.Store().Logs(m.Durable) && !b.host.Memory().IsPressed(int64(m.Size())) {
 		d := delay.Message[*shard.Host]{Host: b.host.Host, Message: m.Clone()}
 		if len(extraKeys) > 0 {
 			d.ExtraKeys = &extraKeys

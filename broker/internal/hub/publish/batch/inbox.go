@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // An Inbox gives the messages of a peer's parcels to this node's ephemeral objects, as a local publisher's batch does. It implements
@@ -85,9 +86,7 @@ func (in *Inbox) Submit(t ephemeral.Ticket, alarmed bool) []ephemeral.Refusal {
 	b := &in.batch
 	if in.refusals = in.refusals[:0]; len(b.local) > 0 {
 		in.submit(t, alarmed)
-		if memory := b.host.Memory(); memory.Full() {
-			in.peer.Block(b.host.Name(), func(ended <-chan struct{}) { memory.Wait(nil, ended) })
-		}
+		in.raiseAlarms()
 	}
 	idle := b.Targets() - len(b.local)
 	clear(in.route)
@@ -96,6 +95,34 @@ func (in *Inbox) Submit(t ephemeral.Ticket, alarmed bool) []ephemeral.Refusal {
 		b.Forget()
 	}
 	return in.refusals
+}
+
+// raiseAlarms has the peer's publishers wait while the memory of the parcel's virtual host is full, or the backlog of one of its queues.
+func (in *Inbox) raiseAlarms() {
+	b := &in.batch
+	memory := b.host.Memory()
+	if memory.Full() {
+		in.peer.Block(ephemeral.Alarm{VirtualHost: b.host.Name()}, func(ended <-chan struct{}) { memory.Wait(nil, ended) })
+	}
+	if !memory.HasFullBacklog() {
+		return
+	}
+	for _, l := range b.local {
+		over := l.queue.FullBacklog().Full()
+		if over == nil {
+			continue
+		}
+		what := ephemeral.Alarm{VirtualHost: b.host.Name()}
+		if b.host.Store().FeatureLevel() >= feature.Fates {
+			what.Object = l.queue.Ephemeral().ID
+		}
+		in.peer.Block(what, func(ended <-chan struct{}) {
+			select {
+			case <-over:
+			case <-ended:
+			}
+		})
+	}
 }
 
 func (in *Inbox) submit(t ephemeral.Ticket, alarmed bool) {

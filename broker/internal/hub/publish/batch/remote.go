@@ -203,7 +203,7 @@ func (b *Batch) sendRemote(t ephemeral.Ticket) []Refusal {
 // awaitHomes blocks while the messages of the virtual host fill the memory of a node to which the last Submit has sent some.
 func (b *Batch) awaitHomes() {
 	for _, p := range b.remote.sentTo {
-		if over := p.Full(b.host.Name()); over != nil {
+		if over := p.Full(ephemeral.Alarm{VirtualHost: b.host.Name()}); over != nil {
 			b.awaitHome(p, over)
 		}
 	}

@@ -37,7 +37,7 @@ type publisher struct {
 
 func newPublisher(ctx context.Context, t *target) *publisher {
 	p := &publisher{target: t, wake: end.NewSignal()}
-	p.pipeline = t.client.NewDrainingPipeline(ctx, message.MQTT, p.onConfirm)
+	p.pipeline = t.client.NewDrainingPipeline(ctx, cmp.Or(t.Plan.Spec.Queue, object.RuleQueuePrefix+t.Plan.Name), message.MQTT, p.onConfirm)
 	return p
 }
 
