@@ -161,5 +161,8 @@ func (c *clientMQTT) receive() (delivery, error) {
 	}
 	m := c.early[0]
 	c.early = c.early[1:]
+	if m.QoS == 0 {
+		return delivery{body: string(m.Payload), accept: func() error { return nil }}, nil
+	}
 	return delivery{body: string(m.Payload), accept: func() error { return c.write(&packet.Puback{PacketID: m.PacketID}) }}, nil
 }

@@ -42,7 +42,11 @@ func newFlow(r *run, name string) *flow {
 // play runs the script, and then makes the checks that hold for every flow.
 func (f *flow) play() {
 	defer f.leaveUntil(phases)
-	flows[f.name](f)
+	script := flows[f.name]
+	if f.scripts != nil {
+		script = f.scripts[f.name]
+	}
+	script(f)
 	f.enter(auditing)
 	if f.account.count(isConfirmed) == 0 {
 		f.must("publish", errors.New("no message was confirmed"))

@@ -20,7 +20,9 @@ type plan struct {
 	seed            uint64
 	nodes           int
 	settings, flows []string
-	variant         string // is chosen by each flow that has it, whatever the seed
+	variant         string                 // is chosen by each flow that has it, whatever the seed
+	adjust          func(*setup)           // changes the setup last; it may be nil
+	scripts         map[string]func(*flow) // run in place of the flows; nil for none
 	// The disturbances while the flows publish, while their messages wait, and while they fetch them.
 	underLoad, atRest, inRecovery disturbance
 }

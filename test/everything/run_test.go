@@ -55,12 +55,16 @@ func (p *plan) play(t *testing.T, program string, patience time.Duration) []stri
 	if err := r.start(t, program); err != nil {
 		t.Fatal(err)
 	}
+	names := p.flows
+	if p.scripts != nil {
+		names = sortedKeys(p.scripts)
+	}
 	for ph := range phases {
 		r.begun[ph], r.disturbed[ph] = make(chan struct{}), make(chan struct{})
-		r.busy[ph].Add(len(p.flows))
+		r.busy[ph].Add(len(names))
 	}
 	var all []*flow
-	for _, name := range p.flows {
+	for _, name := range names {
 		f := newFlow(r, name)
 		all = append(all, f)
 		r.running.Go(f.play) // ends with the last phase, or with the run's context

@@ -74,6 +74,9 @@ func newSetup(t *testing.T, p *plan, dir string) *setup {
 	for _, user := range []string{application.user, serviceUser} {
 		s.add(object.KindPermission, "/", user, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 	}
+	if p.adjust != nil {
+		p.adjust(s)
+	}
 	return s
 }
 
