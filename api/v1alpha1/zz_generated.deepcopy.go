@@ -1301,6 +1301,16 @@ func (in *Limits) DeepCopyInto(out *Limits) {
 		*out = new(int64)
 		**out = **in
 	}
+	if in.UnackedBytes != nil {
+		in, out := &in.UnackedBytes, &out.UnackedBytes
+		*out = new(int64)
+		**out = **in
+	}
+	if in.BacklogBytes != nil {
+		in, out := &in.BacklogBytes, &out.BacklogBytes
+		*out = new(int64)
+		**out = **in
+	}
 	if in.MemoryBudgetBytes != nil {
 		in, out := &in.MemoryBudgetBytes, &out.MemoryBudgetBytes
 		*out = new(int64)

@@ -41,7 +41,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 			documented = append(documented, line)
 		}
 	}
-	rows = slices.Concat(rows, groupRows(m.byOwner()), groupRows(m.byLoginSource()), groupRows(m.byAuditCategory()), groupRows(m.byLink()), groupRows(m.byRule()))
+	rows = slices.Concat(rows, groupRows(m.byOwner()), groupRows(m.byBacklog()), groupRows(m.byLoginSource()), groupRows(m.byAuditCategory()), groupRows(m.byLink()), groupRows(m.byRule()))
 	slices.Sort(rows)
 	rows = slices.Compact(rows) // a group is exposed only while it has samples
 	slices.Sort(documented)

@@ -837,6 +837,14 @@ spec:
                         format: int64
                         minimum: 1
                         type: integer
+                      backlogBytes:
+                        description: BacklogBytes of one queue or session, beyond which its publishers wait; unset, only its share of the disk bounds it.
+                        minimum: 1
+                        pattern: ^(\d{1,18}|\d{1,6}(\.\d{1,3})?([kMGT]|[KMGT]i))$
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be whole bytes, written like 4096, 64Ki or 1Gi, at least 1
+                          rule: type(self) == int || self.matches('^[0-9]+$|[ikMGT]$') && [quantity(self)].all(v, !v.isLessThan(quantity('1')))
                       bodyCacheBytes:
                         description: BodyCacheBytes are bodies of durable messages that are kept in memory.
                         minimum: 1
@@ -904,7 +912,7 @@ spec:
                         - message: must be whole bytes, written like 4096, 64Ki or 1Gi, at least 1
                           rule: type(self) == int || self.matches('^[0-9]+$|[ikMGT]$') && [quantity(self)].all(v, !v.isLessThan(quantity('1')))
                       memoryBytes:
-                        description: MemoryBytes of transient messages in queues, beyond which publishers wait; unset, 40 % of the memory that resources.limits allows the broker's container, or 512 MiB if that is not limited.
+                        description: MemoryBytes of transient messages in queues, from a quarter of which backlogs move to the disk; unset, 40 % of the memory that resources.limits allows the broker's container, or 512 MiB if that is not limited.
                         minimum: 1
                         pattern: ^(\d{1,18}|\d{1,6}(\.\d{1,3})?([kMGT]|[KMGT]i))$
                         x-kubernetes-int-or-string: true
@@ -1030,6 +1038,14 @@ spec:
                         format: int64
                         minimum: 1
                         type: integer
+                      unackedBytes:
+                        description: UnackedBytes of deliveries from which a consumer gets no more; unset, 256 MiB.
+                        minimum: 65536
+                        pattern: ^(\d{1,18}|\d{1,6}(\.\d{1,3})?([kMGT]|[KMGT]i))$
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be whole bytes, written like 4096, 64Ki or 1Gi, at least 65536
+                          rule: type(self) == int || self.matches('^[0-9]+$|[ikMGT]$') && [quantity(self)].all(v, !v.isLessThan(quantity('65536')))
                       unackedPerChannel:
                         description: UnackedPerChannel of AMQP.
                         format: int64

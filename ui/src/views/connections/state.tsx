@@ -15,6 +15,10 @@ const reasons: Record<Reason, { short: string; advice: string }> = {
     advice:
       "The broker reads no messages from this client until the disk has room. Consume or purge messages, or enlarge the disk.",
   },
+  backlog: {
+    short: "Blocked: backlog",
+    advice: "The client publishes to a queue that has used up its share. Consume or purge that queue.",
+  },
   rate: {
     short: "Slowed: rate limit",
     advice:
