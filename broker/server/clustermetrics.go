@@ -25,7 +25,8 @@ func (m *monitor) ofCluster() metrics.Group {
 			{Name: "turnstone_cluster_lag_bytes", Help: "Bytes that this node lacks of the logs that it receives."},
 			{Name: "turnstone_cluster_elections_total", Help: "Elections in all raft groups, planned transfers included: the sum of their terms.", Counts: true},
 			{Name: "turnstone_cluster_disks_full", Help: "Responding members whose disk is full."},
-			{Name: "turnstone_cluster_leases_lost_total", Help: "Leases that this node has lost, and with them its MQTT connections and exclusive queues.", Counts: true},
+			{Name: "turnstone_cluster_disks_slow", Help: "Responding members that serve no clients because their disk is much slower than the others."},
+			{Name: "turnstone_cluster_leases_lost_total", Help: "Leases that this node has lost, because it was away for 2 seconds or more.", Counts: true},
 			{Name: "turnstone_cluster_peer_leases_lost_total", Help: "Leases that other members have lost, also by a crash.", Counts: true},
 			{Name: "turnstone_cluster_slowdown", Help: "How many times longer than usual the timeouts between members are, because a member lacks processor time."},
 			{Name: "turnstone_cluster_shortcut_messages_total", Help: "Transient messages that this node has sent past the log to the only consumer of a queue.", Counts: true},
@@ -37,7 +38,8 @@ func (m *monitor) ofCluster() metrics.Group {
 			lost, lostByPeers := m.hub.Node().LostLeases()
 			emit(nil,
 				float64(c.Members), float64(c.Responding), metrics.OneIf(m.hub.Node().HasLease()), float64(len(own.Leads)), float64(c.Leaderless),
-				float64(v.Groups-own.CaughtUp), float64(own.LagBytes), float64(m.terms()), float64(c.Full), float64(lost), float64(lostByPeers),
+				float64(v.Groups-own.CaughtUp), float64(own.LagBytes), float64(m.terms()), float64(c.Full), float64(c.SlowDisks),
+				float64(lost), float64(lostByPeers),
 				float64(m.hub.Node().Slowdown()), float64(m.hub.Stats().ByShortcut.Load()), float64(m.hub.Stats().Parcelled.Load()),
 			)
 		},

@@ -34,7 +34,7 @@ func (s *Server) watchOutages(ctx context.Context) error {
 				return
 			}
 			lasted, why := s.reportOutage()
-			leaves := errors.Is(why, errLeaving)
+			leaves := errors.Is(why, errLeaving) || errors.Is(why, errSlowDisk)
 			if !leaves {
 				stayedAt = time.Now()
 			}
@@ -97,14 +97,21 @@ func (s *Server) acceptPause() time.Duration {
 // errLeaving sends the clients of a member elsewhere as soon as its removal begins. They would otherwise wait for its lease to end.
 var errLeaving = errors.New("it is being removed from its cluster: connect to another member")
 
+// errSlowDisk sends the clients of a member with a slow disk elsewhere. While it had a lease, all declarations would wait for that disk.
+var errSlowDisk = errors.New("its disk is much slower than the other members' disks: connect to another member, and check the volume")
+
 // forGood is the duration of an outage that no client should wait for.
 const forGood = time.Hour
 
-// findOutage adds two causes to those of the hub. The node is leaving. Or it has founded a cluster, never had a peer, and another cluster expects a member at its
-// address. It is most likely that member with an emptied data directory, whose clients would use queues that the real cluster never sees.
+// findOutage adds three causes to the hub's. The node is leaving, or its disk is slow. Or it has founded a cluster, never had a peer, and another cluster
+// expects a member at its address.
+// It is most likely that member with an emptied data directory, whose clients would use queues that the real cluster never sees.
 func (s *Server) findOutage() (time.Duration, error) {
 	if roster := s.hub.Node().Members().Roster; roster.Leaves(s.hub.Node().Member()) || roster.Removed(s.hub.Node().Member()) {
 		return forGood, errLeaving
+	}
+	if v := s.hub.Node().Members(); v.HasSlowDisk(s.hub.Node().Member()) {
+		return forGood, errSlowDisk
 	}
 	other, since := s.peers.currentStranger()
 	if since.IsZero() || s.hub.Incarnation() != s.directoryID || s.hub.Node().Members().Roster.Next > membership.First+1 {

@@ -173,6 +173,8 @@ func summaryOf(members []client.Member) string {
 			parts = append(parts, m.Name+" (stuck)")
 		case m.DiskFull:
 			parts = append(parts, m.Name+" (disk full)")
+		case m.SlowDisk:
+			parts = append(parts, m.Name+" (slow disk)")
 		default:
 			parts = append(parts, m.Name)
 		}

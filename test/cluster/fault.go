@@ -19,19 +19,22 @@ type fault struct {
 }
 
 var faults = map[string]fault{
-	"kill":       {4, (*round).kill},
-	"term":       {2, (*round).terminate},
-	"stop":       {3, (*round).freeze},
-	"cut":        {4, (*round).cut},
-	"latency":    {1, (*round).delay},
-	"full-disk":  {2, (*round).fillDisks},
-	"hung-disk":  {2, (*round).hangDisk},
-	"power-loss": {3, (*round).cutPower},
-	"clock":      {1, (*round).shiftClock},
-	"resize":     {2, (*round).resize},
-	"shrink":     {1, (*round).shrinkToOne},
-	"replace":    {1, (*round).replace},
-	"empty-disk": {1, (*round).emptyDisk},
+	"kill":           {4, (*round).kill},
+	"term":           {2, (*round).terminate},
+	"stop":           {3, (*round).freeze},
+	"pause":          {3, (*round).pause},
+	"slow-disk":      {2, (*round).slowDisks},
+	"large-messages": {2, (*round).burst},
+	"cut":            {4, (*round).cut},
+	"latency":        {1, (*round).delay},
+	"full-disk":      {2, (*round).fillDisks},
+	"hung-disk":      {2, (*round).hangDisk},
+	"power-loss":     {3, (*round).cutPower},
+	"clock":          {1, (*round).shiftClock},
+	"resize":         {2, (*round).resize},
+	"shrink":         {1, (*round).shrinkToOne},
+	"replace":        {1, (*round).replace},
+	"empty-disk":     {1, (*round).emptyDisk},
 }
 
 // parseFaults returns the faults in a list, or all for an empty one, each as often as its weight says.
@@ -111,6 +114,63 @@ func (r *round) freeze() error {
 		defer n.Thaw()
 	}
 	return r.sleep(d)
+}
+
+// pause stops one member of a healthy cluster, or cuts it off, for up to ten seconds. Its clients must notice nothing else.
+func (r *round) pause() error {
+	if err := steps(r.recover, r.awaitAnswers); err != nil {
+		return err
+	}
+	n, d, how := r.one(), r.between(2*time.Second, 10*time.Second), pick(r, "stopped", "cut off")
+	r.note("pause", "%v is %s for %v", n, how, d)
+	away := func() error {
+		r.cluster.Fail(n)
+		if how == "stopped" {
+			n.Freeze()
+			defer n.Thaw()
+		} else {
+			others := brokers.Without(r.cluster.Members(), n)
+			r.cutConnections([]*brokers.Node{n}, others)
+			r.cutConnections(others, []*brokers.Node{n})
+			defer r.cluster.Network.Reconnect()
+		}
+		return r.sleep(d)
+	}
+	return r.clients.Outlast(r.ctx, n, func() error { return steps(away, r.recover) })
+}
+
+// slowDisks delays the syncs of one member, which then gives up its clients, or of all members, whose clients must only wait.
+func (r *round) slowDisks() error {
+	nodes, delay, d := r.cluster.Members(), r.between(20*time.Millisecond, 100*time.Millisecond), r.between(3*time.Second, 20*time.Second)
+	if r.random.IntN(3) > 0 {
+		nodes, delay = r.some(1), r.between(150*time.Millisecond, 400*time.Millisecond)
+		r.cluster.Fail(nodes...)
+	}
+	r.note("slow-disk", "%v by %v for %v", nodes, delay, d)
+	defer slowDown(nodes, delay)()
+	return r.sleep(d)
+}
+
+func slowDown(nodes []*brokers.Node, delay time.Duration) (end func()) {
+	for _, n := range nodes {
+		n.SlowDisk(delay)
+	}
+	return func() {
+		for _, n := range nodes {
+			n.SlowDisk(0)
+		}
+	}
+}
+
+// burst publishes messages of the largest size all at once, to disks that may be slow. No node is excused.
+func (r *round) burst() error {
+	if err := r.recover(); err != nil {
+		return err
+	}
+	count, delay := 4+r.random.IntN(13), pick[time.Duration](r, 0, 20, 50)*time.Millisecond
+	r.note("large-messages", "%d of %d bytes, with syncs that are slower by %v", count, r.cluster.MessageBytes(), delay)
+	defer slowDown(r.cluster.Members(), delay)()
+	return r.clients.Burst(r.ctx, count)
 }
 
 func (r *round) cutConnections(from, to []*brokers.Node) {

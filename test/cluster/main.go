@@ -108,6 +108,7 @@ func runRandom(ctx context.Context, p plan) error {
 	var total summary
 	defer total.print(p.output)
 	for end := time.Now().Add(*duration); time.Now().Before(end); p.seed++ {
+		p.large = p.seed%3 == 0
 		p.script = func(r *round) error { return r.injectRandomly(kinds, min(roundTime, time.Until(end))) }
 		result, err := p.run(ctx)
 		if err != nil {

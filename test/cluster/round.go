@@ -24,6 +24,7 @@ type plan struct {
 	size        int // zero lets the seed decide
 	binary      string
 	injectedBug string
+	large       bool // messages and segments are sixteen times the usual size
 	// old, if set, is the version that founds the cluster. The script then starts the clients of MQTT.
 	old    *brokers.Version
 	output io.Writer
@@ -60,7 +61,9 @@ func (p plan) run(ctx context.Context) (*result, error) {
 	r.size = cmp.Or(p.size, pick(r, 1, 3, 3, 5))
 	shards := pick(r, 2, 4, 4, 16)
 	fmt.Fprintf(p.output, "seed %d: %d nodes, %d shards\n", p.seed, r.size, shards)
-	r.cluster, err = brokers.New(ctx, brokers.Options{Binary: p.binary, Dir: dir, Shards: shards, InjectedBug: p.injectedBug, History: r.history, OnCrash: cancel})
+	r.cluster, err = brokers.New(ctx, brokers.Options{
+		Binary: p.binary, Dir: dir, Shards: shards, LargeMessages: p.large, InjectedBug: p.injectedBug, History: r.history, OnCrash: cancel,
+	})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}

@@ -34,6 +34,8 @@ type Member struct {
 	// Clients counts its connections; zero while it does not respond.
 	Clients  int64 `json:"clients"`
 	DiskFull bool  `json:"diskFull"`
+	// SlowDisk means that its disk is much slower than the other disks. It votes, but leads nothing and serves no clients.
+	SlowDisk bool `json:"slowDisk,omitempty"`
 	// Stuck means that one of its components makes no progress. Its own /readyz and its log name the component.
 	Stuck bool `json:"stuck,omitempty"`
 	// Obstacle says why the member is not a voter that responds.

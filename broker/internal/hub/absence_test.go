@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -29,6 +30,16 @@ func (f *failover) silence(n *failoverNode, meanwhile func()) {
 	f.heal()
 	f.awaitLeases()
 	time.Sleep(3 * time.Second)
+}
+
+// tenureTime is after how long a node that is cut off has certainly lost its clients' ids and objects.
+const tenureTime = 6*time.Second + visibility.AbsenceTimeout
+
+// banish is silence for longer than the node's tenure lasts.
+func (f *failover) banish(n *failoverNode, meanwhile func()) {
+	f.isolate(n.number)
+	time.Sleep(visibility.AbsenceTimeout)
+	f.silence(n, meanwhile)
 }
 
 // holding returns a consumer on the node that holds the message "m" of a queue.
@@ -195,12 +206,12 @@ func TestLostLeasesAreReported(t *testing.T) {
 		f.nodes[1].visit("stays", 0, lastWords("stays", 0))
 		_, err := n.exclusive("mine", nil)
 		check(t, err)
-		f.silence(n, func() {})
+		f.banish(n, func() {})
 		f.nodes[1].close() // it releases its lease
 		time.Sleep(3 * time.Second)
 
 		if log.count("this node has lost its lease") != 1 || log.count("a member has lost its lease") != 2 ||
-			log.count("member=node-2") != 3 || log.count("clientsDisconnected=2 wills=1 exclusiveQueuesDeleted=1") != 3 {
+			log.count("a member is away") != 2 || log.count("member=node-2") != 5 || log.count("clientsDisconnected=2 wills=1 exclusiveQueuesDeleted=1") != 3 {
 			t.Errorf("the logs have\n%s", &log.text)
 		}
 		for i, want := range map[int][2]uint64{0: {0, 1}, 2: {1, 0}} {

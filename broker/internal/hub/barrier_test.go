@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -131,7 +132,7 @@ func TestCatchUpOutlastsAnElection(t *testing.T) {
 		if check(f.T, n.host.CatchUpRetained(f.Context(), "t")); n.retainedOf("t") != "v" {
 			f.Errorf("the follower has %q", n.retainedOf("t"))
 		}
-		f.takes(10*time.Second, "a refusal", func() {
+		f.takes(shardrpc.Timeout, "a refusal", func() {
 			if err := f.nodes[0].host.CatchUpRetained(f.Context(), "t"); errcode.CodeOf(err) != errcode.Unavailable {
 				f.Errorf("the deposed leader: %v", err)
 			}

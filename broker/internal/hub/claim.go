@@ -33,9 +33,10 @@ func (v *VirtualHost) Claim(ctx context.Context, name string, o ClaimOptions) (*
 	return v.state.Claim(ctx, name, o)
 }
 
-// IsClaimed reports whether a node holds a claim, or this node contends for it. It is false on a standalone node.
+// IsClaimed reports whether a node holds a claim, or this node contends for it. It is false on a standalone node, and for a holder
+// whose process has ended.
 func (v *VirtualHost) IsClaimed(name string) bool {
-	return v.HasClaims() && v.state.IsClaimLogged(name)
+	return v.HasClaims() && v.state.IsClaimLogged(name) && !v.state.IsClaimAbandoned(name)
 }
 
 // Holder is client.Host.Holder.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -146,6 +147,9 @@ func TestWillsOfALostNode(t *testing.T) {
 		f.nodes[2].hub.Node().HandOver(false)
 		f.kill(f.nodes[0])
 		n := f.nodes[2]
+		if time.Sleep(visibility.AbsenceTimeout); len(n.bodies("heirs")) > 0 {
+			f.Error("a will is published although its node may only pause")
+		}
 		for _, step := range []struct {
 			after    time.Duration
 			wills    []string
@@ -203,7 +207,7 @@ func TestSharedMessagesOutliveTheirMember(t *testing.T) {
 					time.Sleep(time.Millisecond)
 				}
 				leaving.Wait()
-				time.Sleep(5 * time.Second)
+				time.Sleep(tenureTime)
 				synctest.Wait()
 				if got := slices.Compact(slices.Sorted(slices.Values(stays.bodies))); len(p.await()) > 0 || len(got) != 80 || len(stays.bodies) != 80 {
 					f.Errorf("the other member has %d messages, %d different ones", len(stays.bodies), len(got))

@@ -29,9 +29,9 @@ type hold struct {
 	seal  *seal
 }
 
-func (p premise) hold(ctx context.Context, lease uint64) (h hold, err error) {
+func (p premise) hold(ctx context.Context) (h hold, err error) {
 	if p.queue == nil {
-		h.seal, err = p.host.seal(ctx, lease)
+		h.seal, err = p.host.seal(ctx)
 	} else {
 		h.claim, err = p.queue.ClaimDeletion(ctx, p.condition)
 	}
@@ -54,7 +54,7 @@ func (h editor) submitIf(ctx context.Context, r metadata.Request, premises []pre
 	if r.Lease, err = h.node.Lease(ctx); err != nil { // the holds end with it
 		return nil, err
 	}
-	holds, err := holdAll(ctx, r.Lease, premises)
+	holds, err := holdAll(ctx, premises)
 	if err != nil {
 		h.release(holds)
 		return nil, err
@@ -68,14 +68,14 @@ func (h editor) submitIf(ctx context.Context, r metadata.Request, premises []pre
 	return results, err
 }
 
-func holdAll(ctx context.Context, lease uint64, premises []premise) ([]hold, error) {
+func holdAll(ctx context.Context, premises []premise) ([]hold, error) {
 	holds := make([]hold, len(premises))
 	errs := make([]error, min(len(premises), maxClaiming))
 	var claiming crash.Group
 	for first := range errs {
 		claiming.Go(func() { // ends with its first error; each claim has a timeout
 			for i := first; i < len(premises) && errs[first] == nil; i += maxClaiming {
-				holds[i], errs[first] = premises[i].hold(ctx, lease)
+				holds[i], errs[first] = premises[i].hold(ctx)
 			}
 		})
 	}

@@ -116,6 +116,12 @@ func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDecl
 	}
 	for {
 		q, err := qs.search(ctx, d.Name, d.Origin)
+		if errcode.CodeOf(err) == errcode.Locked && !d.Passive {
+			if err := qs.seize(ctx, d.Name, err); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if q == nil {
 			return nil, err
 		}

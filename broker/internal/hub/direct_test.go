@@ -137,7 +137,7 @@ func TestTapSeesEveryNode(t *testing.T) {
 			}
 		}
 		f.isolate(n.number)
-		time.Sleep(5 * time.Second)
+		time.Sleep(tenureTime)
 		if routed := f.nodes[0].publisher(message.MQTT).send("amq.topic", "t/1", text("")); routed != 0 {
 			f.Error("the tap has outlived its node")
 		}

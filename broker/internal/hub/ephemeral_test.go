@@ -231,7 +231,7 @@ func TestNewAndReturningMembersGetTheObjects(t *testing.T) {
 		publishThrough(f.nodes[2])
 
 		gone := f.nodes[2].subscriber("gone", "t", 1)
-		f.silence(f.nodes[2], func() {})
+		f.banish(f.nodes[2], func() {})
 		publishThrough(f.nodes[2])
 		if lost := <-gone.yielded; !lost || len(v.yielded) > 0 {
 			f.Errorf("only the client of the silent node must be lost: %v, %d", lost, len(v.yielded))
@@ -273,7 +273,7 @@ func TestUnconfirmedParcelsAreRefusedAfterALostLease(t *testing.T) {
 		p.send("amq.topic", "t", durable("m"))
 		f.isolate(2)
 		p.Flush()
-		f.silence(f.nodes[2], func() {})
+		f.banish(f.nodes[2], func() {})
 		if refused := p.await(); len(refused) != 1 || !f.nodes[2].host.IsOutage(refused[0].Err) {
 			f.Errorf("refused: %v", refused)
 		}
@@ -391,7 +391,7 @@ func TestPacketIDIsFreeAfterALostLease(t *testing.T) {
 		p := client.publisher(f.nodes[1])
 		p.once(client.Session, 1, "t", "first")
 		p.settle()
-		f.silence(f.nodes[2], func() { check(f.T, <-release(client.Session, 1)) })
+		f.banish(f.nodes[2], func() { check(f.T, <-release(client.Session, 1)) })
 		after := f.nodes[2].subscriber("after", "t", 2)
 		p.once(client.Session, 1, "t", "second")
 		p.settle()

@@ -20,6 +20,7 @@ import (
 //   - A queue is announced before it can outrank a proxy. Otherwise the proxy's home would get the acknowledgement first, and keep the name.
 //   - Until its home has confirmed it, a queue can lose its name to a declaration that has not even begun. So no client is refused for
 //     its sake before that. The confirmation also proves that the queues which it has outranked are gone.
+//   - A declaration seizes the queue of a node that is away.
 //   - The catalogue creates no queue while its leader has a proxy of the name. If it has begun to, the leader objects.
 
 // A homeQueue is an exclusive queue as an ephemeral.Object.
@@ -30,7 +31,7 @@ func (h homeQueue) Queue() *Queue { return h.queue }
 
 func (h homeQueue) Counts() ephemeral.Counts { return h.queue.Counts() }
 
-// Yield deletes the queue, whose lease is lost.
+// Yield deletes the queue, which was seized or whose tenure has ended.
 func (h homeQueue) Yield(bool) { hostOf(h.queue).Queues.remove(h.queue) }
 
 func (h homeQueue) Describe(send func(ephemeral.Record)) {
@@ -70,12 +71,19 @@ func (qs *Queues) makeEphemeral(ctx context.Context, node *ephemeral.Node, d Que
 	if err != nil {
 		return nil, err
 	}
+	leased := false
 	q, err := qs.makeInMemory(d, func(q *Queue) {
-		q.SetEphemeral(node.NewRef(lease))
-		q.Ephemeral().Begin(homeQueue{q}, homeQueue{q}.record())
+		q.SetEphemeral(node.NewRef(node.Tenure()))
+		if leased = qs.hub.node.ValidLease() == lease; leased { // after an absence its id could outrank a queue that is confirmed
+			q.Ephemeral().Begin(homeQueue{q}, homeQueue{q}.record())
+		}
 	})
 	if q == nil {
 		return nil, err
+	}
+	if !leased {
+		qs.remove(q)
+		return nil, nil
 	}
 	ref := q.Ephemeral()
 	if err = ref.AwaitVisible(ctx); err == nil && !ref.Objected() && qs.confirm(q, d.Gone) {
@@ -90,6 +98,18 @@ func (qs *Queues) makeEphemeral(ctx context.Context, node *ephemeral.Node, d Que
 		return nil, err
 	}
 	return nil, qs.hub.editor().awaitChanges(ctx)
+}
+
+// seize frees the name of another connection's exclusive queue, if the queue's node is away. Otherwise it returns the refusal.
+func (qs *Queues) seize(ctx context.Context, name string, refusal error) error {
+	q := qs.LookupAny(name)
+	if q == nil || q.MayUse(0) { // another declaration was faster
+		return nil
+	}
+	if seized, err := q.Ephemeral().Seize(ctx); seized {
+		return err
+	}
+	return refusal
 }
 
 // confirm reports whether a new queue still has its name, and then has gone called after its removal. Gone may be nil.
@@ -110,7 +130,7 @@ func (h editor) awaitChanges(ctx context.Context) error {
 }
 
 // withdraw ends the proxies of queues that are about to be removed, so that their names are free on all nodes by then. Without a quorum
-// it returns before, and they end with the lease.
+// it returns before, and they end when the node returns, or with its tenure.
 func (qs *Queues) withdraw(queues ...*Queue) {
 	var last *ephemeral.Ref
 	for _, q := range queues {

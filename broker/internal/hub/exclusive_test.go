@@ -229,7 +229,7 @@ func TestExclusiveQueueKeepsAnAutoDeleteExchange(t *testing.T) {
 		if r, err := f.nodes[1].change(object.Change{Object: object.Object{Key: key, Spec: []byte("{}")}, Delete: object.DeleteIfUnused}); r.Reason != object.ReasonInUse {
 			f.Errorf("the deletion of an exchange in use: %+v, %v", r, err)
 		}
-		f.silence(f.nodes[0], func() {}) // it drops its proxies, and may lead the metadata again before it has new ones
+		f.banish(f.nodes[0], func() {}) // it drops its proxies, and may lead the metadata again before it has new ones
 		f.lead(f.nodes[0])
 		if time.Sleep(time.Second); !f.nodes[1].hasExchange("x") {
 			f.Fatal("the exchange has ended before its binding")

@@ -106,7 +106,7 @@ func (f *failover) denyLease(n *failoverNode) {
 	}))
 }
 
-// TestBatchOutlastsItsLease: a node without a lease has no proxies, so it would confirm a message that their objects do not get.
+// TestBatchOutlastsItsLease: a node without a tenure has no proxies, so it would confirm a message that their objects do not get.
 func TestBatchOutlastsItsLease(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.lead(f.nodes[0])
@@ -114,7 +114,7 @@ func TestBatchOutlastsItsLease(t *testing.T) {
 		p := f.nodes[2].publisher(message.MQTT)
 		p.send("amq.topic", "unheard", durable("begins the batch"))
 		f.denyLease(f.nodes[2])
-		time.Sleep(5 * time.Second)
+		time.Sleep(tenureTime)
 		if _, err := p.Route([]byte("amq.topic"), []byte("t")); errcode.CodeOf(err) != errcode.Unavailable {
 			f.Errorf("a further message is routed with the error %v", err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -142,7 +143,7 @@ func TestEveryWaitEndsInAMinority(t *testing.T) {
 		} {
 			go func() { errs <- call() }()
 		}
-		f.takes(11*time.Second, "the calls", func() {
+		f.takes(shardrpc.Timeout+time.Second, "the calls", func() {
 			for range 6 {
 				if err := <-errs; errcode.CodeOf(err) != errcode.Unavailable {
 					f.Errorf("a call ended with %v", err)

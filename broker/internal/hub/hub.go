@@ -111,6 +111,7 @@ type Hub struct {
 	parameters     *budget.Account                // of global parameters and bans; it belongs to no virtual host
 	rightsChanged  chan struct{}                  // has room for one
 	largeBacklogs  atomic.Pointer[[]LargeBacklog] // see LargeBacklogs
+	reviewWanted   chan chan struct{}             // see awaitReview
 	uses           *review.Set
 	closing        chan struct{} // closed by Close
 	origins        atomic.Uint64
@@ -213,6 +214,7 @@ func newHub(o Options) (*Hub, error) {
 		hosts:          make(map[string]*VirtualHost),
 		events:         events.NewQueue[eventSource](),
 		rightsChanged:  make(chan struct{}, 1),
+		reviewWanted:   make(chan chan struct{}),
 		closing:        make(chan struct{}),
 	}
 	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Sealer: h.sealer, Logger: o.Logger}
@@ -245,7 +247,7 @@ func newHub(o Options) (*Hub, error) {
 		Authority: h.authority, Config: h.Configuration, Logger: o.Logger, Sealer: h.sealer, Lookup: keyring{h}.lookUp, IsQueue: keyring{h}.isQueue,
 	})
 	h.parameters = h.Budget().Open(budget.Objects, "")
-	h.node = member.New(member.Options{Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})
+	h.node = member.New(member.Options{AwaitReview: h.awaitReview, Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()
 		h.origins.Store(client.FirstOrigin(h.node.Member(), n.Starts()))

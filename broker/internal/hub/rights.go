@@ -20,9 +20,11 @@ const (
 // followRights makes the reviews. It ends when the hub stops.
 func (h *Hub) followRights() {
 	for {
+		var reviewed chan struct{}
 		select {
 		case <-h.store.Done():
 			return
+		case reviewed = <-h.reviewWanted:
 		case <-h.rightsChanged:
 		}
 		began := time.Now()
@@ -30,6 +32,9 @@ func (h *Hub) followRights() {
 		for _, v := range h.VirtualHosts() {
 			v.reviewTopology()
 			v.sessions.Review()
+		}
+		if reviewed != nil {
+			close(reviewed)
 		}
 		if !syncs.Sleep(min(reviewRest*time.Since(began), maxReviewRest), h.store.Done()) {
 			return
@@ -46,6 +51,17 @@ func (h *Hub) followServers() {
 
 // ReviewRights has the node review all rights that are in use. It does not wait.
 func (h *Hub) ReviewRights() { syncs.Offer(h.rightsChanged, struct{}{}) }
+
+// awaitReview returns when a review that began after the call has stopped the uses of lost rights, or the hub stops.
+func (h *Hub) awaitReview() {
+	reviewed := make(chan struct{})
+	select {
+	case h.reviewWanted <- reviewed:
+		<-reviewed
+		h.uses.AwaitEnds()
+	case <-h.store.Done():
+	}
+}
 
 // Uses returns the uses of rights on this node.
 func (h *Hub) Uses() *review.Set { return h.uses }

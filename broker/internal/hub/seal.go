@@ -27,6 +27,9 @@ func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 		if in := q.Shard(); in != nil && in.IsLeader() && q.Metrics().Total() > 0 { // it may be too new to have a claim
 			return s, false
 		}
+		if q.Ephemeral().Home().Away() { // its node cannot tell whether it is empty
+			return s, false
+		}
 		if q.Ephemeral() == nil || q.IsProxy() {
 			continue
 		}
@@ -46,11 +49,12 @@ func (v *VirtualHost) storesNothing() bool {
 	return !v.state.Retained().HasStaged() && v.state.RetainedCount() == 0 && v.state.Delayed() == 0
 }
 
-// seal seals the virtual host on all nodes, under a lease. The caller ends the result, also after an error.
-func (v *VirtualHost) seal(ctx context.Context, lease uint64) (*seal, error) {
+// seal seals the virtual host on all nodes. The caller ends the result, also after an error.
+func (v *VirtualHost) seal(ctx context.Context) (*seal, error) {
 	s, empty := v.sealHere()
 	if empty {
-		s.ref = v.hub.store.Ephemerals().NewRef(lease)
+		node := v.hub.store.Ephemerals()
+		s.ref = node.NewRef(node.Tenure())
 		s.ref.Begin(s, s.record())
 		if err := s.ref.AwaitVisible(ctx); err != nil {
 			return s, err

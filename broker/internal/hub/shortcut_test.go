@@ -133,14 +133,15 @@ func TestSecondConsumerEndsTheShortcut(t *testing.T) {
 	})
 }
 
-// Two messages are on their way when either node loses its lease. They may have arrived, so they come again with the flag.
+// Two messages are on their way when the consumer's node loses its lease, or the publisher's node its tenure. They may have arrived, so they
+// come again with the flag.
 func TestShortcutLosesNothingWithALease(t *testing.T) {
-	for _, silent := range []int{1, 2} {
+	for silent, lose := range map[int]func(*failover, *failoverNode, func()){1: (*failover).banish, 2: (*failover).silence} {
 		withShortcut(t, func(f *failover, p *caster, s *sink, _ *hub.Consumer) {
 			first := len(p.sent)
 			f.loseOf(replication.Parcels, 100)
 			p.cast(2, text)
-			f.silence(f.nodes[silent], func() {})
+			lose(f, f.nodes[silent], func() {})
 			f.loses.Store(nil)
 			p.cast(2, text)
 			time.Sleep(time.Second)

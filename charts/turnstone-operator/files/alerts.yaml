@@ -189,7 +189,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: Pod {{ $labels.pod }} of broker {{ $labels.namespace }}/{{ $labels.broker }} has lost its lease
-      description: Its MQTT clients were disconnected, and its exclusive queues deleted. Check its CPU, its node and the network.
+      description: Its clients have waited, or were disconnected after 10 seconds. Check its CPU, its node and the network.
   - alert: TurnstoneClusterSlowedDown
     expr: max by (namespace, broker) (turnstone_cluster_slowdown) > 1
     for: 10m

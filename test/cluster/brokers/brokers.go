@@ -33,12 +33,13 @@ const (
 
 // Options of New.
 type Options struct {
-	Binary      string
-	Dir         string // for logs, certificates, configurations and the mount points of disks
-	Shards      int
-	InjectedBug string // the promise that the brokers break; empty for none
-	History     *history.History
-	OnCrash     func() // called by any goroutine when a process has ended unexpectedly
+	Binary        string
+	Dir           string // for logs, certificates, configurations and the mount points of disks
+	Shards        int
+	LargeMessages bool   // see MessageBytes
+	InjectedBug   string // the promise that the brokers break; empty for none
+	History       *history.History
+	OnCrash       func() // called by any goroutine when a process has ended unexpectedly
 }
 
 // A Cluster is a set of nodes, of which some are members. Members may be called by any goroutine, the other methods by one.

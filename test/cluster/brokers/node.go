@@ -39,10 +39,18 @@ const configuration = `
 dataDir: %q
 listeners: ["peer://%s", "amqp://127.0.0.1:%d", "mqtt://127.0.0.1:%d", "http://127.0.0.1:%d"%s]
 cluster: {name: %q, certificates: %q, maxLagBytes: 4194304}
-storage: {segmentBytes: 1048576, shards: %d}
-limits: {messageBytes: 262144}
+storage: {segmentBytes: %d, shards: %d}
+limits: {messageBytes: %d}
 log: {format: json, level: debug}
 `
+
+// MessageBytes returns the limit for the size of a message, which is a quarter of a segment.
+func (c *Cluster) MessageBytes() int {
+	if c.options.LargeMessages {
+		return 4 << 20
+	}
+	return 256 << 10
+}
 
 // A Node is a host with a disk, on which one broker runs at a time. Its exported fields may be used by any goroutine.
 type Node struct {
@@ -81,7 +89,8 @@ func (n *Node) configure() error {
 	c := n.cluster
 	listener := fmt.Sprintf(`, "sb://127.0.0.1:%d", "iot://127.0.0.1:%d"`, ServiceBusPort, FleetPort)
 	settings := "serviceBus: {emulatorKey: loopback}\n" + c.fleet + "  anonymous: always\n"
-	text := fmt.Appendf(nil, configuration, n.dataDir(), n.peerAddress(), AMQPPort, MQTTPort, adminPort, listener, n.Name, c.path("certificates"), c.options.Shards)
+	text := fmt.Appendf(nil, configuration, n.dataDir(), n.peerAddress(), AMQPPort, MQTTPort, adminPort, listener, n.Name, c.path("certificates"),
+		4*c.MessageBytes(), c.options.Shards, c.MessageBytes())
 	return os.WriteFile(n.configPath(), append(text, settings...), 0o600)
 }
 

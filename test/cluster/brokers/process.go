@@ -214,6 +214,9 @@ func (n *Node) HangDisk() { n.inject("hang") }
 // ResumeDisk ends HangDisk.
 func (n *Node) ResumeDisk() { n.inject("resume") }
 
+// SlowDisk adds a time to each sync of the node's disk. Zero makes it fast again.
+func (n *Node) SlowDisk(delay time.Duration) { n.inject("slow", delay) }
+
 // ExpectFailure allows the process to end with an error.
 func (n *Node) ExpectFailure() { n.process.expect(mayFail) }
 

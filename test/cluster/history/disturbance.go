@@ -12,7 +12,7 @@ const (
 	// maxPause is how long a client of a surviving node may wait for a confirm, or any other answer.
 	maxPause = 20 * time.Second
 	// requestTimeout is for how long a broker lets a request wait before it fails.
-	requestTimeout = 10 * time.Second
+	requestTimeout = 15 * time.Second
 	// maxClockError allows for brokers that count in milliseconds.
 	maxClockError = 5 * time.Millisecond
 )

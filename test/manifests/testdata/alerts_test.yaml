@@ -387,7 +387,7 @@ tests:
     - exp_labels: {namespace: n, broker: b, pod: b-0, severity: warning}
       exp_annotations:
         summary: 'Pod b-0 of broker n/b has lost its lease'
-        description: 'Its MQTT clients were disconnected, and its exclusive queues deleted. Check its CPU, its node and the network.'
+        description: 'Its clients have waited, or were disconnected after 10 seconds. Check its CPU, its node and the network.'
   - {eval_time: 20m, alertname: TurnstoneLeaseLost, exp_alerts: []}
 - name: TurnstoneClusterSlowedDown
   interval: 1m

@@ -880,8 +880,8 @@ spec:
         severity: warning
     - alert: TurnstoneLeaseLost
       annotations:
-        description: Its MQTT clients were disconnected, and its exclusive queues
-          deleted. Check its CPU, its node and the network.
+        description: Its clients have waited, or were disconnected after 10 seconds.
+          Check its CPU, its node and the network.
         runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneLeaseLost.md
         summary: Pod {{ $labels.pod }} of broker {{ $labels.namespace }}/{{ $labels.broker
           }} has lost its lease

@@ -34,7 +34,11 @@ export function Alarms({ status, cluster }: { status: Schema["Status"]; cluster?
             Member <Text value={m.name} /> {ailment(m)}.
           </b>{" "}
           <Text
-            value={m.responds && !m.stuck ? "It stores no messages. Enlarge its disk." : sentence(m.obstacle ?? "")}
+            value={
+              m.responds && !m.stuck && m.diskFull
+                ? "It stores no messages. Enlarge its disk."
+                : sentence(m.obstacle ?? "")
+            }
           />
         </Notice>
       ))}
@@ -49,11 +53,12 @@ export function Alarms({ status, cluster }: { status: Schema["Status"]; cluster?
 
 function ailment(m: Schema["Member"]): string {
   if (!m.responds) return "does not respond";
-  return m.stuck ? "makes no progress" : "has a full disk";
+  if (m.stuck) return "makes no progress";
+  return m.diskFull ? "has a full disk" : "has a slow disk";
 }
 
-/** ailingMembers returns the members that do not respond, are stuck or have a full disk. */
+/** ailingMembers returns the members that do not respond, are stuck or have a full or slow disk. */
 export function ailingMembers(cluster?: Schema["Members"]): Schema["Member"][] {
   const counts = (m: Schema["Member"]) => m.state === "voter" || m.state === "copying";
-  return cluster?.members.filter((m) => counts(m) && (!m.responds || m.stuck || m.diskFull)) ?? [];
+  return cluster?.members.filter((m) => counts(m) && (!m.responds || m.stuck || m.diskFull || m.slowDisk)) ?? [];
 }

@@ -66,7 +66,7 @@ func (cl *Cluster) members(v membership.View) client.Members {
 		m := client.Member{
 			Name: p.Name, Address: p.Address, Number: p.Member, State: string(p.State), Responds: p.Responds,
 			Lease: p.Responds && slices.Contains(holders, p.Member), Leads: append([]int{}, p.Leads...), LagBytes: p.LagBytes, Obstacle: cl.obstacle(&v, p),
-			DiskFull: p.Full, Stuck: p.Stuck,
+			DiskFull: p.Full, SlowDisk: p.SlowDisk, Stuck: p.Stuck,
 		}
 		if p.Responds {
 			m.Version, m.Clients = cl.hub.Node().Usage().Version(p.Member), int64(clients[p.Member])
@@ -84,6 +84,8 @@ func (cl *Cluster) obstacle(v *membership.View, p membership.Progress) string {
 	switch {
 	case p.Stuck:
 		return "it is stuck: see its log, and restart it"
+	case p.SlowDisk:
+		return "its disk is much slower than the others, so it leads nothing and serves no clients: check its volume"
 	case p.State == membership.Voter && v.Stalls(p.Member):
 		return "it waits for its disk or for a processor: see its log"
 	case p.State == membership.Leaving, p.State == membership.Voter && p.Responds:

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -22,7 +23,8 @@ const syncTime = 2 * time.Millisecond
 // The files that the process finds at its start count as durable.
 type disk struct {
 	vfs.FS
-	hang sync.RWMutex // locked while the disk hangs
+	hang  sync.RWMutex // locked while the disk hangs
+	delay atomic.Int64 // nanoseconds that a sync takes beside syncTime
 
 	mu    sync.Mutex // held during a change, and for ever after a power loss
 	model *vfstest.Crash
@@ -141,9 +143,11 @@ func (d *disk) Remove(name string) error {
 }
 
 func (d *disk) SyncDir(dir string) error {
-	time.Sleep(syncTime)
+	d.awaitSync()
 	return d.change(func() error { return d.FS.SyncDir(dir) }, func() error { return d.model.SyncDir(dir) })
 }
+
+func (d *disk) awaitSync() { time.Sleep(syncTime + time.Duration(d.delay.Load())) }
 
 type file struct {
 	vfs.File
@@ -168,6 +172,6 @@ func (f *file) Preallocate(size int64) error {
 }
 
 func (f *file) Sync() error {
-	time.Sleep(syncTime)
+	f.disk.awaitSync()
 	return f.disk.change(f.File.Sync, f.model.Sync)
 }

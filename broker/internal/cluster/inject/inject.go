@@ -11,6 +11,7 @@
 //	control NAME      breaks a promise, see package bugs; only at the start
 //	clock DURATION    sets the offset of the wall clock
 //	hang, resume      blocks and releases the writes of the disk
+//	slow DURATION     adds so much time to each sync of the disk
 //	spin PLACE        runs an endless loop: under the lock of the router, or its shared lock (route), in the catalogue, in a change, in "shard N",
 //	                  or under the lock of the newest queue
 //	unspin            ends the loops
@@ -89,6 +90,10 @@ func run(command string) (err error) {
 		dataDisk.hang.Lock()
 	case verb == "resume":
 		dataDisk.hang.Unlock()
+	case verb == "slow":
+		delay, err := time.ParseDuration(argument)
+		dataDisk.delay.Store(int64(delay))
+		return err
 	case verb == "spin":
 		return spin(argument)
 	case verb == "unspin":

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // A Transfer moves the leadership of a group.
@@ -85,11 +86,19 @@ func (v *View) leaderships() map[uint64]int {
 // successor returns the voter with the fewest leaderships among those that could lead a group in place of its leader; zero for none.
 func (v *View) successor(group int, led map[uint64]int) (best uint64) {
 	for _, r := range v.Reports {
-		if m := r.Member; !r.Unfit && v.canSucceed(m, group) && (best == 0 || led[m] < led[best]) {
+		if m := r.Member; !r.Unfit && !v.isSwamped(r) && v.canSucceed(m, group) && (best == 0 || led[m] < led[best]) {
 			best = m
 		}
 	}
 	return best
+}
+
+// swampedLatency is from which latency on a busy disk keeps its member from taking a leadership.
+const swampedLatency = 100 * time.Millisecond
+
+// isSwamped reports whether a member's vote would wait behind many writes. A transfer to it would leave the group without a leader that long.
+func (v *View) isSwamped(r *Report) bool {
+	return v.Stalls(r.Member) || r.Busy && r.Latency >= swampedLatency
 }
 
 // relay returns a voter with a wrong clock that can pass a leadership on to a voter which the leader does not hear; zero for none.

@@ -26,6 +26,7 @@ type Progress struct {
 	State    State
 	Responds bool
 	Full     bool // its disk
+	SlowDisk bool
 	Stuck    bool
 	Leads    []int // groups
 	// CaughtUp counts the groups whose log the member has, or nearly so. LagBytes is what it lacks of the logs that it receives.
@@ -72,8 +73,8 @@ func (v *View) ProgressOf(member uint64) Progress {
 
 // A Census counts members and groups.
 type Census struct {
-	Members, Responding, Full int
-	Leaderless                int // groups
+	Members, Responding, Full, SlowDisks int
+	Leaderless                           int // groups
 }
 
 // Census returns the counts of the members in the roster.
@@ -83,6 +84,9 @@ func (v *View) Census() Census {
 		if r := v.report(m.Number); r != nil {
 			if c.Responding++; r.Full {
 				c.Full++
+			}
+			if r.SlowDisk {
+				c.SlowDisks++
 			}
 		}
 	}
@@ -100,7 +104,7 @@ func (v *View) progress(slot VoterSlot) Progress {
 	}
 	p := Progress{VoterSlot: slot, State: Voter}
 	if r := v.report(slot.Member); r != nil {
-		p.Responds, p.Full, p.Stuck = true, r.Full, r.Stuck
+		p.Responds, p.Full, p.SlowDisk, p.Stuck = true, r.Full, r.SlowDisk, r.Stuck
 	}
 	for g := range v.Groups {
 		if !slices.Contains(v.newestMembers(g).Voters, slot.Member) {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -14,18 +15,24 @@ type Report struct {
 	Supports feature.Level // its program
 	Replicas []Replica     // by group
 	Full     bool          // its disk
-	// Unfit members should lead nothing: they drain, or have a full or hung disk, an ended replica, a wrong clock or no lease,
+	// Unfit members should lead nothing: they drain, or have a full, slow or hung disk, an ended replica, a wrong clock or no lease,
 	// or are stuck.
 	Unfit      bool
 	Stuck      bool // one of its components makes no progress
 	Unleased   bool // it has had no lease for a while
 	OnlySkewed bool // it is unfit for no other reason than its clock
+
+	// These are zero for a member of an older version.
+	Writing  bool          // its disk has finished a write in the last second
+	Busy     bool          // it is Writing, and much waits to be written
+	Latency  time.Duration // of its last writes
+	SlowDisk bool          // its disk is much slower than the disks of a quorum, so it serves no clients
 }
 
 // A Replica is the state of a member in one group.
 type Replica struct {
 	raftgroup.Status
-	Steady []uint64 // of a leader: the peers that have kept within MaxLag for a while
+	Steady []uint64 // of a leader: the peers that have kept up for a while, or within MaxLag
 }
 
 // MaxLag is how many bytes a replica may be behind its leader to count as caught up.
@@ -69,6 +76,12 @@ func (v *View) Stalls(member uint64) bool {
 	return r != nil && slices.ContainsFunc(r.Replicas, func(r Replica) bool { return r.Stalled })
 }
 
+// HasSlowDisk reports whether a member responds, and reports a slow disk.
+func (v *View) HasSlowDisk(member uint64) bool {
+	r := v.report(member)
+	return r != nil && r.SlowDisk
+}
+
 // Leader returns the member that leads a group in the newest term, and its replica; nil if none does.
 func (v *View) Leader(group int) (member uint64, leader *Replica) {
 	for _, r := range v.Reports {
@@ -79,13 +92,14 @@ func (v *View) Leader(group int) (member uint64, leader *Replica) {
 	return member, leader
 }
 
-// caughtUp reports whether a member responds, and has the log of a group or nearly all of it.
+// caughtUp reports whether a member responds, and has the log of a group or nearly all of it. With large entries, it keeps up.
 func (v *View) caughtUp(member uint64, group int) bool {
 	id, leader := v.Leader(group)
 	if leader == nil || v.replica(member, group) == nil {
 		return false
 	}
-	return member == id || slices.ContainsFunc(leader.Lags, func(l raftgroup.Lag) bool { return l.Member == member && l.Bytes <= MaxLag })
+	near := func(l raftgroup.Lag) bool { return l.Member == member && l.Bytes <= MaxLag }
+	return member == id || slices.Contains(leader.Steady, member) || slices.ContainsFunc(leader.Lags, near)
 }
 
 // AllCaughtUp reports whether every member responds, and has nearly all of every group's log.
@@ -125,9 +139,33 @@ func (v *View) QuorumWithout(member uint64) bool {
 	return v.quorumOf(func(m uint64, _ *Replica) bool { return m != member })
 }
 
+// ServesWithout reports whether every group has a majority without one member, of members with a lease whose disks have a latency at most.
+func (v *View) ServesWithout(member uint64, latency time.Duration) bool {
+	return v.hasMajorities(func(r *Report) bool {
+		return r.Member != member && !r.Unleased && !r.Full && r.Latency > 0 && r.Latency <= latency
+	})
+}
+
+// WaitsForWrites reports whether a group is held up only by disks that make progress: some of its replicas wait for such a disk, and
+// a majority waits for nothing else. A shard proposes nothing while its disk is far behind, so a busy disk counts without a stalled replica.
+func (v *View) WaitsForWrites(group int) bool {
+	waits := false
+	works := func(m uint64) bool {
+		r := v.replica(m, group)
+		if r == nil || v.report(m).Stuck || r.Stalled && !v.report(m).Writing {
+			return false
+		}
+		waits = waits || (r.Stalled || v.report(m).Busy) && !v.report(m).SlowDisk
+		return true
+	}
+	members := v.newestMembers(group)
+	return majority(members.Voters, works) && majority(members.Outgoing, works) && waits
+}
+
 // HasQuorum reports whether every group can commit: it has a leader, and a majority of replicas that respond and are not stalled.
+// A replica whose disk is only busy counts.
 func (v *View) HasQuorum() bool {
-	return v.quorumOf(func(_ uint64, r *Replica) bool { return !r.Stalled })
+	return v.quorumOf(func(m uint64, r *Replica) bool { return !r.Stalled || v.report(m).Writing })
 }
 
 // Shortage reports whether full disks leave a group without a majority that has room.

@@ -63,6 +63,7 @@ func (v *view) silence(members ...uint64) {
 func (v *view) lag(group int, member uint64) {
 	lags := v.leader(group).Lags
 	lags[slices.IndexFunc(lags, func(l raftgroup.Lag) bool { return l.Member == member })].Bytes = membership.MaxLag + 1
+	v.leader(group).Steady = slices.DeleteFunc(v.leader(group).Steady, func(m uint64) bool { return m == member })
 }
 
 func TestShortage(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
@@ -41,6 +42,8 @@ type Options struct {
 	OnExpelled func(error)
 	// OnFatal is called in its place when the process must end, and can start again with its data.
 	OnFatal func(error)
+	// DiskPace is journal.Journal.Pace. Without it, the disk counts neither as busy nor as slow.
+	DiskPace func() (commits uint64, latency time.Duration)
 	// SteadyTicks is for how long a learner must keep up before it becomes a voter; two seconds.
 	SteadyTicks int
 }
@@ -79,6 +82,7 @@ type Node struct {
 	identity     Identity
 	unsaved      change
 	progress     progress
+	disk         disk
 	peers        []*peer // by member number
 	joiningNodes []joiningNode
 	ticks        uint64
@@ -202,9 +206,11 @@ func (n *Node) Tick() {
 	n.ticks++
 	roster := n.catalogue.Roster()
 	n.agePeers(roster)
+	n.measureDisk()
 	own := n.report(roster)
 	v := n.viewWith(roster, own)
 	n.view.Store(v)
+	n.judgeDisk(v)
 	n.o.Store.SetShortage(v.Shortage())
 	n.o.Store.SetFull(fullMembers(v))
 	if !v.AllCaughtUp() { // any node may lead when the member returns, and then reads its entries from the journal

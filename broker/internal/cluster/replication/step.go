@@ -24,7 +24,8 @@ type group struct {
 
 type groupState struct {
 	raftgroup.Status
-	err error
+	followers []uint64
+	err       error
 }
 
 // tick has the owner tick the group. Ticks do not pile up: after a pause they would end a leadership or begin an election at once.
@@ -36,15 +37,16 @@ func (g *group) tick() {
 	g.late = 0
 	g.do(func(own *raftgroup.Group) {
 		own.Tick()
-		g.state.Store(&groupState{own.Status(), own.Err()})
+		g.state.Store(&groupState{own.Status(), own.Followers(), own.Err()})
 		g.ticking.Store(false)
 	})
 }
 
 // replica returns the group's part of a report.
 func (g *group) replica(steadyTicks int) (r membership.Replica) {
+	var followers []uint64
 	if s := g.state.Load(); s != nil {
-		r.Status = s.Status
+		r.Status, followers = s.Status, s.followers
 	}
 	r.Stalled = r.Stalled || g.late >= silentTicks
 	if len(r.Lags) == 0 {
@@ -53,7 +55,7 @@ func (g *group) replica(steadyTicks int) (r membership.Replica) {
 		g.caughtUp = make(map[uint64]int)
 	}
 	for _, l := range r.Lags {
-		if l.Bytes > membership.MaxLag {
+		if l.Bytes > membership.MaxLag && !slices.Contains(followers, l.Member) {
 			delete(g.caughtUp, l.Member)
 		} else if g.caughtUp[l.Member]++; g.caughtUp[l.Member] >= steadyTicks {
 			r.Steady = append(r.Steady, l.Member)
@@ -72,15 +74,18 @@ func (n *Node) report(roster membership.Roster) *membership.Report {
 	r := &membership.Report{
 		Member: n.identity.Member, Revision: roster.Revision, Supports: n.o.Supports, Full: n.o.Journal.CheckSpace() != nil,
 		Replicas: make([]membership.Replica, len(groups)), Stuck: n.stuck.Load(),
+		Writing: n.disk.writing(), Latency: n.disk.latency(), SlowDisk: n.disk.slow,
 	}
+	r.Busy = r.Writing && n.o.Journal.Stats().Waiting >= busyBytes
 	if !n.unleased.Load() {
 		n.leased = n.ticks
 	}
 	r.Unleased = n.ticks >= n.leased+uint64(unleasedTicks*n.Slowdown())
-	r.Unfit = r.Full || r.Stuck || r.Unleased || n.draining.Load()
+	r.Unfit = r.Full || r.Stuck || r.SlowDisk || r.Unleased || n.draining.Load()
 	for i, g := range groups {
 		own := g.replica(n.o.SteadyTicks)
-		r.Replicas[i], r.Unfit = own, r.Unfit || own.Stalled || own.Failed
+		busy := r.Writing && g.late < silentTicks // its writes only wait for their turn, as they would on any successor
+		r.Replicas[i], r.Unfit = own, r.Unfit || own.Stalled && !busy || own.Failed
 		if own.Leads {
 			n.verified.Store(true)
 		}

@@ -35,8 +35,8 @@ func (a *Admission) Current(h Header) bool {
 	return h.Term == a.term && !a.proposed.Fenced(Fence{h.Member, h.Lease})
 }
 
-// Fenced reports whether a fence was proposed or applied.
-func (a *Admission) Fenced(f Fence) bool { return a.proposed.Fenced(f) }
+// Ended reports whether the end of a tenure was proposed or applied.
+func (a *Admission) Ended(member, tenure uint64) bool { return a.proposed.Ended(member, tenure) }
 
 // Admit judges a request.
 func (a *Admission) Admit(h Header) Verdict {
@@ -55,9 +55,15 @@ func (a *Admission) Admit(h Header) Verdict {
 
 // Fence drops the requests of an ended lease from now on. It reports whether the fence is new, and must be proposed.
 func (a *Admission) Fence(f Fence) bool {
-	if a.proposed.Fenced(f) {
+	if a.proposed.Fenced(f) && !a.proposed.keeps(f) {
 		return false
 	}
 	a.proposed.Fence(f)
 	return true
 }
+
+// Suspend is Fence for a lease that has lapsed.
+func (a *Admission) Suspend(s Suspension) bool { return a.proposed.Suspend(s) }
+
+// Resume reports whether a lease ends the absence of its member, so that the resumption must be proposed.
+func (a *Admission) Resume(r Resumption) bool { return a.proposed.Resume(r) }

@@ -2,6 +2,7 @@ package sequence
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
@@ -11,6 +12,10 @@ import (
 //	watermark   member | process | last | received | count | count × (request | token | reason)
 //	fence       member | lease
 //	watermarks  count | count × (watermark | fenced lease)
+//
+// While a tenure has outlasted a fence, the count of the watermarks is raised by withTenures, and each one ends with: tenure | away.
+
+const withTenures = 1 << 16
 
 var errMalformed = errors.New("a watermark or a fence is malformed")
 
@@ -51,9 +56,19 @@ func (f *Fence) Decode(src []byte) (rest []byte, err error) {
 
 // Append appends the state for a checkpoint. Replicas that have applied the same records append the same bytes.
 func (ws *Watermarks) Append(dst []byte) []byte {
-	dst = codec.AppendNumbers(dst, uint64(len(ws.members)))
+	count := uint64(len(ws.members))
+	if slices.ContainsFunc(ws.members, func(m member) bool { return m.kept != 0 }) {
+		count |= withTenures
+	}
+	dst = codec.AppendNumbers(dst, count)
 	for _, m := range ws.members {
 		dst = codec.AppendNumbers(m.Append(dst), m.fence)
+		switch {
+		case m.away:
+			dst = codec.AppendNumbers(dst, m.kept, 1)
+		case count&withTenures != 0:
+			dst = codec.AppendNumbers(dst, m.kept, 0)
+		}
 	}
 	return dst
 }
@@ -62,10 +77,15 @@ func (ws *Watermarks) Append(dst []byte) []byte {
 func (ws *Watermarks) Decode(src []byte) (rest []byte, err error) {
 	c := codec.NewReader(src, errMalformed)
 	ws.members = nil
-	for n := c.Uvarint(); n > 0 && c.Err() == nil; n-- {
+	count := c.Uvarint()
+	for n := count &^ withTenures; n > 0 && c.Err() == nil; n-- {
 		var m member
 		m.read(&c)
 		m.fence = c.Uvarint()
+		if count&withTenures != 0 {
+			m.kept, m.away = c.Uvarint(), c.AtMost(1) == 1
+			c.Require(m.kept != 0 || !m.away)
+		}
 		c.Require(ws.find(m.Member) == nil)
 		ws.members = append(ws.members, m)
 	}

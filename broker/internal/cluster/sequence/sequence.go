@@ -8,6 +8,8 @@
 //     number, and proposes in that order; the committed entries of a term are a prefix of its proposals.
 //   - The entry with a request also has its Watermark, so every later leader knows the outcome. Refusals stay until the sender has them.
 //   - The log has no request behind the Fence of its lease.
+//   - A Suspension is a fence that keeps the tenure of its lease. The member is then away, until the Resumption of its next lease or the
+//     Fence that ends the tenure.
 //   - A member gets a lease only when its last one is fenced in every shard (package visibility). So the requests of two processes
 //     of a member never alternate, and a random id tells them apart. A count of starts could repeat: it is not durable at once.
 //

@@ -16,8 +16,18 @@ func (h Header) Watermark(refusals []Refusal) Watermark {
 	return Watermark{Origin: h.Origin, Last: h.Number, Received: h.Received, Refusals: refusals}
 }
 
-// A Fence is the record after which a shard takes no request that a member sent under a lease, or under an older one.
+// A Fence is the record after which a shard takes no request that a member sent under a lease, or under an older one. It also ends
+// the tenure of that lease.
 type Fence struct{ Member, Lease uint64 }
+
+// A Suspension is the record that fences a lease, and keeps its tenure (package visibility).
+type Suspension struct {
+	Fence
+	Tenure uint64
+}
+
+// A Resumption is the record that a member which was away has a new lease.
+type Resumption Fence
 
 // Watermarks are the part of a shard's replicated state that has the watermark and the fence of each member. The zero value is empty.
 type Watermarks struct {
@@ -27,6 +37,8 @@ type Watermarks struct {
 type member struct {
 	Watermark
 	fence uint64
+	kept  uint64 // the tenure that has outlasted a fence; zero for none
+	away  bool   // it has no lease after that fence
 }
 
 // Clone returns a copy that shares no memory with ws.
@@ -80,6 +92,45 @@ func (ws *Watermarks) Of(o Origin) Watermark {
 func (ws *Watermarks) Fence(f Fence) {
 	m := ws.findOrAdd(f.Member)
 	m.fence = max(m.fence, f.Lease)
+	if m.kept <= f.Lease {
+		m.kept, m.away = 0, false
+	}
+}
+
+// Suspend applies a suspension, and reports whether it took effect.
+func (ws *Watermarks) Suspend(s Suspension) bool {
+	if ws.Fenced(s.Fence) {
+		return false
+	}
+	m := ws.findOrAdd(s.Member)
+	m.fence, m.kept, m.away = s.Lease, s.Tenure, true
+	return true
+}
+
+// Resume applies a resumption, and reports whether it took effect.
+func (ws *Watermarks) Resume(r Resumption) bool {
+	if !ws.Away(r.Member) || ws.Fenced(Fence(r)) {
+		return false
+	}
+	ws.find(r.Member).away = false
+	return true
+}
+
+// keeps reports whether a fence would end a tenure that has outlasted an earlier fence.
+func (ws *Watermarks) keeps(f Fence) bool {
+	m := ws.find(f.Member)
+	return m != nil && m.kept != 0 && m.kept <= f.Lease
+}
+
+// Away reports whether a member has a tenure, and its newest lease is fenced.
+func (ws *Watermarks) Away(member uint64) bool {
+	m := ws.find(member)
+	return m != nil && m.away
+}
+
+// Ended reports whether a tenure of a member has ended. Zero, which is no tenure, has always ended.
+func (ws *Watermarks) Ended(member, tenure uint64) bool {
+	return tenure == 0 || ws.Fenced(Fence{member, tenure}) && ws.find(member).kept != tenure
 }
 
 // Fenced reports whether a fence, or one of a later lease, was applied. Zero, which is no lease, is always fenced.

@@ -49,6 +49,9 @@ var injectedBugs = []struct {
 	{"lease number not compared", nil, sim.InjectedBugs{IgnoreLeaseNumber: true}, route, "SUBACK"},
 	{"routes outlive their lease", nil, sim.InjectedBugs{KeepStaleRoutes: true}, route, "SUBACK"},
 	{"removals without barrier", nil, sim.InjectedBugs{RemoveAtOnce: true}, route, "after UNSUBACK"},
+	{"tenure ends with its lease", nil, sim.InjectedBugs{NoAbsence: true}, route, "loses its tenure"},
+	{"no resumption", nil, sim.InjectedBugs{NoResumption: true}, route, "two owners|was seized"},
+	{"requests outlive their claim", nil, sim.InjectedBugs{KeepLostRequests: true}, route, "was seized"},
 }
 
 // TestInjectedBugs wants each mistake to show within 20 seeds, in a run that is clean without it.

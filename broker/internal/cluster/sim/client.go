@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"cmp"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 )
@@ -28,8 +30,10 @@ func (a *router) eagerness(group, _ int) int {
 	return (10 + a.w.settings.load) / len(a.shards)
 }
 
-func (a *router) act(int) {
-	if a.w.chance(10) {
+func (a *router) act(group int) {
+	if a.w.chance(15) {
+		a.useClaim(group)
+	} else if a.w.chance(10) {
 		a.changeSubscription(a.w.rng.IntN(subscriptions))
 	} else if p := &a.clients[a.w.rng.IntN(len(a.clients))]; a.w.now >= p.paused {
 		a.publish(p)
@@ -122,6 +126,8 @@ func (a *router) submit(group int, q *request) {
 // done gets the outcome of a request.
 func (a *router) done(group int, q *request, refusals []sequence.Refusal) {
 	switch a.answered(q, refusals); {
+	case q.claim != nil:
+		q.claim.index = cmp.Or(q.claim.index, q.index)
 	case q.messages != nil:
 		a.partDone(group, q, refusals)
 	case !q.on && a.w.o.InjectedBugs.RemoveAtOnce:

@@ -19,6 +19,8 @@ type router struct {
 	senders  []*sequence.Sender[*request]
 	clients  [4]publisher
 	returned []*message // with stale routes
+	claims   []*claim   // by group; nil for none
+	tenure   uint64     // of the last lease that it has used
 
 	routes          set
 	applied, newest visibility.Positions     // in routes, and on any node
@@ -50,6 +52,7 @@ func (r *routing) start(p *process) app {
 		a.senders = append(a.senders, sequence.NewSender[*request](sequence.Origin{Member: p.member, Process: p.id}))
 		a.applied = append(a.applied, visibility.Position{Source: uint64(id)})
 	}
+	a.claims = make([]*claim, len(a.shards))
 	a.newest = slices.Clone(a.applied)
 	return a
 }
@@ -124,6 +127,8 @@ func (a *router) tick() {
 		a.send(a.process.owners[0].group.Leader(), r)
 	}
 	a.continueCatchUp()
+	a.followClaims()
+	a.noteService()
 	a.report()
 	a.passBarrier()
 	a.routeReturned()
@@ -132,11 +137,11 @@ func (a *router) tick() {
 	}
 }
 
-// hang begins faults that last longer than a lease, as few storms do.
+// hang begins faults that last longer than a lease, as few storms do. Some outlast a tenure.
 func (a *router) hang() {
 	if w := a.w; !w.weather.ended && w.now > max(a.routesHang, a.connectionsHang) && w.rng.IntN(200) == 0 {
 		w.note("hung routes or links", a.process.node)
-		*pick(w.rng, &a.routesHang, &a.routesHang, &a.connectionsHang) = w.now + w.between(2000, 7000)
+		*pick(w.rng, &a.routesHang, &a.routesHang, &a.connectionsHang) = w.now + w.between(2000, pick[int64](w.rng, 7000, 7000, 10_000, 15_000))
 		if a.routesHang > w.now && w.chance(40) {
 			w.note("stopped clocks", a.process.node)
 			a.resumes, a.lost = a.routesHang, a.lost+a.routesHang-w.now
@@ -154,7 +159,7 @@ func (a *router) flush(group int) {
 		if !ok {
 			return
 		}
-		a.send(g.Leader(), forwarded{group, h, q})
+		a.send(g.Leader(), forwarded{group, h, q, a.isVoid(group, q)})
 	}
 }
 
@@ -177,9 +182,14 @@ func (a *router) silent() (members []uint64) {
 	return members
 }
 
-// fenced reports whether this node has applied the fence of a lease in every shard.
+// fenced reports whether this node has applied the fence that the state of a lease asks for, in every shard.
 func (a *router) fenced(l visibility.Lease) bool {
-	lacks := func(s *shard) bool { return !s.watermarks.Fenced(sequence.Fence{Member: l.Member, Lease: l.Number}) }
+	lacks := func(s *shard) bool {
+		if l.State == visibility.Ended {
+			return !s.watermarks.Ended(l.Member, l.Tenure())
+		}
+		return !s.watermarks.Fenced(sequence.Fence{Member: l.Member, Lease: l.Number})
+	}
 	return !slices.ContainsFunc(a.shards, lacks) || a.w.o.InjectedBugs.NoFence
 }
 
@@ -189,8 +199,9 @@ func (a *router) continueCatchUp() {
 	case lease == 0:
 	case c == nil || c.lease != lease:
 		a.beginCatchUp(lease)
-	case len(c.goal) == len(a.shards) && !slices.ContainsFunc(c.goal, lacks):
+	case len(c.goal) == len(a.shards) && !slices.ContainsFunc(c.goal, lacks) && !a.isAway():
 		a.w.note("leases", a.process.node)
+		a.judgeClaims()
 		a.holder.CaughtUp(lease)
 		a.checkLease(a)
 	}

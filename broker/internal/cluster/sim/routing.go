@@ -16,8 +16,12 @@ type routing struct {
 	requests      []*request          // by their serial numbers
 	digests       []map[uint64]uint32 // of the groups' states, by index
 	leases        visibility.Leases   // the newest
-	gone          map[uint64]bool     // the numbers of the leases that are no longer listed
+	gone          map[uint64]bool     // the numbers of the leases that barriers skip
 	events        uint64              // orders the actions of clients
+
+	holders []holder                     // the newest, by group
+	served  map[visibility.Process]int64 // when each was last seen with a valid lease
+	hurried map[visibility.Process]bool  // those whose tenure may end with their lease
 }
 
 // subscriptions is how many sessions there are. They are spread over the groups, and each subscribes and unsubscribes in turn.
@@ -54,11 +58,13 @@ type message struct {
 	stale     bool // one of them had routes of an earlier lease
 }
 
-// request goes to one shard: messages, or else the change of a subscription.
+// request goes to one shard: messages, a step of a claim, or else the change of a subscription.
 type request struct {
 	serial   uint64
 	messages []*message
 	routed   uint64 // the lease of their routes
+	claim    *claim
+	step     claimStep
 	session  int
 	on       bool
 
@@ -68,7 +74,8 @@ type request struct {
 }
 
 func newRouting(w *world) *routing {
-	r := &routing{w: w, gone: make(map[uint64]bool)}
+	r := &routing{w: w, gone: make(map[uint64]bool), holders: make([]holder, w.settings.groups)}
+	r.served, r.hurried = make(map[visibility.Process]int64), make(map[visibility.Process]bool)
 	for range w.settings.groups {
 		r.digests = append(r.digests, make(map[uint64]uint32))
 	}
@@ -159,7 +166,10 @@ func (r *routing) finished(m *message) {
 // leaseChanged checks a record of a lease that the first replica has applied: a lease ends at its holder first.
 func (r *routing) leaseChanged(index uint64, l visibility.Lease) {
 	r.leases.Apply(index, l)
-	if l.State == visibility.Fenced {
+	if l.State == visibility.Ended {
+		r.checkAbsence(l)
+	}
+	if l.State == visibility.Fenced || l.State == visibility.Away {
 		r.w.note("fenced leases", nil)
 		r.gone[l.Number] = true
 	}

@@ -18,6 +18,7 @@ type shard struct {
 	id     int
 
 	subscribed set
+	holder     holder // of its client id
 	watermarks sequence.Watermarks
 	leases     visibility.Leases // in group 0
 
@@ -31,6 +32,8 @@ const (
 	kindRequest = 1 + iota
 	kindFence
 	kindLease
+	kindSuspension
+	kindResumption
 )
 
 // requestEntry is a request with the leader's decision.
@@ -60,6 +63,7 @@ type forwarded struct {
 	group   int
 	header  sequence.Header
 	request *request
+	void    bool // its claim is lost
 }
 
 // response is on its way back.
@@ -111,6 +115,7 @@ func (s *shard) admit(f forwarded) {
 const (
 	queueFull = iota
 	staleRoutes
+	claimLost
 )
 
 // decide refuses the messages with stale routes. Now and then a queue is full, which another leader could not know.
@@ -120,6 +125,9 @@ func (s *shard) decide(f forwarded) *requestEntry {
 		reason = staleRoutes
 	}
 	e := &requestEntry{serial: f.request.serial, lease: f.header.Lease, watermark: f.header.Watermark(nil)}
+	if c := f.request.claim; c != nil && (f.void || s.admission.Ended(c.member, c.tenure)) {
+		e.refused, e.watermark.Refusals = 1, []sequence.Refusal{{Request: f.header.Number, Reason: claimLost}}
+	}
 	for i := range uint64(len(f.request.messages)) {
 		if reason == staleRoutes || w.chance(10) {
 			e.refused |= 1 << i
@@ -154,20 +162,51 @@ func (s *shard) grant(r visibility.Request) {
 // tick has a leader fence the leases that have ended, and that of group 0 change the leases.
 func (s *shard) tick() {
 	for _, l := range s.router.shards[0].leases {
-		f := sequence.Fence{Member: l.Member, Lease: l.Number}
-		if l.State == visibility.Ended && s.admission != nil && !s.router.w.o.InjectedBugs.NoFence && s.admission.Fence(f) {
-			s.propose(f.Append([]byte{kindFence}))
+		if s.admission != nil && !s.router.w.o.InjectedBugs.NoFence {
+			s.followLease(l)
 		}
 	}
 	if s.grantor == nil {
 		return
 	}
 	for _, l := range s.leases {
+		s.grantor.SetAbsence(l.Process, s.router.absenceOf(l), s.leases, s.router.now())
 		s.grantor.Extend(l.Process, s.extensionFor(l), s.leases, s.router.now())
 	}
 	for _, l := range s.grantor.Tick(s.leases, s.router.now(), s.router.fenced) {
 		s.propose(l.Append([]byte{kindLease}))
 	}
+}
+
+// followLease proposes the record that the state of a lease asks for, unless the shard has it.
+func (s *shard) followLease(l visibility.Lease) {
+	f := sequence.Fence{Member: l.Member, Lease: l.Number}
+	switch {
+	case l.State == visibility.Ended && s.admission.Fence(f):
+		s.propose(f.Append([]byte{kindFence}))
+	case l.State == visibility.Lapsed && s.admission.Suspend(sequence.Suspension{Fence: f, Tenure: l.Tenure()}):
+		s.propose(binary.LittleEndian.AppendUint64(f.Append([]byte{kindSuspension}), l.Tenure()))
+	case l.State == visibility.Held && s.admission.Resume(sequence.Resumption(f)):
+		s.propose(f.Append([]byte{kindResumption}))
+	}
+}
+
+// applyFence applies a record of followLease.
+func (s *shard) applyFence(kind byte, data []byte) error {
+	var f sequence.Fence
+	rest, err := f.Decode(data)
+	switch kind {
+	case kindSuspension:
+		s.watermarks.Suspend(sequence.Suspension{Fence: f, Tenure: binary.LittleEndian.Uint64(rest)})
+	case kindResumption:
+		s.watermarks.Resume(sequence.Resumption(f))
+	default:
+		s.watermarks.Fence(f)
+		if s.holder.member == f.Member && s.holder.tenure <= f.Lease {
+			s.holder = holder{}
+		}
+	}
+	return err
 }
 
 // extensionFor extends each lease during every fourth period, which differs between leaders. It does so only for every third seed,
@@ -187,10 +226,8 @@ func (s *shard) Apply(e raftgroup.Entry, tag any) {
 	switch data := e.Data[1:]; e.Data[0] {
 	case kindRequest:
 		err = s.applyRequest(e.Index, data, first, tag != nil)
-	case kindFence:
-		var f sequence.Fence
-		_, err = f.Decode(data)
-		s.watermarks.Fence(f)
+	case kindFence, kindSuspension, kindResumption:
+		err = s.applyFence(e.Data[0], data)
 	case kindLease:
 		var l visibility.Lease
 		l, err = visibility.DecodeLease(data)
@@ -200,7 +237,7 @@ func (s *shard) Apply(e raftgroup.Entry, tag any) {
 	}
 	digest := crc32.ChecksumIEEE(s.encode())
 	if first {
-		a.digests[s.id][e.Index] = digest
+		a.digests[s.id][e.Index], a.holders[s.id] = digest, s.holder
 	}
 	if err != nil || a.digests[s.id][e.Index] != digest && !a.w.o.InjectedBugs.ForgetRefusals {
 		a.w.violated("the state after entry %d of group %d differs on %s (%v)", e.Index, s.id, a.process.address, err)
@@ -216,7 +253,10 @@ func (s *shard) applyRequest(index uint64, data []byte, first, own bool) error {
 	if first {
 		s.router.tookEffect(q, s.id, e, index)
 	}
-	if q.messages == nil {
+	if q.claim != nil && e.refused == 0 {
+		s.applyClaim(q, first)
+	}
+	if q.messages == nil && q.claim == nil {
 		if s.subscribed &^= 1 << q.session; q.on {
 			s.subscribed |= 1 << q.session
 		}
@@ -234,7 +274,11 @@ func (s *shard) applyRequest(index uint64, data []byte, first, own bool) error {
 func (s *shard) Dropped(any, error) {}
 
 func (s *shard) encode() []byte {
-	return s.leases.Append(s.watermarks.Append(append(make([]byte, 0, 256), byte(s.subscribed))))
+	state := append(make([]byte, 0, 256), byte(s.subscribed))
+	for _, n := range [...]uint64{s.holder.member, s.holder.tenure, s.holder.token} {
+		state = binary.LittleEndian.AppendUint64(state, n)
+	}
+	return s.leases.Append(s.watermarks.Append(state))
 }
 
 func (s *shard) Capture() func(*raftgroup.CheckpointWriter) error {
@@ -251,7 +295,9 @@ func (s *shard) Restore(_ *raftgroup.Group, r *raftgroup.CheckpointReader) error
 		return r.Err()
 	}
 	s.subscribed = set(state[0])
-	rest, err := s.watermarks.Decode(state[1:])
+	u64 := binary.LittleEndian.Uint64
+	s.holder = holder{u64(state[1:]), u64(state[9:]), u64(state[17:])}
+	rest, err := s.watermarks.Decode(state[25:])
 	if err == nil {
 		s.leases, err = visibility.DecodeLeases(rest)
 	}

@@ -44,6 +44,9 @@ type InjectedBugs struct {
 	IgnoreLeaseNumber bool // after routing, any valid lease will do
 	KeepStaleRoutes   bool // routes that were found under one lease are used under the next
 	RemoveAtOnce      bool // UNSUBACK does not wait for the barrier
+	NoAbsence         bool // a tenure ends with its lease
+	NoResumption      bool // a process that returns serves while its claims can still be seized
+	KeepLostRequests  bool // it repeats the requests of seized claims
 }
 
 // A Report counts the events of runs by their names.

@@ -5,6 +5,8 @@ import "encoding/binary"
 // A packet is the data of one peer message. Its numbers are big-endian.
 //
 //	kind u8 | sender's lease u64 | receiver's lease u64 | number u64 | ack u64 | record
+//
+// An empty record is void.
 type header struct {
 	kind kind
 	Leases
@@ -14,7 +16,7 @@ type header struct {
 
 const headerBytes = 1 + 4*8
 
-// Leases are the numbers of the leases at the two ends of a stream.
+// Leases are the numbers of the tenures at the two ends of a stream. After Renew, a sender names its newest lease instead of its tenure.
 type Leases struct{ Own, Peer uint64 }
 
 type kind uint8
@@ -37,6 +39,9 @@ func (h header) put(packet []byte) []byte {
 	return packet
 }
 
+// putSender replaces the sender's lease in the header of a packet.
+func putSender(packet []byte, lease uint64) { binary.BigEndian.PutUint64(packet[1:], lease) }
+
 // decodeHeader returns a header with the leases as its receiver sees them. It reports whether the packet has one of a known kind.
 func decodeHeader(packet []byte) (h header, ok bool) {
 	if len(packet) < headerBytes {
@@ -50,7 +55,7 @@ func decodeHeader(packet []byte) (h header, ok bool) {
 // Takes reports whether a packet belongs to the stream, and not to one between other leases of the same members.
 func (s *Stream) Takes(packet []byte) bool {
 	h, ok := decodeHeader(packet)
-	return ok && h.Leases == s.leases
+	return ok && h.Leases == *s.accepted.Load()
 }
 
 // RecordOf returns the record that a packet has for an Applier; nil if it has none.

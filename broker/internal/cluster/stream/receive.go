@@ -43,6 +43,7 @@ func (s *Stream) receiveAll(spare [][]byte) [][]byte {
 		s.receive(packets[i])
 	}
 	s.acknowledge()
+	s.dismiss()
 	clear(packets)
 	return packets[:0]
 }
@@ -78,6 +79,9 @@ func (s *Stream) receive(packet []byte) {
 		s.complete(h.ack, nil)
 	case h.kind == kindReply:
 		s.complete(h.ack, packet[headerBytes:])
+		s.markApplied(nil)
+	case len(packet) == headerBytes: // it is void
+		s.complete(h.ack, nil)
 		s.markApplied(nil)
 	default:
 		s.complete(h.ack, nil)
@@ -151,9 +155,9 @@ func (s *Stream) complete(number uint64, reply []byte) {
 	s.Release(room)
 	for _, w := range done {
 		if w.number == number {
-			w.done(reply, nil)
+			w.done(reply, w.err)
 		} else {
-			w.done(nil, nil)
+			w.done(nil, w.err)
 		}
 	}
 	clear(done)

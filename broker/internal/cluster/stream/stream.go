@@ -1,6 +1,6 @@
-// Package stream carries records between the holders of two leases: each once, and in order. Peer messages keep their order but can be
+// Package stream carries records between two tenures (package visibility): each once, and in order. Peer messages keep their order but can be
 // lost with their connection, so a stream keeps a record until its peer has applied it. Package ephemeral opens the streams, and
-// closes them when either lease ends. docs/development/formats/stream.md describes the format.
+// closes them when either tenure ends. docs/development/formats/stream.md describes the format.
 //
 // An acknowledgement travels in line with the records of the other direction. So when a record is acknowledged, two things hold:
 //
@@ -8,6 +8,8 @@
 //   - This side has applied all records that the peer had sent by then.
 //
 // Of two nodes that each send a record and wait for its acknowledgement, at least one therefore knows of the other's record.
+//
+// A stream keeps its records while the peer is away, and absence.go says who waits for them meanwhile.
 package stream
 
 import (
@@ -15,6 +17,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 
@@ -24,17 +27,17 @@ import (
 // window is how many bytes may be unacknowledged before AwaitRoom waits.
 const window = 2 << 20
 
-// ErrPeerEnded is the reason for closing a stream whose peer has lost its lease.
-var ErrPeerEnded = errors.New("the lease of the peer has ended")
+// ErrPeerEnded is the reason for closing a stream whose peer has lost its tenure.
+var ErrPeerEnded = errors.New("the tenure of the peer has ended")
 
 // A Stream is one end of a stream. Its methods are safe for concurrent use.
 type Stream struct {
-	leases Leases
-	send   func(packet []byte)
-	room   *semaphore.Weighted
-	open   context.Context // ends with Close, whose reason is its cause
-	close  context.CancelCauseFunc
-	ready  chan struct{} // has a value after a packet that Run has not seen, and after Close
+	accepted atomic.Pointer[Leases] // see Takes
+	send     func(packet []byte)
+	room     *semaphore.Weighted
+	open     context.Context // ends with Close, whose reason is its cause
+	close    context.CancelCauseFunc
+	ready    chan struct{} // has a value after a packet that Run has not seen, and after Close
 
 	apply    Applier    // guarded by applying; nil unless Run runs
 	applying sync.Mutex // held while packets are handled
@@ -43,27 +46,34 @@ type Stream struct {
 		packets [][]byte
 	}
 
-	mu       sync.Mutex // held while a packet is passed on, so that records leave in their order
-	unacked  []sent     // the last one has the number next-1
-	waiters  []waiter   // by number
-	next     uint64     // the number of the next record; they count from 1
-	applied  uint64     // the peer's last record that this side has applied
-	told     uint64     // the value of applied that was sent last
-	attempt  uint64     // counts the repetitions of unacked
-	oldest   uint64     // the first unacknowledged record at the last tick
-	finished bool       // Run has ended
+	mu       sync.Mutex         // held while a packet is passed on, so that records leave in their order
+	leases   Leases             // of the packets that it sends
+	present  context.Context    // ends when the peer goes away
+	leave    context.CancelFunc // of present
+	unacked  []sent             // the last one has the number next-1
+	waiters  []waiter           // by number
+	next     uint64             // the number of the next record; they count from 1
+	applied  uint64             // the peer's last record that this side has applied
+	told     uint64             // the value of applied that was sent last
+	attempt  uint64             // counts the repetitions of unacked
+	oldest   uint64             // the first unacknowledged record at the last tick
+	finished bool               // Run has ended
 }
 
 // A sent is a record that the peer has not acknowledged.
 type sent struct {
 	packet []byte
 	room   Room // that it has taken
+	Terms
 }
 
 // A waiter waits for the acknowledgement of a record.
 type waiter struct {
-	number uint64
-	done   Done
+	number    uint64
+	done      Done
+	impatient bool  // it does not wait for a peer that is away
+	drains    bool  // it waits for the record of another sender
+	err       error // replaces the acknowledgement
 }
 
 // Done gets the outcome of a record: the peer's reply, which may be nil, or why the stream was closed. It must not block.
@@ -73,6 +83,8 @@ type Done func(reply []byte, err error)
 func New(leases Leases, send func(packet []byte)) *Stream {
 	s := &Stream{leases: leases, send: send, room: semaphore.NewWeighted(window), ready: make(chan struct{}, 1), next: 1}
 	s.open, s.close = context.WithCancelCause(context.Background())
+	s.present, s.leave = context.WithCancel(s.open)
+	s.accepted.Store(&leases)
 	return s
 }
 
@@ -87,23 +99,30 @@ type Room int64
 
 // AwaitRoom waits while much is unacknowledged, and returns room for a record that costs the peer so many bytes. Callers get room in
 // their order. SendIn or Release must follow.
-func (s *Stream) AwaitRoom(bytes int) Room {
+func (s *Stream) AwaitRoom(bytes int) Room { return s.awaitRoom(s.open, bytes) }
+
+func (s *Stream) awaitRoom(ctx context.Context, bytes int) Room {
 	n := min(int64(bytes)+recordOverhead, window)
-	if s.room.Acquire(s.open, n) != nil { // the stream is closed, and SendIn gives the reason
+	if s.room.Acquire(ctx, n) != nil { // SendIn gives the reason
 		return 0
 	}
 	return Room(n)
 }
 
-// SendIn is Send for a record that holds room until it is acknowledged.
-func (s *Stream) SendIn(room Room, record []byte, done Done) { s.sendRecord(sent{record, room}, done) }
+// SendIn is Send for a record with terms, which holds room until it is acknowledged. The room may be zero.
+func (s *Stream) SendIn(room Room, record []byte, t Terms, done Done) {
+	s.sendRecord(sent{record, room, t}, done)
+}
 
 // Release returns room to the window.
 func (s *Stream) Release(room Room) { s.room.Release(int64(room)) }
 
-// SendWhenRoom is AwaitRoom and SendIn for a record that costs its own bytes.
-func (s *Stream) SendWhenRoom(record []byte, done Done) {
-	s.SendIn(s.AwaitRoom(len(record)), record, done)
+// Offer is AwaitRoom and SendIn for an optional record that costs its own bytes. It waits for no room while the peer is away.
+func (s *Stream) Offer(record []byte, done Done) {
+	s.mu.Lock()
+	present := s.present
+	s.mu.Unlock()
+	s.SendIn(s.awaitRoom(present, len(record)), record, Terms{Optional: true}, done)
 }
 
 // recordOverhead is about how much memory a record takes on its way, beside its bytes.
@@ -113,9 +132,13 @@ func (s *Stream) sendRecord(r sent, done Done) {
 	s.mu.Lock()
 	finished := s.finished
 	if !finished {
+		w := waiter{number: s.next, done: done, impatient: r.Optional}
+		if s.voidsLocked(&r) {
+			r.packet, r.Terms, w.err = NewRecord(0), Terms{}, ErrVoid
+		}
 		s.appendLocked(kindRecord, r)
 		if done != nil {
-			s.waiters = push(s.waiters, waiter{s.next - 1, done})
+			s.waitLocked(w)
 		}
 	}
 	s.mu.Unlock()
@@ -139,12 +162,19 @@ func push[T any](s []T, v T) []T {
 	return append(s, v)
 }
 
-// Drain calls done when all records so far are acknowledged, perhaps before it returns. Done must ignore its reply.
+func (s *Stream) waitLocked(w waiter) {
+	s.waiters = push(s.waiters, w)
+	if w.impatient && s.awayLocked() {
+		syncs.Offer(s.ready, struct{}{})
+	}
+}
+
+// Drain calls done when all records so far are acknowledged, perhaps before it returns, or with ErrAway. Done must ignore its reply.
 func (s *Stream) Drain(done Done) {
 	s.mu.Lock()
 	waits := len(s.unacked) > 0
 	if waits {
-		s.waiters = push(s.waiters, waiter{s.next - 1, done})
+		s.waitLocked(waiter{number: s.next - 1, done: done, impatient: true, drains: true})
 	}
 	s.mu.Unlock()
 	if !waits {

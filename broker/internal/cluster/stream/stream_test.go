@@ -85,7 +85,7 @@ func TestRecordsArriveOnceAndInOrderDespiteLosses(t *testing.T) {
 				outcomes.Add(records)
 				go func() {
 					for n := uint64(1); n <= records; n++ {
-						e.SendWhenRoom(numbered(n, 32<<10), func(reply []byte, err error) {
+						e.Offer(numbered(n, 32<<10), func(reply []byte, err error) {
 							defer outcomes.Done()
 							replied := len(reply) == 8 && binary.BigEndian.Uint64(reply) == n
 							if err != nil || ends[1-i].applied.Load() < n || replied != (n%2 == 1) {
@@ -134,7 +134,7 @@ func TestSilentPeerBlocksSendersUntilClose(t *testing.T) {
 		var sent atomic.Int32
 		go func() {
 			for n := range uint64(records) {
-				e.SendWhenRoom(numbered(n+1, 511<<10), func(_ []byte, err error) { outcomes <- err })
+				e.Offer(numbered(n+1, 511<<10), func(_ []byte, err error) { outcomes <- err })
 				sent.Add(1)
 			}
 		}()

@@ -78,7 +78,7 @@ func (b *Barrier[T]) Next(leases Leases, applied uint64) (answer T, ok bool) {
 	w := &b.waiting[0]
 	lacks := func(l Lease) bool {
 		r := b.find(l.Process)
-		return l.Number <= w.index && (r == nil || r.Applied.Of(w.change.Source) < w.change.Number)
+		return l.IsAwaited() && l.Number <= w.index && (r == nil || r.Applied.Of(w.change.Source) < w.change.Number)
 	}
 	if applied < w.index || slices.ContainsFunc(leases, lacks) {
 		return answer, false

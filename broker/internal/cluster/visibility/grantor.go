@@ -35,6 +35,29 @@ type timer struct {
 	patience time.Duration // for how long after that the lease stays listed; see SetPatience
 	wanted   Extension     // see Extend
 	excused  bool          // since the last grant; see Excuse
+
+	absence time.Duration // see SetAbsence
+	lapsed  time.Duration // since when the process has been away, or this leader has known that
+	returns bool          // the process is away, and has asked for a lease
+	resumed bool          // that lease was proposed
+}
+
+// due returns the state that must be proposed next; zero for none.
+func (t *timer) due(listed Lease, now time.Duration, fenced func(Lease) bool) State {
+	runOut := t.State == Held && t.Number != 0 && now >= max(t.ends, t.renewed+t.patience)
+	switch {
+	case t.State == 0:
+		return Held
+	case runOut && t.absence > 0:
+		return Lapsed
+	case runOut, t.State == Away && listed.State == Away && now >= t.lapsed+t.absence:
+		return Ended
+	case t.State == Lapsed && fenced(t.Lease):
+		return Away
+	case t.State == Ended && fenced(t.Lease):
+		return Fenced
+	}
+	return 0
 }
 
 // respect keeps the lease for as long as a grant with an extension lasts, if it is made now.
@@ -57,6 +80,8 @@ func (g *Grantor) Grant(r Request, leases Leases, now time.Duration) (Grant, boo
 	case g.connections.yields(), t == nil && r.Renews != 0:
 	case t == nil:
 		g.timers = append(g.timers, timer{Lease: Lease{Process: r.Process}})
+	case t.Process == r.Process && t.State == Away:
+		t.returns = t.returns || r.Renews == 0
 	case t.Process == r.Process && t.Number != 0 && t.State == Held:
 		listed, _ := leases.Of(t.Process)
 		extension := min(t.wanted, t.Extension, listed.Extension)
@@ -76,6 +101,14 @@ func (g *Grantor) SetPatience(p Process, times int, leases Leases, now time.Dura
 	}
 }
 
+// SetAbsence sets for how long a process may be away after its lease has lapsed. With zero, which is the default, its tenure ends with the lease.
+func (g *Grantor) SetAbsence(p Process, d time.Duration, leases Leases, now time.Duration) {
+	g.follow(leases, now)
+	if t := g.find(p.Member); t != nil && t.Process == p {
+		t.absence = d
+	}
+}
+
 // Excuse starts the timers again, as a new leader would, because this leader hears no majority and so can renew nothing. It does that once
 // between two grants, so a lease still ends if the leader can commit without the silent members.
 func (g *Grantor) Excuse(leases Leases, now time.Duration) {
@@ -84,6 +117,7 @@ func (g *Grantor) Excuse(leases Leases, now time.Duration) {
 		if t := &g.timers[i]; !t.excused {
 			t.excused = true
 			t.respect(0, now)
+			t.lapsed = now
 		}
 	}
 }
@@ -106,25 +140,33 @@ func (g *Grantor) Extend(p Process, e Extension, leases Leases, now time.Duratio
 	}
 }
 
-// Release lets the next Tick end the lease of a process that no longer uses it, and asks for no renewal.
+// Release lets the next Tick end the lease and the tenure of a process that no longer uses it, and asks for no renewal.
 func (g *Grantor) Release(p Process, leases Leases, now time.Duration) {
 	g.follow(leases, now)
 	if t := g.find(p.Member); t != nil && t.Process == p {
-		t.ends, t.patience = now, 0
+		t.ends, t.patience, t.absence, t.returns = now, 0, 0, false
 	}
 }
 
 // Tick returns the records to propose, each in an entry of its own. They are returned once, so only the end of the leadership may lose
-// them. Fenced reports whether every shard has committed the fence of a lease.
+// them. Fenced reports whether every shard has committed the fence that the state of a lease asks for.
 func (g *Grantor) Tick(leases Leases, now time.Duration, fenced func(Lease) bool) (records []Lease) {
 	g.follow(leases, now)
 	for i := range g.timers {
 		t := &g.timers[i]
 		listed, _ := leases.Of(t.Process)
-		switch held := t.State == Held && t.Number != 0; {
-		case t.State == 0, held && now >= max(t.ends, t.renewed+t.patience), t.State == Ended && fenced(t.Lease):
-			t.State++
-		case held && t.mayProposeExtension(listed, now):
+		switch next := t.due(listed, now, fenced); {
+		case t.resumed:
+			continue
+		case t.returns && t.State == Away && listed.State == Away:
+			t.resumed = true
+			records = append(records, t.next())
+			continue
+		case next == Away: // the process cannot return earlier, however long the fences have taken
+			t.State, t.lapsed = next, now
+		case next != 0:
+			t.State = next
+		case t.State == Held && t.Number != 0 && t.mayProposeExtension(listed, now):
 			if t.wanted > t.Extension { // a deposed leader that has proposed the same extension may see it listed, and grant it
 				t.respect(t.wanted, now)
 			}
@@ -145,7 +187,7 @@ func (g *Grantor) follow(leases Leases, now time.Duration) {
 	})
 	for _, l := range leases {
 		if g.find(l.Member) == nil {
-			g.timers = append(g.timers, timer{Lease: l, ends: now + l.Extension.lengthen(leaseTimeout), renewed: now})
+			g.timers = append(g.timers, timer{Lease: l, ends: now + l.Extension.lengthen(leaseTimeout), renewed: now, lapsed: now})
 		}
 	}
 }

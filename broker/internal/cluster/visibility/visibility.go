@@ -10,12 +10,36 @@
 //  2. A barrier reads the list, by a ReadIndex of group 0 that begins after the change, and waits until the holder of each listed lease
 //     reports the change. A lease that it does not find begins later, and has the change by 1.
 //  3. A lease ends in the log only after it has ended at its holder. The leader of each shard then writes a fence (package sequence).
-//  4. A lease leaves the list when its fence is in every shard. Only then do barriers skip it, and can its member get another one.
+//  4. Barriers skip a lease only when its fence is in every shard. Only then can its member get another lease.
 //
 // So a node whose lease is valid has every change that has passed a barrier. Only 3 depends on clocks: their rates may differ by a tenth.
 //
 // A renewal takes long on nodes that lack processor time, so the grantor can extend a lease. The log lists the extension before any grant
 // has it, because a new leader must know for how long to respect the grants of its predecessor.
+//
+// # A short pause is only a pause
+//
+// A lease is short, because every barrier waits for it. What the clients of a process own must last longer: client ids, wills, exclusive
+// queues and clean sessions belong to the process's tenure. A tenure is a series of leases of one process, and has the number of its
+// first lease. Between two of these leases the process is away:
+//
+//		Held ──► Lapsed ──► Away ──► Held, with a new number
+//		  │                   │
+//		  └─────► Ended ◄─────┘──► Fenced
+//
+//	 5. The fence of a lapsed lease stops the process's requests like any other fence, so failovers and barriers wait no longer than for a
+//	    lease that ends. But the tenure keeps what it owns, and no will is published.
+//	 6. While a process is away, a client of another node may seize a name of the tenure. Nothing else takes a name from a tenure.
+//	 7. A process that returns uses its new lease only when no name can be seized any more, and it knows of every seizure. By 1 it also
+//	    has every change of the catalogue, such as a right that was taken away.
+//	 8. Nothing that was sent for a seized name takes effect after the return. All other requests and messages continue, once and in order.
+//	 9. A message for an object of the tenure is confirmed only when the object has the message, or has ended.
+//	 10. A tenure ends when its process has been away for AbsenceTimeout, has given up its lease, or has a successor.
+//
+// Package claim keeps 6 to 8 for the names in the logs, and package ephemeral keeps 6 to 9 for the objects in a node's memory. None of these
+// rules depends on a clock. The rejected alternative to a tenure is a lease of ten seconds, for which every declaration would wait after a crash.
+//
+// # Why barriers read
 //
 // The alternative to the read in 2 is that all holders agree to each new lease. That saves a barrier one round trip, but needs a protocol of
 // its own that survives changes of the leader, and makes the barrier depend on the clock of its own node.
@@ -33,6 +57,9 @@ const (
 	// retryInterval is the time between requests when the last one has no grant.
 	retryInterval = 100 * time.Millisecond
 )
+
+// AbsenceTimeout is for how long a tenure lasts after its lease has lapsed.
+const AbsenceTimeout = 10 * time.Second
 
 // An Extension is how many times the usual length of a lease is added to it.
 type Extension uint8

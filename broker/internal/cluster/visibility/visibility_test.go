@@ -36,36 +36,36 @@ func TestLeaseGoesThroughItsStates(t *testing.T) {
 	successor, end := Process{1, 12}, time.Second+leaseTimeout
 
 	grant(one, 0, 0)
-	tick(0, Lease{one, 0, Held, 0})
+	tick(0, Lease{one, 0, Held, 0, 0})
 	grant(one, 0, 0) // not listed yet
 	tick(0)
-	apply(Lease{one, 0, Held, 0})
+	apply(Lease{one, 0, Held, 0, 0})
 	grant(one, time.Second, 1)
 	grant(successor, time.Second, 0)
 	tick(end - 1)
-	tick(end, Lease{one, 1, Ended, 0})
+	tick(end, Lease{one, 1, Ended, 0, 0})
 	grant(one, end, 0) // its end is proposed
-	apply(Lease{one, 1, Ended, 0})
+	apply(Lease{one, 1, Ended, 0, 0})
 	grant(successor, end, 0)
 	tick(end)
 	fenced = true
-	tick(end, Lease{one, 1, Fenced, 0})
-	apply(Lease{one, 1, Fenced, 0})
+	tick(end, Lease{one, 1, Fenced, 0, 0})
+	apply(Lease{one, 1, Fenced, 0, 0})
 	grant(successor, end, 0)
-	tick(end, Lease{successor, 0, Held, 0})
-	apply(Lease{successor, 0, Held, 0})
+	tick(end, Lease{successor, 0, Held, 0, 0})
+	apply(Lease{successor, 0, Held, 0, 0})
 	grant(successor, end, 4)
 
 	g = Grantor{} // a new leader waits for the grants of its predecessor
 	tick(time.Hour)
 	tick(time.Hour + leaseTimeout - 1)
-	tick(time.Hour+leaseTimeout, Lease{successor, 4, Ended, 0})
+	tick(time.Hour+leaseTimeout, Lease{successor, 4, Ended, 0, 0})
 }
 
 func TestBrokenConnectionCostsOneLease(t *testing.T) {
 	var g Grantor
 	three := Process{3, 33}
-	leases := Leases{{one, 1, Held, 0}, {two, 2, Held, 0}, {three, 3, Held, 0}}
+	leases := Leases{{one, 1, Held, 0, 0}, {two, 2, Held, 0, 0}, {three, 3, Held, 0, 0}}
 	expect := func(want bool, now time.Duration, p Process, silent ...uint64) {
 		t.Helper()
 		if _, ok := g.Grant(Request{Process: p, Silent: silent}, leases, now); ok != want {
@@ -81,9 +81,9 @@ func TestBrokenConnectionCostsOneLease(t *testing.T) {
 }
 
 func TestRecordsOutOfTurnChangeNothing(t *testing.T) {
-	leases := Leases{{one, 3, Held, 0}}
-	for _, l := range []Lease{{Process{1, 12}, 0, Held, 0}, {one, 2, Ended, 0}, {one, 3, Fenced, 0}, {two, 3, Ended, 0}} {
-		if leases.Apply(9, l); !slices.Equal(leases, Leases{{one, 3, Held, 0}}) {
+	leases := Leases{{one, 3, Held, 0, 0}}
+	for _, l := range []Lease{{Process{1, 12}, 0, Held, 0, 0}, {one, 2, Ended, 0, 0}, {one, 3, Fenced, 0, 0}, {two, 3, Ended, 0, 0}} {
+		if leases.Apply(9, l); !slices.Equal(leases, Leases{{one, 3, Held, 0, 0}}) {
 			t.Fatalf("%v leaves %v", l, leases)
 		}
 	}
@@ -138,7 +138,7 @@ func TestHolderThatHangsDoesNotRenew(t *testing.T) {
 
 func TestBarrier(t *testing.T) {
 	var b Barrier[string]
-	leases := Leases{{one, 1, Held, 0}, {two, 2, Held, 0}}
+	leases := Leases{{one, 1, Held, 0, 0}, {two, 2, Held, 0, 0}}
 	expect := func(applied uint64, want string) {
 		t.Helper()
 		if got, _ := b.Next(leases, applied); got != want {
@@ -170,15 +170,15 @@ func TestBarrier(t *testing.T) {
 	expect(3, "")
 	read(3, nil)
 	expect(3, "b")
-	leases.Apply(4, Lease{two, 2, Ended, 0})
+	leases.Apply(4, Lease{two, 2, Ended, 0, 0})
 	expect(4, "")
-	leases.Apply(5, Lease{two, 2, Fenced, 0})
-	leases.Apply(6, Lease{two, 0, Held, 0}) // it catches up by itself
+	leases.Apply(5, Lease{two, 2, Fenced, 0, 0})
+	leases.Apply(6, Lease{two, 0, Held, 0, 0}) // it catches up by itself
 	expect(6, "c")
 }
 
 func FuzzLease(f *testing.F) {
-	f.Add(Lease{one, 3, Ended, 0}.Append(nil))
+	f.Add(Lease{one, 3, Ended, 0, 0}.Append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if l, err := DecodeLease(data); err == nil && !bytes.Equal(l.Append(nil), data) {
 			t.Errorf("%x is read as %v", data, l)
@@ -187,7 +187,7 @@ func FuzzLease(f *testing.F) {
 }
 
 func FuzzLeases(f *testing.F) {
-	f.Add(Leases{{one, 3, Ended, 0}, {two, 4, Held, 0}}.Append(nil))
+	f.Add(Leases{{one, 3, Ended, 0, 0}, {two, 4, Held, 0, 0}}.Append(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if ls, err := DecodeLeases(data); err == nil && !bytes.Equal(ls.Append(nil), data) {
 			t.Errorf("%x is read as %v", data, ls)

@@ -105,6 +105,7 @@ func Open(o Options) (*Node, error) {
 	if p := o.Peers; p != nil {
 		n.replica = replication.New(replication.Options{
 			Endpoint: p.endpoint(), Identity: n.identity, Journal: n.journal, Store: n.groups, Now: n.now, Logger: n.logger, OnExpelled: p.OnExpelled, OnFatal: n.fatal,
+			DiskPace: n.journal.Pace,
 		})
 	}
 	n.budget = budget.New(n.budgetBytes.Load)

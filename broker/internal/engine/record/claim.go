@@ -7,13 +7,13 @@ type ClaimName struct{ VirtualHost, Name string }
 
 // A Holder is one acquisition of a claim. The zero value is none.
 type Holder struct {
-	Member, Lease uint64
+	Member, Lease uint64 // Lease is the number of the tenure, which its first lease has too
 	Token         uint64 // counts the acquisitions of the process
 	Origin        uint64 // the connection of an MQTT client; zero for other holders
 	Serves        bool   // for a client; otherwise for a short task of the broker
 }
 
-// Claim gives a claim to a holder, unless another has it or the holder's lease is fenced.
+// Claim gives a claim to a holder, unless another has it or the holder's tenure has ended.
 type Claim struct {
 	ClaimName
 	Holder
@@ -25,6 +25,9 @@ type Release struct {
 	// EventVersion is the highest version of the holder's client events. Those of the next holder get higher ones.
 	EventVersion uint64
 }
+
+// Seizure frees a claim, if the holder still has it and is away.
+type Seizure struct{ Claim }
 
 func (r *Claim) code(c *codec.Codec) {
 	c.Text(&r.VirtualHost)

@@ -67,7 +67,10 @@ var kinds = [math.MaxUint8 + 1]*struct {
 
 	kindDocument: {feature.Oldest, func(at uint32) coded { return &Document{Offset: at} }},
 
-	kindCount: {feature.Fates, nil},
+	kindCount:      {feature.Fates, nil},
+	kindSuspension: {feature.Fates, empty[Suspension]},
+	kindResumption: {feature.Fates, empty[Resumption]},
+	kindSeizure:    {feature.Fates, empty[Seizure]},
 }
 
 func empty[T any, P interface {

@@ -11,6 +11,15 @@ type Watermark struct{ sequence.Watermark }
 // Fence ends the requests that a member sends under a lease.
 type Fence struct{ sequence.Fence }
 
+// Suspension is a Fence that keeps the claims of the member's clients.
+type Suspension struct{ sequence.Suspension }
+
+// Resumption ends the time in which those claims can be seized.
+type Resumption struct{ sequence.Resumption }
+
+func (r *Suspension) code(c *codec.Codec) { codec.Numbers(c, &r.Member, &r.Lease, &r.Tenure) }
+func (r *Resumption) code(c *codec.Codec) { codec.Numbers(c, &r.Member, &r.Lease) }
+
 // InUse records that an auto-delete queue has had a consumer, or that it counts as new again.
 type InUse struct {
 	Queue uint64

@@ -54,6 +54,9 @@
 //	forget seen     45 | queue uvarint | before when uvarint
 //	document        46 | vhost text | key text | when it expires uvarint (s since 1970; 0 never) | value text (empty removes the key)
 //	count           47 | queue uvarint | fate uvarint | messages uvarint: so many of those that the entry settles or buries have the fate
+//	suspension      48 | member uvarint | lease uvarint | tenure uvarint: a fence that keeps the tenure
+//	resumption      49 | member uvarint | lease uvarint: the member is no longer away
+//	seizure         50 | as claim: it frees the claim if its holder is away
 package record
 
 import (
@@ -115,6 +118,9 @@ const (
 	kindForgetSeen
 	kindDocument
 	kindCount
+	kindSuspension
+	kindResumption
+	kindSeizure
 )
 
 // A Record is a pointer to one of the types of this package that a Reader returns.
@@ -168,6 +174,12 @@ func Append(dst []byte, rec Record) []byte {
 		r.code(begin(c, kindClaim))
 	case *Release:
 		r.code(begin(c, kindRelease))
+	case *Suspension:
+		r.code(begin(c, kindSuspension))
+	case *Resumption:
+		r.code(begin(c, kindResumption))
+	case *Seizure:
+		r.code(begin(c, kindSeizure))
 	case *SetAside:
 		r.code(begin(c, kindSetAside))
 	case *GroupState:

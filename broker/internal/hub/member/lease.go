@@ -97,7 +97,7 @@ func (n *Node) Outage() (time.Duration, error) {
 		return 0, nil
 	}
 	lasts, err := n.keeper.Outage()
-	if stall, number := n.store.Stall(); stall > lasts {
+	if stall, number := n.store.Stall(); err == nil && stall > 0 { // without a lease no request leaves
 		lasts, err = stall, errcode.Errorf(errcode.Unavailable, "shard %d does not respond: %s", number, n.whySilent(number))
 	}
 	if err != nil && n.store.Journal().SyncPending() >= n.store.Replication().Stretch(time.Second) {
@@ -136,7 +136,7 @@ func (n *Node) LeaseHolders() (members []uint64) {
 // LostLeases is liveness.Keeper.LostLeases. It is for members.
 func (n *Node) LostLeases() (own, others uint64) { return n.keeper.LostLeases() }
 
-// SetLeaving sets whether the node does without a lease, because it is being removed and has sent its clients away.
+// SetLeaving sets whether the node does without a lease, because it is being removed or its disk is slow. It has sent its clients away.
 func (n *Node) SetLeaving(is bool) {
 	if n.keeper != nil {
 		n.keeper.SetLeaving(is)

@@ -42,11 +42,12 @@ type Node struct {
 
 // Options of New.
 type Options struct {
-	Store     *lifecycle.Store
-	Metadata  *metadata.Store
-	Authority *auth.Authority
-	Version   string          // of the program, which the other members show
-	Closing   <-chan struct{} // closed when the hub begins to stop
+	Store       *lifecycle.Store
+	Metadata    *metadata.Store
+	Authority   *auth.Authority
+	AwaitReview func()          // see liveness.Options
+	Version     string          // of the program, which the other members show
+	Closing     <-chan struct{} // closed when the hub begins to stop
 }
 
 // New returns the node of a store, before its recovery.
@@ -57,6 +58,7 @@ func New(o Options) *Node {
 	}
 	n.keeper = liveness.New(liveness.Options{
 		Peers: peers, Metadata: n.metadata, Shards: n.store, Logger: n.store.Logger(), Running: n.store.Running(), Closing: n.closing,
+		AwaitReview: o.AwaitReview,
 	})
 	n.timeout = syncs.NewTimeout(liveness.Timeout)
 	n.relay = metarpc.New(metarpc.Options{Peers: peers, Metadata: n.metadata, Keeper: n.keeper, AwaitDropped: n.store.AwaitDropped, Closing: n.closing})

@@ -114,7 +114,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 }
 
 // awaitLease waits until the routes of a member of a cluster have every change whose client has its answer. Once is enough for a batch:
-// its messages were all sent before the first is routed. But a batch can outlast the lease, whose end takes the proxies out of the router.
+// its messages were all sent before the first is routed. But a batch can outlast the tenure, whose end takes the proxies out of the router.
 // The broker's own publishers wait before they begin.
 func (p *Publisher) awaitLease() error {
 	if !p.batch.Empty() && p.leasedAt == p.host.Router.Generation() {

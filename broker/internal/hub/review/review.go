@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -45,6 +46,7 @@ type Set struct {
 	authority *auth.Authority
 	running   *crash.Group
 	ended     atomic.Uint64
+	ending    atomic.Int64 // calls of Use.End that have not returned
 
 	mu        sync.Mutex
 	all       map[*watched]struct{} // guarded by mu
@@ -91,7 +93,21 @@ func (s *Set) remove(w *watched) bool {
 func (s *Set) endFor(w *watched, why error) {
 	if why != nil && s.remove(w) {
 		s.ended.Add(1)
-		s.running.Go(func() { w.End(why) }) // ends when the queue of the use has answered
+		s.ending.Add(1)
+		s.running.Go(func() { // ends when the queue of the use has answered
+			defer s.ending.Add(-1)
+			w.End(why)
+		})
+	}
+}
+
+// endTimeout is how long AwaitEnds waits. A use has stopped on this node long before, but its queue may not answer.
+const endTimeout = 200 * time.Millisecond
+
+// AwaitEnds waits a moment for the uses that are ending.
+func (s *Set) AwaitEnds() {
+	for deadline := time.Now().Add(endTimeout); s.ending.Load() > 0 && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
 	}
 }
 

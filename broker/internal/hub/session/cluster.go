@@ -33,6 +33,9 @@ func (r *Registry) openInCluster(ctx context.Context, o OpenOptions, held *clien
 	if err := r.o.Host.LogClaim(ctx, held, o.ClientID, try); err != nil {
 		return nil, false, err
 	}
+	if old := r.session(o.ClientID); old != nil && held.HasSeized() && r.o.ReportsLost() {
+		r.o.OnLost(o.ClientID, old.ownerName())
+	}
 	if err := r.evict(ctx, o.ClientID, o.Access); err != nil {
 		return nil, false, err
 	}
@@ -128,7 +131,11 @@ func (s *Session) lockFilter(filter string) error {
 	if s.cluster == nil || s.cluster.filterClaims[filter] != nil || s.Subscribes(topic.ExclusivePrefix+filter) {
 		return nil
 	}
-	held, err := host.Claim(context.Background(), exclusiveClaim+filter, client.ClaimOptions{Try: true})
+	held, err := host.Claim(context.Background(), exclusiveClaim+filter, client.ClaimOptions{Try: true, Yield: func(lost bool) {
+		if lost { // another node may have given the subscription meanwhile
+			s.Claim().AskToYield(true)
+		}
+	}})
 	switch {
 	case errors.Is(err, client.ErrClaimed):
 		return errExclusive(filter)

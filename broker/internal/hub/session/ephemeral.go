@@ -48,7 +48,7 @@ func (r *Registry) openEphemeral(ctx context.Context, o OpenOptions, held *clien
 	if err := o.Account.Check(o.sessionBytes(), "a session"); err != nil {
 		return nil, err
 	}
-	ref := r.o.Host.Store().Ephemerals().NewRef(held.Lease())
+	ref := r.o.Host.Store().Ephemerals().NewRef(held.Tenure())
 	c := r.newEphemeral(ref, held, o.ClientID, r.ownerOf(o.Access))
 	s, err := c.attach(o)
 	if err != nil {

@@ -150,7 +150,7 @@ func (c *Client) standing(qos uint8) standing {
 	switch {
 	case !c.IsConnected() && (qos == 0 || c.Expiry() == 0):
 		return none
-	case !c.IsConnected():
+	case !c.IsConnected(), c.Queue().IsHolderAway():
 		return away
 	case c.full.Load() || c.HasBacklog():
 		return connected

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A proxy is the Client for an ephemeral session of another node. It has that session's subscriptions in the router, and never a
@@ -151,7 +152,7 @@ func (r *Registry) proxyOfLocked(clientID string) *Client {
 // evictionTimeout is how long evict waits.
 const evictionTimeout = 10 * time.Second
 
-// evict has other nodes end their ephemeral sessions of a client id, and waits until they have, or have lost their leases.
+// evict has other nodes end their ephemeral sessions of a client id, and waits until they have. It seizes the sessions of a node that is away.
 // For a newcomer, which may be nil, it fails at a session of another user.
 func (r *Registry) evict(ctx context.Context, clientID string, newcomer *auth.Access) error {
 	if r.proxyOf(clientID) == nil {
@@ -163,9 +164,12 @@ func (r *Registry) evict(ctx context.Context, clientID string, newcomer *auth.Ac
 		if newcomer != nil && c.excludes(newcomer) {
 			return errOtherOwner
 		}
-		c.ref().AskToYield()
 		select {
 		case <-gone:
+		case <-c.ref().AskToYield():
+			if err := r.seize(ctx, c, gone); err != nil {
+				return err
+			}
 		case <-r.o.Done:
 			return errcode.ErrClosed
 		case <-ctx.Done():
@@ -173,6 +177,18 @@ func (r *Registry) evict(ctx context.Context, clientID string, newcomer *auth.Ac
 		}
 	}
 	return nil
+}
+
+// seizeInterval is how long seize waits for a proxy whose home has just returned or ended.
+const seizeInterval = 10 * time.Millisecond
+
+// seize ends a proxy whose home does not answer.
+func (r *Registry) seize(ctx context.Context, c *Client, gone <-chan struct{}) error {
+	seized, err := c.ref().Seize(ctx)
+	if !seized {
+		syncs.Sleep(seizeInterval, gone)
+	}
+	return err
 }
 
 // watchProxy is proxyOf with a channel that is closed when the proxy has ended.

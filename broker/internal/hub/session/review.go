@@ -29,6 +29,9 @@ func (c *Client) follow() {
 			c.Recheck()
 		}
 		if found.denied != nil {
+			if current.InCluster() { // messages that were routed before may still be on their way, for as long as a pause lasts
+				current.consumer.Screen()
+			}
 			current.sink.Denied(found.denied)
 		}
 	}

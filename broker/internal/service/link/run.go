@@ -45,6 +45,7 @@ type run struct {
 	unopened  error // why the secrets of the spec are still hidden
 	host      *hub.VirtualHost
 	stop      context.CancelCauseFunc
+	stopped   <-chan struct{} // closed by stop
 	ended     chan struct{}
 	federated *atomic.Int64                     // the flows of federation on this node
 	own       progress                          // of what precedes the flows
@@ -86,6 +87,7 @@ func (s *Service) start(ctx context.Context, v *hub.VirtualHost, o *object.Objec
 	r := newRun(s.options, o)
 	r.host, r.federated, r.turns, r.discards = v, &s.federated, s.turns, s.takeDiscard
 	ctx, r.stop = context.WithCancelCause(ctx)
+	r.stopped = ctx.Done()
 	s.running.Go(func() { // ends when ctx does, or without the claim
 		defer s.wake.Raise()
 		defer close(r.ended)
@@ -103,7 +105,7 @@ func (r *run) Stop(cause error) {
 
 // hold serves the link under its claim until ctx ends.
 func (r *run) hold(ctx context.Context) {
-	claim, err := r.host.Claim(ctx, claimOf(r.object.Key), hub.ClaimOptions{Try: true, Yield: func(lost bool) {
+	claim, err := r.host.Claim(ctx, claimOf(r.object.Key), hub.ClaimOptions{Try: true, Serves: true, Yield: func(lost bool) {
 		if lost {
 			r.stop(errLost)
 		}
@@ -146,10 +148,10 @@ func (r *run) hasKeyNow() bool {
 	return err == nil
 }
 
-// mayAct reports whether no other node can have the link, and else stops the run. A process that was frozen learns of its lost
-// lease here before the claim tells it.
+// mayAct reports whether no other node can have the link, and else stops the run. A node without a lease waits here for the next
+// one, with which it learns whether it still has the claim.
 func (r *run) mayAct() bool {
-	holds := r.host.HasLease() && r.claim.Err() == nil
+	holds := r.Hub.Node().AwaitLeaseUntil(r.stopped) == nil && r.claim.Err() == nil
 	if !holds {
 		r.stop(errLost)
 	}

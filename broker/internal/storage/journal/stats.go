@@ -30,6 +30,7 @@ type counters struct {
 	commits, relaxed, direct, unsynced, records, bytes, refused, syncNanos atomic.Uint64
 	syncTimes                                                              [SyncBuckets]atomic.Uint64
 	syncSince                                                              atomic.Int64 // nanoseconds since Journal.opened plus 1, 0 when nothing is synced
+	latency                                                                atomic.Int64 // see Pace
 }
 
 func (c *counters) synced(took time.Duration) {
@@ -59,6 +60,12 @@ func (j *Journal) SyncPending() time.Duration {
 		return time.Since(j.opened) - time.Duration(since-1)
 	}
 	return 0
+}
+
+// Pace returns Stats.Commits, and how long the last durable commit took. The time of a large commit is divided by one more than its
+// size in full batches, so that it says more about the disk than about the messages. Pace takes no lock.
+func (j *Journal) Pace() (commits uint64, latency time.Duration) {
+	return j.counters.commits.Load(), time.Duration(j.counters.latency.Load())
 }
 
 // SegmentStats describes one segment.

@@ -203,7 +203,11 @@ func (w *writer) flush(d Durability) error {
 		w.markDurable()
 	}
 	w.announceRoll(d)
-	w.j.counters.synced(time.Since(w.j.opened) - start)
+	took := time.Since(w.j.opened) - start
+	w.j.counters.synced(took)
+	if d == Always {
+		w.j.counters.latency.Store(int64(took) / int64(1+len(w.buf)/maxBatch))
+	}
 	w.j.counters.commits.Add(1)
 	w.j.counters.records.Add(uint64(len(w.at)))
 	w.j.counters.bytes.Add(uint64(len(w.buf)))

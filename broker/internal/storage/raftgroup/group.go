@@ -89,6 +89,7 @@ type Group struct {
 	repairs      repairs
 	verification verification
 	gauge        gauge
+	commits      recentCommits
 }
 
 // Group makes a group from its records in the journal, or a new one. Before Start the owner calls Recover or passes it to Store.Replay.
@@ -161,6 +162,7 @@ func (g *Group) Tick() {
 	if g.Pending() {
 		g.writes.waited++
 	}
+	g.commits.tick(g.log.hard.GetCommit())
 	g.notices.sent, g.log.coldReads = 0, 0
 	g.resends.tick()
 	g.reads.tick()

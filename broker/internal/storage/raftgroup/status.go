@@ -58,3 +58,32 @@ func (g *Group) Status() Status {
 	})
 	return s
 }
+
+// followTicks is for how long a peer may lack a committed entry, and still keep up.
+const followTicks = 20
+
+// recentCommits has the commit indexes of the last ticks.
+type recentCommits struct {
+	indexes [followTicks]uint64
+	oldest  int // the position of the earliest one
+}
+
+func (c *recentCommits) tick(commit uint64) {
+	c.indexes[c.oldest] = commit
+	c.oldest = (c.oldest + 1) % followTicks
+}
+
+// Followers returns the peers of a leader that keep up, however large the entries are. Such a peer has what was committed two seconds
+// ago, apart from one entry that it may still be writing.
+func (g *Group) Followers() (members []uint64) {
+	if !g.election.leading || g.members.alone {
+		return nil
+	}
+	due := g.commits.indexes[g.commits.oldest]
+	g.raw.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id != g.options.Replica && p.State == tracker.StateReplicate && due != 0 && p.Match+1 >= due {
+			members = append(members, id)
+		}
+	})
+	return members
+}

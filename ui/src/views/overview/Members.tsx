@@ -47,6 +47,7 @@ function State({ member }: { member: Member }) {
   if (!member.responds) return <Badge tone="bad">does not respond</Badge>;
   if (member.stuck) return <Badge tone="bad">stuck</Badge>;
   if (member.diskFull) return <Badge tone="bad">disk full</Badge>;
+  if (member.slowDisk) return <Badge tone="bad">slow disk</Badge>;
   return member.lease ? <Badge tone="good">serving</Badge> : <Badge tone="warn">no lease</Badge>;
 }
 

@@ -50,6 +50,12 @@ func (c *coder) report(r *membership.Report) {
 		c.Bool(&r.Unleased)
 		c.Bool(&r.OnlySkewed)
 	}
+	if c.more() {
+		c.Bool(&r.Writing)
+		c.Bool(&r.Busy)
+		number(c, &r.Latency)
+		c.Bool(&r.SlowDisk)
+	}
 }
 
 func (c *coder) replica(r *membership.Replica) {

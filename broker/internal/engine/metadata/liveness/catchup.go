@@ -9,7 +9,8 @@ import (
 
 // A process catches up with all shards twice for a new lease. It asks for one only after a catch-up that took little time: barriers
 // wait for it from then on. It uses the lease only after a catch-up that began when the lease was listed: earlier barriers have
-// not waited for it. The second catch-up also waits for the clean sessions and exclusive queues of the other nodes.
+// not waited for it. The second catch-up also waits for the clean sessions and exclusive queues of the other nodes, and after an
+// absence until the process knows what was seized and has reviewed the rights of its clients.
 
 const (
 	// promptCatchUp is the longest catch-up after which a process asks for a lease, and for how long it then does.
@@ -59,9 +60,19 @@ func (l *loop) beginCatchUp() {
 	}
 	cs.running = true
 	c, ended := catchUp{lease: l.heldLease(), began: l.now()}, cs.ended
+	listed, _ := l.leases.Of(l.self)
+	revision := l.own.applied
 	l.o.Running.Go(func() { // ends with the catch-up, which has a timeout and ends with the store
-		if c.err = l.o.Shards.CatchUpAll(context.Background()); c.err == nil && c.lease != 0 {
-			c.err = l.o.Shards.AwaitEphemerals(context.Background())
+		ctx := context.Background()
+		c.err = l.o.Shards.CatchUpAll(ctx)
+		if c.err == nil && c.lease != 0 {
+			c.err = l.o.Shards.AwaitResumption(ctx, listed)
+		}
+		if c.err == nil && c.lease != 0 {
+			c.err = l.o.Shards.AwaitEphemerals(ctx, listed)
+		}
+		if c.err == nil && c.lease != 0 && listed.Continues != 0 && l.o.Metadata.AwaitRevision(l.o.Closing, revision) {
+			l.o.AwaitReview()
 		}
 		ended <- c
 	})

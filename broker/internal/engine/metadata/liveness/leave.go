@@ -6,7 +6,8 @@ import (
 )
 
 // A member that is being removed stops getting the entries of its groups, so every barrier would wait until its lease runs out. It
-// therefore surrenders the lease. Unlike a release, a surrender concerns one lease and not the process, because a removal can be
+// therefore surrenders the lease, and so does a member with a slow disk.
+// Unlike a release, a surrender concerns one lease and not the process, because a removal can be
 // taken back.
 //
 // The holder stops using the lease before it tells the others, never uses that number again, and asks for nothing while that lease

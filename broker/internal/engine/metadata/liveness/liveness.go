@@ -32,20 +32,26 @@ import (
 // Timeout is how long a client waits for a cluster that cannot serve it.
 const Timeout = 10 * time.Second
 
+// returnTimeout is how much longer a process that was away and is in contact again may take for its new lease. Its tenure and its
+// clients wait that long.
+const returnTimeout = 5 * time.Second
+
 // releaseTimeout is how long a stop waits until its lease is fenced.
 const releaseTimeout = time.Second
 
 // inboxSize is how many messages wait for the keeper. Further ones are dropped: their senders repeat them.
 const inboxSize = 1024
 
-// Shards are the node's replicas of the shards; see shard.Store. Only CatchUpAll and AwaitEphemerals block.
+// Shards are the node's replicas of the shards; see shard.Store. Only the methods with a context block.
 type Shards interface {
-	SetLease(number uint64)
+	SetLease(number, tenure uint64)
 	FollowLeases(visibility.Leases)
 	Fenced(visibility.Lease) bool
+	Ended(visibility.Lease) bool
 	LossOf(visibility.Lease) visibility.Loss
 	CatchUpAll(context.Context) error
-	AwaitEphemerals(context.Context) error
+	AwaitResumption(context.Context, visibility.Lease) error
+	AwaitEphemerals(context.Context, visibility.Lease) error
 	Owed() visibility.Positions
 	AppliedIndex(shard int) uint64
 }
@@ -58,6 +64,8 @@ type Options struct {
 	Logger   *slog.Logger
 	Running  *crash.Group    // waits for the goroutines that the keeper starts
 	Closing  <-chan struct{} // closed when the broker begins to stop; ends all waits
+	// AwaitReview returns when the clients have lost the rights that the installed catalogue does not give them.
+	AwaitReview func()
 }
 
 // A Keeper keeps the lease of one process. Its methods are safe for concurrent use.
@@ -76,7 +84,7 @@ type Keeper struct {
 	// Written by Run.
 	state     atomic.Pointer[state]
 	changed   syncs.Signal              // of state
-	validAt   atomic.Int64              // when the lease was last seen valid
+	validAt   atomic.Int64              // when the lease was last seen valid, or first seen to have run out
 	processes atomic.Pointer[processes] // see publishResponding
 
 	lostOwn, lostOthers atomic.Uint64 // see LostLeases
@@ -89,6 +97,7 @@ type state struct {
 	visible  uint64 // the newest revision that has passed the barrier
 	leader   Leader
 	obstacle obstacle // to a lease
+	returns  bool     // the process is in contact again, and continues its tenure
 }
 
 // A Leader is the leader of the metadata, as its reports show it. The zero value is none.
@@ -139,12 +148,21 @@ func (k *Keeper) AwaitLeader(ended <-chan struct{}) bool {
 // Changed returns a channel that is closed when the lease or the leader changes, or a change passes the barrier.
 func (k *Keeper) Changed() <-chan struct{} { return k.changed.Next() }
 
-// Outage returns for how long the process has had no valid lease, and why; zero and nil if it has one.
+// Outage returns for how long the process has had no valid lease, and why; zero and nil if it has one. Time in which the process stood
+// still does not count, and the result stays below Timeout while the process returns.
 func (k *Keeper) Outage() (time.Duration, error) {
-	if k.Lease() != 0 {
+	s, now := k.state.Load(), k.now()
+	if s.validity.Number(now) != 0 {
 		return 0, nil
 	}
-	return k.now() - time.Duration(k.validAt.Load()), k.errNoLease()
+	lasts := now - time.Duration(k.validAt.Load())
+	switch {
+	case s.lease != 0: // Run has yet to notice
+		lasts = min(lasts, visibility.SilenceTimeout)
+	case s.returns && lasts < Timeout+returnTimeout:
+		lasts = min(lasts, Timeout-time.Second)
+	}
+	return lasts, k.errNoLease()
 }
 
 func (k *Keeper) errNoLease() error {
@@ -185,7 +203,10 @@ func (k *Keeper) await(ended <-chan struct{}, holds func() bool, failure func() 
 		select {
 		case <-changed:
 		case <-timeout.C:
-			return failure()
+			if lasts, err := k.Outage(); err == nil || lasts >= Timeout {
+				return failure()
+			}
+			timeout.Reset(visibility.SilenceTimeout) // the node may only pause
 		case <-ended:
 			return failure()
 		case <-k.o.Closing:
@@ -226,5 +247,6 @@ const (
 	shardBehind   obstacle = "its copy of a shard is behind, the shard has no leader, or a member has not sent its clients yet; wait, or see its log"
 	notGranted    obstacle = "the leader of the metadata grants none; it is overloaded, or some members do not hear each other"
 	stopping      obstacle = "it is stopping"
+	slowDisk      obstacle = "its disk is much slower than the other members' disks; use another member, and check the volume"
 	leavesCluster obstacle = "it is being removed from its cluster; use another member"
 )

@@ -14,12 +14,12 @@ import (
 // loop is the state that the goroutine of Run owns.
 type loop struct {
 	*Keeper
-	next   state             // published at the end of a step
-	leases visibility.Leases // as applied
-	ended  visibility.Leases // those that reportLosses has yet to report
-	own    message           // the last report of this process
-	peers  map[uint64]*peer  // the other members of the roster
-	office *office           // nil unless the node leads the metadata
+	next        state             // published at the end of a step
+	leases      visibility.Leases // as applied
+	lost, ended visibility.Leases // the leases and the tenures whose end reportLosses has yet to report
+	own         message           // the last report of this process
+	peers       map[uint64]*peer  // the other members of the roster
+	office      *office           // nil unless the node leads the metadata
 
 	holder      *visibility.Holder
 	goal        goal
@@ -38,7 +38,7 @@ type peer struct {
 }
 
 // goal is the revision that the process must install before it uses a lease.
-type goal struct{ lease, revision uint64 }
+type goal struct{ lease, tenure, revision uint64 }
 
 // Run is the keeper's goroutine. It begins when the groups have started, and ends when stop is closed.
 func (k *Keeper) Run(stop <-chan struct{}) {
@@ -215,7 +215,7 @@ func (l *loop) hold() {
 		l.request()
 	}
 	if listed, ok := l.leases.Of(l.self); ok && listed.Number != l.goal.lease {
-		l.goal = goal{listed.Number, l.own.applied}
+		l.goal = goal{listed.Number, listed.Tenure(), l.own.applied}
 	}
 	if l.own.installed >= l.goal.revision && l.goal.lease != 0 && l.catchUps.lease == l.goal.lease {
 		l.holder.CaughtUp(l.goal.lease)
@@ -255,11 +255,12 @@ func (l *loop) publish() {
 		l.next.validity = visibility.Validity{}
 	}
 	l.next.lease, l.next.visible, l.next.obstacle = l.next.validity.Number(now), max(old.visible, l.installedByAll()), l.obstacle()
-	if l.next.lease != 0 {
+	l.next.returns = l.next.lease == 0 && l.returns()
+	if l.next.lease != 0 || old.lease != 0 {
 		l.validAt.Store(int64(now))
 	}
 	if l.next.lease != old.lease { // first: a publisher that finds the lease valid sends requests under it
-		l.o.Shards.SetLease(l.next.lease)
+		l.o.Shards.SetLease(l.next.lease, l.goal.tenure)
 	}
 	if l.next != *old {
 		l.state.Store(new(l.next))
@@ -267,12 +268,19 @@ func (l *loop) publish() {
 	}
 }
 
+// returns reports whether the process is in contact with the leader, and knows of no end of its tenure.
+func (l *loop) returns() bool {
+	listed, _ := l.leases.Of(l.self)
+	inContact := l.own.term != 0 || !l.isSilent(l.next.leader.Member)
+	return inContact && listed.Lasts()
+}
+
 // installedByAll returns the newest revision that this process and the holders of all leases have installed.
 func (l *loop) installedByAll() uint64 {
 	revision := l.own.installed
 	for _, lease := range l.leases {
 		switch p := l.peers[lease.Member]; {
-		case lease.Process == l.self:
+		case lease.Process == l.self, !lease.IsAwaited():
 		case p == nil || p.report.from != lease.Process:
 			return 0
 		default:
@@ -285,12 +293,15 @@ func (l *loop) installedByAll() uint64 {
 func (l *loop) obstacle() obstacle {
 	leader := l.peers[l.next.leader.Member]
 	ended := func(o visibility.Lease) bool {
-		return o.Member == l.self.Member && (o.Process != l.self || o.State != visibility.Held)
+		return o.Member == l.self.Member && (o.Process != l.self || o.State != visibility.Held && o.State != visibility.Away)
 	}
 	switch {
 	case l.released:
 		return stopping
 	case l.leaving.Load():
+		if v := l.o.Peers.View(); v.HasSlowDisk(l.self.Member) {
+			return slowDisk
+		}
 		return leavesCluster
 	case l.own.term == 0 && (l.isSilent(l.next.leader.Member) || leader.report.term == 0):
 		if v := l.o.Peers.View(); v.Groups > 0 && v.MajorityResponds() {

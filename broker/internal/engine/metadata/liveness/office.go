@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -106,6 +107,7 @@ func (o *office) step(leasesChanged bool) {
 	}
 	for _, lease := range l.leases {
 		o.allowForSlowdown(lease.Process)
+		o.grantor.SetAbsence(lease.Process, o.absenceOf(lease.Process), l.leases, l.now())
 		earlier := lease.Member == l.self.Member && lease.Process != l.self // its process had the data directory that this one has
 		if earlier || o.released[lease.Member] == lease.ID || o.surrendered[lease.Member] == lease.Number {
 			o.grantor.Release(lease.Process, l.leases, l.now())
@@ -113,12 +115,33 @@ func (o *office) step(leasesChanged bool) {
 			return // no barrier waits for a sole member, so a pause need not cost it its exclusive queues
 		}
 	}
-	for _, record := range o.grantor.Tick(l.leases, l.now(), l.o.Shards.Fenced) {
+	for _, record := range o.grantor.Tick(l.leases, l.now(), o.fenced) {
 		o.propose(record)
 	}
-	if o.pollAfter == 0 && slices.ContainsFunc(l.leases, func(l visibility.Lease) bool { return l.State == visibility.Ended }) {
+	if o.pollAfter == 0 && slices.ContainsFunc(l.leases, func(l visibility.Lease) bool { return l.State == visibility.Ended || l.State == visibility.Lapsed }) {
 		o.pollAfter = time.Millisecond
 	}
+}
+
+// fenced reports whether every shard has the fence that the state of a lease asks for.
+func (o *office) fenced(lease visibility.Lease) bool {
+	if lease.State == visibility.Ended {
+		return o.loop.o.Shards.Ended(lease)
+	}
+	return o.loop.o.Shards.Fenced(lease)
+}
+
+// absenceOf returns for how long a process may be away. A process that this one has never heard gets no time: it has a successor, or it
+// has been silent since this node started, and this node cannot serve without the objects of every tenure.
+func (o *office) absenceOf(p visibility.Process) time.Duration {
+	l := o.loop
+	switch known := l.peers[p.Member]; {
+	case l.o.Metadata.FeatureLevel() < feature.Fates, p != l.self && (known == nil || known.report.from != p):
+		return 0
+	case p != l.self && l.isSilent(p.Member):
+		return visibility.AbsenceTimeout
+	}
+	return visibility.AbsenceTimeout + returnTimeout
 }
 
 // allowForSlowdown gives a process more time to renew its lease, and a longer lease, while the cluster is slowed down.

@@ -17,7 +17,10 @@ type instantLog struct{ table Table }
 
 func (l *instantLog) Table() *Table                         { return &l.table }
 func (l *instantLog) Release(_ *Claim, rec *record.Release) { l.table.Release(rec) }
-func (l *instantLog) Claim(_ context.Context, _ *Claim, rec *record.Claim) error {
+func (*instantLog) Away(uint64) bool { return false }
+
+func (l *instantLog) Claim(_ context.Context, _ *Claim, records ...record.Record) error {
+	rec := records[0].(*record.Claim)
 	l.table.Claim(rec)
 	return nil
 }
@@ -29,7 +32,7 @@ func members() *[3]*Keeper {
 	all := new([3]*Keeper)
 	for member := uint64(1); member < 3; member++ {
 		all[member] = NewKeeper(member, func(to uint64, data []byte) { all[to].Receive(data) }, nil)
-		all[member].SetLease(10 * member)
+		all[member].SetLease(10*member, 10*member)
 	}
 	return all
 }
@@ -67,8 +70,8 @@ func TestLostClaimDisturbsNoSuccessor(t *testing.T) {
 		t.Fatalf("the fence has freed %v", freed)
 	}
 	second, _ := keepers[2].Acquire(t.Context(), log, name, o)
-	keepers[1].SetLease(0)
-	keepers[1].SetLease(30)
+	keepers[1].SetLease(0, 0)
+	keepers[1].SetLease(30, 30)
 	first.Release()
 	if len(asked) != 1 || !asked[0] || first.Err() == nil || second.Err() != nil || log.table.Holder(name).Member != 2 {
 		t.Fatalf("asked %v, errors %v and %v, holder %+v", asked, first.Err(), second.Err(), log.table.Holder(name))

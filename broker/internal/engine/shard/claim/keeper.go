@@ -3,8 +3,6 @@ package claim
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,8 +22,10 @@ const maxWait = 10 * time.Second
 type Log interface {
 	// Table returns the claims of this node's replica.
 	Table() *Table
-	// Claim has the leader write a record under a claim, and returns when Table has applied it.
-	Claim(ctx context.Context, c *Claim, rec *record.Claim) error
+	// Away reports whether this node's replica shows that the claims of a member can be seized.
+	Away(member uint64) bool
+	// Claim has the leader write records under a claim, and returns when Table has applied them.
+	Claim(ctx context.Context, c *Claim, records ...record.Record) error
 	// Release has the leader write a record when the requests under a claim have their outcomes. It must not block.
 	Release(c *Claim, rec *record.Release)
 }
@@ -36,8 +36,9 @@ type Keeper struct {
 	send   func(member uint64, data []byte)
 	done   <-chan struct{}
 
-	lease  atomic.Uint64 // the last valid one; set under mu
+	tenure atomic.Uint64 // of the last valid lease; set under mu
 	mu     sync.Mutex
+	lease  uint64                      // guarded by mu; the last valid one
 	tokens uint64                      // guarded by mu
 	claims map[record.ClaimName]*Claim // guarded by mu; from the beginning of Acquire until Release
 }
@@ -48,14 +49,20 @@ func NewKeeper(member uint64, send func(member uint64, data []byte), done <-chan
 	return &Keeper{member: member, send: send, done: done, claims: make(map[record.ClaimName]*Claim)}
 }
 
-// SetLease sets the number of the process's valid lease; zero while it has none. With another number, all claims are lost.
-func (k *Keeper) SetLease(number uint64) {
-	if number == 0 || number == k.lease.Load() {
-		return
-	}
+// SetLease sets the numbers of the process's valid lease and of its tenure; zero while it has no lease. With another tenure, all claims
+// are lost. With another lease of the same tenure, the replicas must have its resumption, so that they show which claims are lost.
+func (k *Keeper) SetLease(number, tenure uint64) {
+	var lost []*Claim
 	k.mu.Lock()
-	k.lease.Store(number)
-	lost := slices.Collect(maps.Values(k.claims))
+	if number != 0 && number != k.lease {
+		k.lease = number
+		k.tenure.Store(tenure)
+		for name, c := range k.claims {
+			if c.record.Lease != tenure || c.held.Load() && c.log.Table().Holder(name) != c.record.Holder {
+				lost = append(lost, c)
+			}
+		}
+	}
 	k.mu.Unlock()
 	for _, c := range lost {
 		c.AskToYield(true)
@@ -118,7 +125,7 @@ func (k *Keeper) enter(c *Claim) (other *Claim, gone <-chan struct{}) {
 		return other, other.gone
 	}
 	k.tokens++
-	c.record.Lease, c.record.Token = k.lease.Load(), k.tokens
+	c.record.Lease, c.record.Token = k.tenure.Load(), k.tokens
 	k.claims[c.record.ClaimName] = c
 	return nil, nil
 }
@@ -153,13 +160,16 @@ func (k *Keeper) Contend(ctx context.Context, c *Claim, try bool) error {
 	c.logged.Store(true)
 	err := c.log.Claim(ctx, c, &c.record)
 	for err == nil {
-		switch holder := c.log.Table().Holder(name); {
+		switch holder := k.holderOf(c); {
 		case holder == c.record.Holder:
 			return c.Err()
 		case holder == record.Holder{}:
 			err = c.log.Claim(ctx, c, &c.record)
 		case holder.Member == k.member: // its release or its fence is on the way
 			err = k.await(ctx, c.log.Table().watch(name, holder), nil)
+		case c.log.Away(holder.Member) && (c.record.Serves || !try):
+			err = c.log.Claim(ctx, c, &record.Seizure{Claim: record.Claim{ClaimName: name, Holder: holder}}, &c.record)
+			c.seized.Store(c.log.Table().Holder(name) == c.record.Holder)
 		case try:
 			return ErrHeld
 		default:
@@ -168,6 +178,17 @@ func (k *Keeper) Contend(ctx context.Context, c *Claim, try bool) error {
 		}
 	}
 	return err
+}
+
+// holderOf returns the holder of a claim's name. If that is the claim itself, every later SetLease checks whether it still is.
+func (k *Keeper) holderOf(c *Claim) record.Holder {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	holder := c.log.Table().Holder(c.record.ClaimName)
+	if holder == c.record.Holder {
+		c.held.Store(true)
+	}
+	return holder
 }
 
 func (k *Keeper) await(ctx context.Context, changed <-chan struct{}, again <-chan time.Time) error {

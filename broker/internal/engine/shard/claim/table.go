@@ -11,7 +11,7 @@ import (
 type Table struct {
 	mu      sync.Mutex
 	holders map[record.ClaimName]record.Holder // guarded by mu
-	watches map[record.ClaimName]chan struct{} // guarded by mu; only of held names; closed when the holder changes
+	watches map[record.ClaimName]chan struct{} // guarded by mu; only of held names; closed when the holder changes, or goes away
 }
 
 // Holder returns the holder of a claim.
@@ -21,7 +21,7 @@ func (t *Table) Holder(name record.ClaimName) record.Holder {
 	return t.holders[name]
 }
 
-// watch returns a channel that is closed when a holder no longer has a claim.
+// watch returns a channel that is closed when a holder no longer has a claim, or goes away.
 func (t *Table) watch(name record.ClaimName, h record.Holder) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -39,7 +39,7 @@ func (t *Table) watch(name record.ClaimName, h record.Holder) <-chan struct{} {
 	return t.watches[name]
 }
 
-// Claim applies a record whose lease is not fenced, and reports whether it took effect.
+// Claim applies a record whose tenure has not ended, and reports whether it took effect.
 func (t *Table) Claim(rec *record.Claim) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -66,6 +66,10 @@ func (t *Table) Release(rec *record.Release) bool {
 
 func (t *Table) freeLocked(name record.ClaimName) {
 	delete(t.holders, name)
+	t.wakeLocked(name)
+}
+
+func (t *Table) wakeLocked(name record.ClaimName) {
 	if changed := t.watches[name]; changed != nil {
 		delete(t.watches, name)
 		close(changed)
@@ -75,6 +79,19 @@ func (t *Table) freeLocked(name record.ClaimName) {
 // Fence frees the claims under a lease, or under an older one of its member, and returns them.
 func (t *Table) Fence(f sequence.Fence) []record.Claim {
 	return t.free(func(c record.Claim) bool { return c.Member == f.Member && c.Lease <= f.Lease })
+}
+
+// Suspend frees the claims of a member that serve no client, and returns them. The callers that wait for its other claims look again.
+func (t *Table) Suspend(member uint64) []record.Claim {
+	freed := t.free(func(c record.Claim) bool { return c.Member == member && !c.Serves })
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name := range t.watches {
+		if t.holders[name].Member == member {
+			t.wakeLocked(name)
+		}
+	}
+	return freed
 }
 
 func (t *Table) free(which func(record.Claim) bool) (freed []record.Claim) {

@@ -8,11 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -89,6 +92,13 @@ func (h *Host) IsClaimLogged(name string) bool {
 	return h.store.cluster.claims.IsLogged(h.claimName(name)) || h.claimShard(name).Holder(h.claimName(name)) != record.Holder{}
 }
 
+// IsClaimAbandoned reports whether the holder of a claim is away, and its machine refuses connections. Its process has most likely ended.
+func (h *Host) IsClaimAbandoned(name string) bool {
+	s := h.claimShard(name)
+	member := s.Holder(h.claimName(name)).Member
+	return s.Replica.Members.Away(member) && h.store.cluster.node.Ended(replication.Process{Member: member})
+}
+
 // LeadsClaim reports whether this node leads the shard of a claim.
 func (h *Host) LeadsClaim(name string) bool { return h.claimShard(name).IsLeader() }
 
@@ -133,19 +143,42 @@ func (s *Shard) awaitFences(ctx context.Context) error {
 	return nil
 }
 
+// AwaitResumption waits until no claim of this node can be seized any more, and its replicas have all seizures. It returns at once
+// unless the lease continues a tenure.
+func (st *Store) AwaitResumption(ctx context.Context, l visibility.Lease) error {
+	ctx, cancel := context.WithTimeout(ctx, shardrpc.Timeout)
+	defer cancel()
+	for _, s := range st.shards {
+		for m := &s.Replica.Members; m.Away(l.Member); {
+			if !syncs.Sleep(fenceInterval, st.Done()) {
+				return errcode.ErrClosed
+			}
+			if ctx.Err() != nil || m.Fenced(fenceOf(l)) {
+				return errcode.Errorf(errcode.Unavailable, "shard %d has not noted the return of this node: each shard needs a leader", s.Number())
+			}
+		}
+	}
+	return nil
+}
+
 // claimLog is a shard as a claim.Log.
 type claimLog struct{ *Shard }
 
 func (l claimLog) Table() *claim.Table { return &l.Replica.Members.Claims }
 
-func (l claimLog) Claim(ctx context.Context, c *Claim, rec *record.Claim) error {
-	return l.change(ctx, c, shardrpc.NewChange(shardrpc.Host{}, rec))
+func (l claimLog) Away(member uint64) bool { return l.Replica.Members.Away(member) }
+
+func (l claimLog) Claim(ctx context.Context, c *Claim, records ...record.Record) error {
+	return l.change(ctx, c, shardrpc.NewChange(shardrpc.Host{}, records...))
 }
 
-// Release waits for the other shards only: its own takes the requests in their order.
+// Release waits for the other shards only: its own takes the requests in their order. It is sent also for a lost claim, which the
+// log may still have.
 func (l claimLog) Release(c *Claim, rec *record.Release) {
 	rec.EventVersion = l.store.Options.Events.Version()
-	l.store.afterRequests(c, l.Shard, func() { l.rpc.Send(l.under(c, shardrpc.NewChange(shardrpc.Host{}, rec)), nil) })
+	l.store.afterRequests(c, l.Shard, func() {
+		l.rpc.Send(&shardrpc.Leased{Lease: c.Tenure(), Request: shardrpc.NewChange(shardrpc.Host{}, rec)}, nil)
+	})
 }
 
 // AfterRequests calls done when all requests under a claim have their outcomes. Done must not block.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
@@ -107,6 +108,7 @@ func (st *Store) tick() {
 	c := st.cluster
 	ticker := c.node.NewTicker()
 	defer ticker.Stop()
+	applied := make([]uint64, len(st.shards)) // by the shards' leaders, at the last tick
 	for ticks := 1; ; {
 		select {
 		case <-ticker.C:
@@ -119,7 +121,9 @@ func (st *Store) tick() {
 		c.Tick(ticks)
 		c.barrier.Tick(time.Now())
 		st.tickEphemerals(ticks)
-		for _, s := range st.shards {
+		view := c.node.View()
+		for i, s := range st.shards {
+			applied[i] = s.followProgress(&view, applied[i])
 			s.rpc.SetSlowdown(c.node.Slowdown())
 			s.rpc.Tick()
 			s.permits.sweep(st.Now())
@@ -128,12 +132,27 @@ func (st *Store) tick() {
 	}
 }
 
-// SetLease sets the number of the node's valid lease; zero while it has none, and sends no request.
-func (st *Store) SetLease(number uint64) {
+// followProgress keeps a busy shard from counting as silent. It is busy if its leader has applied entries since an index and answers this
+// node, or if its writes wait for disks that make progress. The result is the leader's applied index.
+func (s *Shard) followProgress(v *membership.View, before uint64) (applied uint64) {
+	group := s.Number() + 1
+	applied = before
+	if _, leader := v.Leader(group); leader != nil {
+		applied = leader.Applied
+	}
+	if !s.rpc.Idle() && (applied > before && s.rpc.HearsLeader() || v.WaitsForWrites(group)) {
+		s.rpc.NoteProgress()
+	}
+	return applied
+}
+
+// SetLease sets the numbers of the node's valid lease and of its tenure; zero while it has no lease, and sends no request.
+func (st *Store) SetLease(number, tenure uint64) {
 	st.cluster.node.SetLeased(number != 0)
-	st.cluster.claims.SetLease(number)
+	st.cluster.claims.SetLease(number, tenure) // first: the others void what lost claims have sent
+	st.cluster.ephemerals.Renew(number, tenure)
 	for _, s := range st.shards {
-		s.rpc.SetLease(number)
+		s.rpc.SetLease(number, tenure)
 	}
 }
 
@@ -148,7 +167,7 @@ func (st *Store) ProbeForwarding() {
 // minStall is from when on a wait for a shard is more than a busy disk or an election.
 const minStall = time.Second
 
-// Stall returns for how long requests to a shard have waited without a response, and its number; zero if that is not long.
+// Stall returns for how long requests to a shard have waited without a response or any progress, and its number; zero if that is not long.
 func (st *Store) Stall() (longest time.Duration, number int) {
 	for _, s := range st.shards {
 		if s.rpc == nil {

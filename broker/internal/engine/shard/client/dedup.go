@@ -37,13 +37,9 @@ func (d Dedup) ShardOf(r *state.Replica) *Shard { return d.Shard.store.shards[r.
 func (d Dedup) Complete(ids []record.MessageID, done func(error)) {
 	if d.Shard != nil && len(ids) > 0 {
 		if homes := d.Shard.store.Ephemerals(); homes != nil {
-			lease := homes.Lease()
-			if d.Claim != nil {
-				lease = d.Claim.Lease()
-				d.Claim.UseParcels()
-			}
+			d.Claim.UseParcels()
 			done = afterBoth(done)
-			homes.Forget(lease, d.Producer, ids, done)
+			homes.Forget(d.Claim, d.Producer, ids, done)
 		}
 	}
 	d.Set.Complete(ids, d.remove, done)

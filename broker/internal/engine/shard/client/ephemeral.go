@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 )
@@ -46,7 +47,7 @@ func (st *Store) Ephemerals() *ephemeral.Node {
 
 // followEphemerals opens and closes the streams to other nodes. It does not block.
 func (st *Store) followEphemerals() {
-	st.cluster.ephemerals.Follow(st.Options.Leases, st.Fenced)
+	st.cluster.ephemerals.Follow(st.Options.Leases, st)
 }
 
 // countTicks is after how many ticks the proxies get the counts that have changed.
@@ -60,9 +61,9 @@ func (st *Store) tickEphemerals(ticks int) {
 }
 
 // AwaitEphemerals waits until a member with a new lease has the ephemeral objects of all others.
-func (st *Store) AwaitEphemerals(ctx context.Context) error {
+func (st *Store) AwaitEphemerals(ctx context.Context, l visibility.Lease) error {
 	st.followEphemerals()
-	return st.cluster.ephemerals.AwaitSnapshots(ctx, st.Done())
+	return st.cluster.ephemerals.AwaitObjects(ctx, l, st.Done())
 }
 
 // Disconnect ends the exchange of messages that bypass the logs, as the node stops.

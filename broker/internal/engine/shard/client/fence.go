@@ -15,6 +15,11 @@ func (st *Store) Fenced(l visibility.Lease) bool {
 	return !slices.ContainsFunc(st.shards, func(s *Shard) bool { return !s.Replica.Members.Fenced(fenceOf(l)) })
 }
 
+// Ended reports whether this node's replicas of all shards have applied the end of a lease's tenure. It does not block.
+func (st *Store) Ended(l visibility.Lease) bool {
+	return !slices.ContainsFunc(st.shards, func(s *Shard) bool { return !s.Replica.Members.Ended(l.Member, l.Tenure()) })
+}
+
 func fenceOf(l visibility.Lease) sequence.Fence {
 	return sequence.Fence{Member: l.Member, Lease: l.Number}
 }
@@ -31,7 +36,7 @@ type loss struct {
 	visibility.Loss
 }
 
-// LossOf returns the consequences of a lease's end, once it is Fenced. They lack those in shards that have skipped the fence by a snapshot.
+// LossOf returns the consequences of a tenure's end, once its last lease has Ended. They lack those in shards that have skipped the fence by a snapshot.
 func (st *Store) LossOf(l visibility.Lease) visibility.Loss {
 	st.followEphemerals()
 	objects := st.cluster.ephemerals.LossOf(l)

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -261,9 +262,10 @@ func (forwarded) attach(q *Queue, c *Consumer, o shard.ConsumerOptions, recheck 
 	if recheck() {
 		q.Unwrap().SessionQueue().RecheckAndWait()
 	}
-	o.Lease = q.Session().Claim.Load().Lease()
+	held := q.Session().Claim.Load()
+	o.Lease = held.Tenure()
 	c.remote = q.Shard().rpc.NewConsumer(q.Identity(), o.Sink, o.Options, false, nil)
-	r, err := c.remote.Join()
+	r, err := c.remote.JoinUnder(held)
 	return !r.Gone, err
 }
 
@@ -320,8 +322,17 @@ func (forwarded) decideWill(s Session, o *shard.WillOp) error {
 	return own.change(context.Background(), s.Claim(), r)
 }
 
+// absentWillTimeout is how long a client waits for its wills while a node is away. A will for a subscriber there waits for that node.
+const absentWillTimeout = 500 * time.Millisecond
+
 func (forwarded) awaitDue(_ context.Context, s *Shard) {
-	s.rpc.Call(shardrpc.Call{Operation: shardrpc.AwaitWills}) //nolint:errcheck // the client goes on without its will
+	published := make(chan struct{})
+	s.rpc.Start(shardrpc.Call{Operation: shardrpc.AwaitWills}, func(*shardrpc.Result) { close(published) }) // after an error the client goes on without its will
+	for syncs.Sleep(absentWillTimeout, published) {
+		if s.store.cluster.ephemerals.AnyAway() {
+			return
+		}
+	}
 }
 
 // under returns a request that takes effect only while a claim is not lost; without a claim, the request itself.
@@ -330,7 +341,7 @@ func (s *Shard) under(c *Claim, r shardrpc.Request) shardrpc.Request {
 		return r
 	}
 	c.Use(s.Number())
-	return &shardrpc.Leased{Lease: c.Lease(), Request: r}
+	return &shardrpc.Leased{Lease: c.Tenure(), Request: r, Claim: c}
 }
 
 // change has the leader make a change under a claim, and returns when this node's replica has it.

@@ -70,6 +70,12 @@ func (q *Queue) RemoteHolder() uint64 {
 	return 0
 }
 
+// IsHolderAway reports whether the node that serves the client of a logged session is away.
+func (q *Queue) IsHolderAway() bool {
+	member := q.Session().Server.Load()
+	return member != 0 && q.Durable() && q.Shard().Replica.Members.Away(member)
+}
+
 // Address returns the number by which a session's holder finds the session.
 func (q *Queue) Address() uint64 {
 	if ref := q.Ephemeral(); ref != nil {

@@ -73,6 +73,8 @@ func (s *Scope) add(index uint64, rec record.Record) bool {
 	switch rec := rec.(type) {
 	case *record.Claim:
 		s.Claims[rec.ClaimName] = true
+	case *record.Seizure:
+		s.Claims[rec.ClaimName] = true
 	case *record.Release:
 		s.Claims[rec.ClaimName] = true
 	case *record.Prepare, *record.Prepared, *record.Decide, *record.Abort, *record.Resolve, *record.Forget:

@@ -3,12 +3,12 @@
 // Every other node has a proxy of it, with its subscriptions or bindings, and sends its messages to the home. Packages hub, session and
 // batch make the objects and the proxies; package client owns the Node. docs/development/formats/ephemeral.md describes the formats.
 //
-// The holders of any two leases have two streams: one for the changes of objects (record.go), and one for messages (parcel.go).
+// Any two tenures (package visibility) have two streams: one for the changes of objects (record.go), and one for messages (parcel.go).
 // The invariants:
 //
-//   - An object belongs to a lease of its home. Its proxies end when that lease is fenced.
-//   - A node uses a new lease only when it has the objects of all other holders (Node.AwaitSnapshots).
-//   - A home takes messages only while its lease is valid. After the fence, senders confirm messages that have not arrived, and a later
+//   - An object belongs to a tenure of its home. Its proxies end with that tenure, or when its name is seized (absence.go).
+//   - A node uses a new lease only when it has the objects of all other tenures (Node.AwaitObjects).
+//   - A home takes messages only while its lease is valid. After its tenure, senders confirm messages that have not arrived, and a later
 //     message from a sender that lacks the fence must not overtake them.
 //   - A client gets the answer to a change when the holders of all leases have applied it (Ref.AwaitVisible).
 //   - By then the home has all changes that those holders had made before. Two nodes that take the same name at once therefore
@@ -37,7 +37,7 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// ErrLeaseLost is the error of objects and messages whose node has lost its lease.
+// ErrLeaseLost is the error of objects and messages whose node has lost its tenure, or their claim.
 var ErrLeaseLost = errcode.Errorf(errcode.Unavailable, "this node has lost contact with the other members: try again")
 
 var errNotVisible = errcode.Errorf(errcode.Unavailable, "a change has not reached all members: check the members and their links")
@@ -92,19 +92,22 @@ type Node struct {
 
 	following sync.Mutex // held while view is replaced
 	view      atomic.Pointer[view]
-	closed    bool                    // guarded by following
-	last      map[uint64]*Peer        // guarded by following; the newest peer of each member, which may have ended
-	losses    map[uint64]countedLease // guarded by following; by member
+	used      visibility.Lease         // guarded by following; see Renew
+	closed    bool                     // guarded by following
+	last      map[uint64]*Peer         // guarded by following; the newest peer of each member, which may have ended
+	losses    map[uint64]countedTenure // guarded by following; by member
+
+	yielding atomic.Int32 // how many seized objects are ending
 
 	mu      sync.RWMutex
 	objects map[uint64]*Ref // guarded by mu; this node's, by id
 	counted []uint64        // guarded by mu; the ids of objects whose counts the peers lack. Pointers would keep ended objects alive
 }
 
-// A view has the leases between which the node has streams. It is immutable.
+// A view has the tenures between which the node has streams. It is immutable.
 type view struct {
-	lease uint64 // the node's own; zero for none, and then it has no peers
-	peers []*Peer
+	tenure uint64 // the node's own; zero for none, and then it has no peers
+	peers  []*Peer
 }
 
 // New returns a node without a lease. The caller passes peer messages to ReceiveChanges and ReceiveParcels, and calls Observe,
@@ -112,7 +115,7 @@ type view struct {
 func New(o Options) *Node {
 	n := &Node{
 		o: o, self: visibility.Process(o.Peers.Self()), timeout: syncs.NewTimeout(timeout),
-		last: make(map[uint64]*Peer), losses: make(map[uint64]countedLease), objects: make(map[uint64]*Ref),
+		last: make(map[uint64]*Peer), losses: make(map[uint64]countedTenure), objects: make(map[uint64]*Ref),
 	}
 	n.view.Store(new(view))
 	return n
@@ -121,8 +124,8 @@ func New(o Options) *Node {
 // Observe sets the observer, before the first call of Follow.
 func (n *Node) Observe(o Observer) { n.observer = o }
 
-// Lease returns the number of the lease to which new objects belong; zero for none.
-func (n *Node) Lease() uint64 { return n.view.Load().lease }
+// Tenure returns the number of the tenure to which new objects belong; zero for none.
+func (n *Node) Tenure() uint64 { return n.view.Load().tenure }
 
 // Taken returns the messages that this node's objects must not get again.
 func (n *Node) Taken() *Taken { return &n.taken }
@@ -140,8 +143,8 @@ func (n *Node) ReceiveParcels(from replication.Process, data []byte) {
 	if p == nil || !p.parcels.Takes(data) {
 		return
 	}
-	if fillsQueues(stream.RecordOf(data)) && n.observer.ValidLease() != p.own {
-		return // the stream repeats the packet until the lease is renewed or fenced
+	if fillsQueues(stream.RecordOf(data)) && n.observer.ValidLease() < p.own {
+		return // the stream repeats the packet until the node has a lease again, or its tenure ends
 	}
 	p.parcels.Push(data, isQuick)
 }
@@ -155,10 +158,10 @@ func (n *Node) peerOf(from replication.Process) *Peer {
 	return nil
 }
 
-// Peer returns the peer that a member is; nil if either node lacks a lease.
+// Peer returns the peer that a member is; nil if either node lacks a tenure, or the member is away.
 func (n *Node) Peer(member uint64) *Peer {
 	for _, p := range n.view.Load().peers {
-		if p.lease.Member == member {
+		if p.lease.Member == member && !p.Away() {
 			return p
 		}
 	}
@@ -173,8 +176,8 @@ func (n *Node) Tick() {
 	}
 }
 
-// afterAll has each peer call a function, and calls done after the last, with the error of any. A peer whose lease has ended is no error:
-// it needs no changes, and its objects need no messages.
+// afterAll has each peer call a function, and calls done after the last, with the error of any. A peer whose tenure has ended is no error:
+// it needs no changes, and its objects need no messages. A peer that is away is no error either: it catches up before it serves again.
 func (v *view) afterAll(begin func(p *Peer, done stream.Done), done func(error)) {
 	if len(v.peers) == 0 {
 		done(nil)
@@ -186,7 +189,7 @@ func (v *view) afterAll(begin func(p *Peer, done stream.Done), done func(error))
 	}
 	all.waiting.Store(int32(len(v.peers)))
 	peerDone := func(_ []byte, err error) {
-		if err != nil && !errors.Is(err, stream.ErrPeerEnded) {
+		if err != nil && !errors.Is(err, stream.ErrPeerEnded) && !errors.Is(err, stream.ErrAway) {
 			all.err.Store(new(err))
 		}
 		if all.waiting.Add(-1) > 0 {
@@ -227,7 +230,7 @@ func (n *Node) CatchUp(ctx context.Context) error {
 	return n.await(ctx, v)
 }
 
-// Drain calls done when the peers have applied all changes so far, or their streams have ended. Done must not block.
+// Drain calls done when the peers have applied all changes so far, are away, or have ended. Done must not block.
 func (n *Node) Drain(done func()) {
 	n.view.Load().afterAll(func(p *Peer, done stream.Done) { p.changes.Drain(done) }, func(error) { done() })
 }

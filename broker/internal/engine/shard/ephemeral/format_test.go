@@ -118,7 +118,7 @@ func (c clockAhead) ClockAhead(uint64) int64                                { re
 
 func readerInto(l *listing) *parcelReader {
 	n := New(Options{Peers: clockAhead(100), Malformed: func(uint64, error) {}, Pass: l.pass})
-	return &parcelReader{peer: n.newPeer(1, visibility.Lease{}), inbox: l}
+	return &parcelReader{peer: n.newPeerLocked(1, visibility.Lease{}), inbox: l}
 }
 
 func exampleParcel(destinations int) []byte {

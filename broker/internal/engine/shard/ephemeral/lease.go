@@ -13,21 +13,28 @@ import (
 // timeout is how long a client waits for the other members.
 const timeout = shardrpc.Timeout
 
-// Follow opens and closes streams for the leases that the metadata lists now. A peer stays until this node's replicas have the fence of its
-// lease, and with it all that the peer has written to the logs. Neither function may block, and neither does Follow.
-func (n *Node) Follow(list func() visibility.Leases, fenced func(visibility.Lease) bool) {
+// Fences are the fences that this node's replicas of all shards have applied. No method blocks.
+type Fences interface {
+	// Fenced reports whether the lease is fenced, and Ended whether its tenure has ended.
+	Fenced(visibility.Lease) bool
+	Ended(visibility.Lease) bool
+}
+
+// Follow opens and closes streams for the tenures that the metadata lists now. A peer stays until this node's replicas have the end of its
+// tenure, and with it all that the peer has written to the logs. List must not block, and Follow does not.
+func (n *Node) Follow(list func() visibility.Leases, fences Fences) {
 	n.following.Lock()
 	defer n.following.Unlock()
 	if n.closed {
 		return
 	}
 	leases, old, next := list(), n.view.Load(), new(view)
-	if own, _ := leases.Of(n.self); own.State == visibility.Held {
-		next.lease = own.Number
+	if own, _ := leases.Of(n.self); own.Lasts() {
+		next.tenure = own.Tenure()
 	}
 	var ended, begun []*Peer
 	for _, p := range old.peers {
-		if next.lease == old.lease && !fenced(p.lease) {
+		if next.tenure == old.tenure && !fences.Ended(p.lease) {
 			next.peers = append(next.peers, p)
 		} else {
 			ended = append(ended, p)
@@ -35,11 +42,15 @@ func (n *Node) Follow(list func() visibility.Leases, fenced func(visibility.Leas
 	}
 	for _, l := range leases {
 		known := slices.ContainsFunc(next.peers, func(p *Peer) bool { return p.lease.Member == l.Member })
-		if next.lease != 0 && l.Member != n.self.Member && !known && !fenced(l) {
-			begun = append(begun, n.newPeer(next.lease, l))
+		if next.tenure != 0 && l.Member != n.self.Member && !known && !fences.Ended(l) {
+			begun = append(begun, n.newPeerLocked(next.tenure, l))
 		}
 	}
-	if next.peers = append(next.peers, begun...); next.lease != old.lease || len(ended)+len(begun) > 0 {
+	next.peers = append(next.peers, begun...)
+	for _, p := range next.peers {
+		p.follow(leases, fences)
+	}
+	if next.tenure != old.tenure || len(ended)+len(begun) > 0 {
 		n.replaceLocked(next, ended, begun)
 	}
 }
@@ -48,13 +59,13 @@ func (n *Node) Follow(list func() visibility.Leases, fenced func(visibility.Leas
 func (n *Node) replaceLocked(next *view, ended, begun []*Peer) {
 	old := n.view.Swap(next)
 	why := stream.ErrPeerEnded
-	if next.lease != old.lease {
+	if next.tenure != old.tenure {
 		why = ErrLeaseLost
 		n.taken.clear() // the node misses completions while it has no streams
-		n.loseObjectsLocked(old.lease)
+		n.loseObjectsLocked(old.tenure)
 	}
 	for _, p := range ended {
-		n.losses[p.lease.Member] = countedLease{p.lease.Number, p.Loss()}
+		n.losses[p.lease.Member] = countedTenure{p.lease.Tenure(), p.Loss()}
 		p.close(why)
 	}
 	for _, p := range begun {
@@ -66,17 +77,17 @@ func (n *Node) replaceLocked(next *view, ended, begun []*Peer) {
 	n.running.Go(n.noteCompletion) // ends at once
 }
 
-// loseObjectsLocked ends the node's objects of a lease.
-func (n *Node) loseObjectsLocked(lease uint64) {
+// loseObjectsLocked ends the node's objects of a tenure.
+func (n *Node) loseObjectsLocked(tenure uint64) {
 	var lost []*Ref
 	var loss Loss
 	for _, r := range n.listObjects() {
-		if r.lease == lease {
+		if r.tenure == tenure {
 			lost = append(lost, r)
 			loss.add(r, 1)
 		}
 	}
-	n.losses[n.self.Member] = countedLease{lease, loss}
+	n.losses[n.self.Member] = countedTenure{tenure, loss}
 	n.running.Go(func() { // ends with the last one
 		for _, r := range lost {
 			r.object.Yield(true)
@@ -84,10 +95,10 @@ func (n *Node) loseObjectsLocked(lease uint64) {
 	})
 }
 
-// Complete reports whether the node has a lease, and the objects of all other holders.
+// Complete reports whether the node has a tenure, and the objects of all other tenures.
 func (n *Node) Complete() bool {
 	v := n.view.Load()
-	return v.lease != 0 && !slices.ContainsFunc(v.peers, func(p *Peer) bool { return !p.complete.Load() })
+	return v.tenure != 0 && !slices.ContainsFunc(v.peers, func(p *Peer) bool { return !p.complete.Load() })
 }
 
 func (n *Node) noteCompletion() {
@@ -97,17 +108,22 @@ func (n *Node) noteCompletion() {
 	}
 }
 
-// AwaitSnapshots waits until the node is Complete, if it has a lease.
-func (n *Node) AwaitSnapshots(ctx context.Context, stop <-chan struct{}) error {
+// AwaitObjects precedes the use of a new lease. It waits until the node is Complete, has all changes that were made during its absence, and
+// has ended its seized objects. It returns early if the tenure ends.
+func (n *Node) AwaitObjects(ctx context.Context, l visibility.Lease, stop <-chan struct{}) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if !n.changed.Await(func() bool { return n.Lease() == 0 || n.Complete() }, ctx.Done(), stop) {
+	unanswered := n.announceReturn(l)
+	ready := func() bool {
+		return n.Tenure() == 0 || n.Complete() && unanswered.Load() == 0 && n.yielding.Load() == 0
+	}
+	if !n.changed.Await(ready, ctx.Done(), stop) {
 		return errcode.Errorf(errcode.Unavailable, "this node lacks the clean sessions and exclusive queues of another member")
 	}
 	return nil
 }
 
-// A Loss counts the objects of a lease. It leaves out sessions with a claim in the log, which the shards count.
+// A Loss counts the objects of a tenure. It leaves out sessions with a claim in the log, which the shards count.
 type Loss struct{ Sessions, Queues int }
 
 func (l *Loss) add(r *Ref, n int) {
@@ -119,16 +135,16 @@ func (l *Loss) add(r *Ref, n int) {
 	}
 }
 
-type countedLease struct {
+type countedTenure struct {
 	number uint64
 	Loss
 }
 
-// LossOf returns the objects that have ended with a lease, if it is the last one of its member that Follow has seen end.
+// LossOf returns the objects that have ended with the tenure of a lease, if it is the last one of its member that Follow has seen end.
 func (n *Node) LossOf(l visibility.Lease) Loss {
 	n.following.Lock()
 	defer n.following.Unlock()
-	if counted := n.losses[l.Member]; counted.number == l.Number {
+	if counted := n.losses[l.Member]; counted.number == l.Tenure() {
 		return counted.Loss
 	}
 	return Loss{}

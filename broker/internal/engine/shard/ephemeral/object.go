@@ -14,7 +14,7 @@ type Object interface {
 	Describe(send func(Record))
 	// Counts returns the present counts of the object's queue. It must not wait.
 	Counts() Counts
-	// Yield asks the object to end, because another node wants its name or because its lease is lost. A session must not
+	// Yield asks the object to end, because another node wants its name or, with lost, because it was seized or its tenure has ended. A session must not
 	// call its Ref meanwhile.
 	Yield(lost bool)
 }
@@ -23,7 +23,7 @@ type Object interface {
 type Proxy interface {
 	// Apply applies a change, which may be a repetition.
 	Apply(r Record)
-	// End ends the proxy. Lost means that its home has lost its lease.
+	// End ends the proxy. Lost means that the tenure of its home has ended.
 	End(lost bool)
 }
 
@@ -33,7 +33,7 @@ type Ref struct {
 	ID uint64
 
 	node     *Node
-	lease    uint64
+	tenure   uint64
 	home     *Peer       // nil on the home
 	object   Object      // nil in a proxy
 	kind     kind        // of its first record
@@ -49,13 +49,13 @@ type Ref struct {
 // memberBits is how many low bits of an id are the home's member number.
 const memberBits = 12
 
-// NewRef returns the identity for a new object of a lease. Begin follows.
-func (n *Node) NewRef(lease uint64) *Ref {
+// NewRef returns the identity for a new object of a tenure. Begin follows.
+func (n *Node) NewRef(tenure uint64) *Ref {
 	for {
 		seen := n.clock.Load()
 		id := (seen>>memberBits+1)<<memberBits | n.self.Member%(1<<memberBits)
 		if n.clock.CompareAndSwap(seen, id) {
-			return &Ref{ID: id, node: n, lease: lease}
+			return &Ref{ID: id, node: n, tenure: tenure}
 		}
 	}
 }
@@ -90,7 +90,7 @@ func (r *Ref) Announce(change Record) {
 }
 
 func (r *Ref) sendLocked(change Record) {
-	if v := r.node.view.Load(); r.announced && v.lease == r.lease {
+	if v := r.node.view.Load(); r.announced && v.tenure == r.tenure {
 		v.broadcast(r.ID, change)
 	}
 }
@@ -118,13 +118,13 @@ func (r *Ref) End() {
 }
 
 // AwaitVisible waits until the holders of all leases have applied the object's changes. It fails with errcode.Unavailable when ctx
-// ends, after ten seconds, or if the object's lease is lost. It returns at once for nil.
+// ends, after shardrpc.Timeout, or if the object's tenure has ended. It returns at once for nil.
 func (r *Ref) AwaitVisible(ctx context.Context) error {
 	if r == nil {
 		return nil
 	}
 	v := r.node.view.Load()
-	if v.lease != r.lease || v.lease == 0 {
+	if v.tenure != r.tenure || v.tenure == 0 {
 		return ErrLeaseLost
 	}
 	return r.node.await(ctx, v)
@@ -147,12 +147,12 @@ func (r *Ref) decide() {
 	}
 }
 
-// AwaitDecision waits until a queue is confirmed or has ended, on its home or in a proxy. It fails with errcode.Unavailable when ctx ends,
-// or after ten seconds.
+// AwaitDecision waits until a queue is confirmed or has ended, on its home or in a proxy, or its home is away. It fails with
+// errcode.Unavailable when ctx ends, or after shardrpc.Timeout.
 func (r *Ref) AwaitDecision(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if !r.node.decided.Await(r.decided.Load, ctx.Done(), nil) {
+	if !r.node.decided.Await(func() bool { return r.decided.Load() || r.Home().Away() }, ctx.Done(), nil) {
 		return errNotVisible
 	}
 	return nil
@@ -175,15 +175,19 @@ func (r *Ref) Home() *Peer {
 	return r.home
 }
 
-// AskToYield asks the home of a proxy to end the object.
-func (r *Ref) AskToYield() { r.home.send(r.ID, &yield{}) }
+// AskToYield asks the home of a proxy to end the object. It returns a channel that is closed if the home is away or goes away, and
+// will not answer.
+func (r *Ref) AskToYield() (away <-chan struct{}) {
+	r.home.send(r.ID, &yield{})
+	return r.home.changes.Away()
+}
 
-// yield passes a peer's AskToYield on to a session. No request reaches the session after End has returned.
-func (r *Ref) yield() {
+// yield passes a peer's request on to a session. No request reaches the session after End has returned.
+func (r *Ref) yield(lost bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.announced && r.kind == kindSession {
-		r.object.Yield(false)
+		r.object.Yield(lost)
 	}
 }
 
@@ -211,7 +215,7 @@ func (n *Node) listObjects() []*Ref {
 func (r *Ref) describeTo(p *Peer) (records int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.announced && r.lease == p.own {
+	if r.announced && r.tenure == p.own {
 		r.object.Describe(func(record Record) { p.send(r.ID, record); records++ })
 		if r.decided.Load() {
 			p.send(r.ID, &Confirmation{})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
@@ -105,9 +106,9 @@ func isQuick(record []byte) bool {
 	return record[0] != kindOutcome && (record[0] != kindParcel || record[marksAt]&markSlow == 0)
 }
 
-// fillsQueues reports whether a record may put messages into the queues of ephemeral objects.
+// fillsQueues reports whether a record may put messages into the queues of ephemeral objects, or give them to a consumer.
 func fillsQueues(record []byte) bool {
-	return len(record) > 0 && (record[0] == kindParcel || record[0] == kindOutcome)
+	return len(record) > 0 && (record[0] == kindParcel || record[0] == kindOutcome || record[0] == kindPassage)
 }
 
 // Bounds of the encoded fields, in bytes.
@@ -183,12 +184,18 @@ const itemBytes = 128
 //
 // Done gets the outcome, and must not block; it may be nil. Objects that have ended take their messages as a deleted queue does, so the
 // only errors are ErrLeaseLost and errcode.ErrClosed.
-func (p *Peer) Send(vhost string, parcel *Parcel, await func(over <-chan struct{}) bool, done func([]Refusal, error)) {
+//
+// The claim is the publisher's, and may be nil. If it ends during an absence of either node, the parcel fails: the publisher may have
+// repeated and completed its messages through another node.
+func (p *Peer) Send(vhost string, parcel *Parcel, c *claim.Claim, await func(over <-chan struct{}) bool, done func([]Refusal, error)) {
 	var finish stream.Done
 	if done != nil {
 		finish = func(reply []byte, err error) {
-			if errors.Is(err, stream.ErrPeerEnded) {
+			switch {
+			case errors.Is(err, stream.ErrPeerEnded):
 				err = nil
+			case errors.Is(err, stream.ErrVoid):
+				err = ErrLeaseLost
 			}
 			done(decodeRefusals(reply), err)
 		}
@@ -204,7 +211,11 @@ func (p *Peer) Send(vhost string, parcel *Parcel, await func(over <-chan struct{
 			break
 		}
 	}
-	p.parcels.SendIn(room, parcel.data, finish)
+	var terms stream.Terms
+	if c != nil && done != nil {
+		terms.Obsolete = c.IsOver
+	}
+	p.parcels.SendIn(room, parcel.data, terms, finish)
 	parcel.data, parcel.previous = nil, nil
 }
 
@@ -236,7 +247,7 @@ func decodeRefusals(reply []byte) (all []Refusal) {
 	return all
 }
 
-// DrainParcels calls done when the peers have applied all messages so far, or their streams have ended. Done must not block.
+// DrainParcels calls done when the peers have applied all messages so far, are away, or have ended. Done must not block.
 func (n *Node) DrainParcels(done func()) {
 	n.view.Load().afterAll(func(p *Peer, done stream.Done) { p.parcels.Drain(done) }, func(error) { done() })
 }

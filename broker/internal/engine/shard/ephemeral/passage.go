@@ -23,7 +23,7 @@ const maxKeptMessages = 4096
 // A PassageOutcome is the outcome of some of the messages of Peer.Pass.
 type PassageOutcome struct {
 	Refused []*message.Message // all of them, or none
-	InDoubt bool               // they count as refused because the stream has ended, and may have arrived
+	InDoubt bool               // they count as refused because the peer is away or has ended, and may have arrived
 	Last    bool               // the others have had their outcomes
 }
 
@@ -41,7 +41,7 @@ func (p *Peer) Pass(shard int, to shardrpc.Shortcut, messages []*message.Message
 		for _, m := range messages[:n] {
 			data = m.AppendForPeer(data)
 		}
-		p.parcels.SendWhenRoom(data, func(reply []byte, err error) {
+		p.parcels.Offer(data, func(reply []byte, err error) {
 			var refused passage
 			if reply != nil || err != nil {
 				refused.read(new(codec.NewReader(data[fields:], errMalformed)), 0)

@@ -12,17 +12,20 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// A Peer is the holder of another lease, for as long as that lease and this node's lease last. Its methods are safe for concurrent use.
+// A Peer is the process of another tenure, for as long as that tenure and this node's tenure last. Its methods are safe for concurrent use.
 type Peer struct {
 	node             *Node
-	own              uint64 // this node's lease
-	lease            visibility.Lease
+	own              uint64           // this node's tenure
+	lease            visibility.Lease // the first of its tenure that this node has seen
 	changes, parcels *stream.Stream
 	complete         atomic.Bool   // its snapshot has been applied
 	ended            chan struct{} // closed when its proxies have ended
 	alarms           alarms
 
-	proxies map[uint64]proxy // owned by the goroutine that applies changes
+	presence presence
+
+	proxying sync.Mutex       // held while a proxy is called
+	proxies  map[uint64]proxy // guarded by proxying
 
 	mu       sync.Mutex
 	loss     Loss     // guarded by mu; counts the proxies
@@ -36,14 +39,18 @@ type proxy struct {
 	ref *Ref
 }
 
-func (n *Node) newPeer(own uint64, l visibility.Lease) *Peer {
+func (n *Node) newPeerLocked(own uint64, l visibility.Lease) *Peer {
 	open := func(s replication.Service) *stream.Stream {
-		return stream.New(stream.Leases{Own: own, Peer: l.Number}, func(packet []byte) { n.o.Peers.SendPeerMessage(l.Member, s, packet) })
+		return stream.New(stream.Leases{Own: own, Peer: l.Tenure()}, func(packet []byte) { n.o.Peers.SendPeerMessage(l.Member, s, packet) })
 	}
-	return &Peer{
+	p := &Peer{
 		node: n, own: own, lease: l, changes: open(replication.Changes), parcels: open(replication.Parcels),
 		ended: make(chan struct{}), proxies: make(map[uint64]proxy),
 	}
+	if n.used.Continues == own {
+		p.parcels.Renew(n.used.Number)
+	}
+	return p
 }
 
 // Member returns the peer's member number.
@@ -52,7 +59,7 @@ func (p *Peer) Member() uint64 { return p.lease.Member }
 // Node returns the node whose peer it is.
 func (p *Peer) Node() *Node { return p.node }
 
-// Closed returns a channel that is closed when either lease has ended.
+// Closed returns a channel that is closed when either tenure has ended.
 func (p *Peer) Closed() <-chan struct{} { return p.parcels.Closed() }
 
 // Loss returns how many proxies there are of the peer's objects.
@@ -85,6 +92,8 @@ func (p *Peer) run(previous *Peer) {
 	p.mu.Lock()
 	lost := errors.Is(p.why, stream.ErrPeerEnded)
 	p.mu.Unlock()
+	p.proxying.Lock()
+	defer p.proxying.Unlock()
 	for _, proxy := range p.proxies {
 		proxy.End(lost)
 	}
@@ -102,7 +111,8 @@ func (p *Peer) sendSnapshot() {
 			continue
 		}
 		drained := make(chan error, 1)
-		if p.changes.Drain(func(_ []byte, err error) { drained <- err }); <-drained != nil {
+		p.changes.Drain(func(_ []byte, err error) { drained <- err })
+		if err := <-drained; err != nil && !errors.Is(err, stream.ErrAway) {
 			return
 		}
 		pending = 0
@@ -138,7 +148,15 @@ func (p *Peer) apply(data []byte) (reply []byte) {
 		}
 	case *yield:
 		if own := p.node.ref(id); own != nil {
-			own.yield()
+			own.yield(false)
+		}
+	case *resumption:
+		p.resume(id)
+	case *seizure:
+		p.node.followSeizure(id)
+	case *completion:
+		for _, key := range r.keys {
+			p.node.taken.Remove(key)
 		}
 	default:
 		p.change(id, record)
@@ -148,6 +166,8 @@ func (p *Peer) apply(data []byte) (reply []byte) {
 
 // change applies a record about an object of the peer. One about an unknown object precedes its description, which includes it.
 func (p *Peer) change(id uint64, record Record) {
+	p.proxying.Lock()
+	defer p.proxying.Unlock()
 	known, ok := p.proxies[id]
 	switch r := record.(type) {
 	case *Session:
@@ -171,11 +191,7 @@ func (p *Peer) change(id uint64, record Record) {
 			known.ref.decide()
 		}
 	case *end:
-		if ok {
-			delete(p.proxies, id)
-			p.count(known.ref, -1)
-			known.End(false)
-		}
+		p.endLocked(id)
 	default:
 		if ok {
 			known.Apply(record)
@@ -187,8 +203,17 @@ func (p *Peer) change(id uint64, record Record) {
 	}
 }
 
+// endLocked ends a proxy, if there is one; proxying is held.
+func (p *Peer) endLocked(id uint64) {
+	if known, ok := p.proxies[id]; ok {
+		delete(p.proxies, id)
+		p.count(known.ref, -1)
+		known.End(false)
+	}
+}
+
 func (p *Peer) begin(ref *Ref, first Record) {
-	ref.node, ref.home, ref.lease, ref.kind = p.node, p, p.lease.Number, first.kind()
+	ref.node, ref.home, ref.tenure, ref.kind = p.node, p, p.lease.Tenure(), first.kind()
 	p.node.observeID(ref.ID)
 	made, objects := p.node.observer.Begin(ref, first)
 	if made != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
@@ -41,23 +42,29 @@ const (
 	kindSeal
 	kindOwner
 	kindConfirmation
+	kindResumption // this kind and the following ones need feature.Fates
+	kindSeizure
+	kindLateCompletion
 )
 
 var newRecord = [...]func() Record{
-	kindSession:       func() Record { return new(Session) },
-	kindSubscriptions: func() Record { return new(Subscriptions) },
-	kindQueue:         func() Record { return new(Queue) },
-	kindBinding:       func() Record { return new(Binding) },
-	kindCounts:        func() Record { return new(Counts) },
-	kindEnd:           func() Record { return new(end) },
-	kindSnapshotEnd:   func() Record { return new(snapshotEnd) },
-	kindProgress:      func() Record { return new(Progress) },
-	kindObjection:     func() Record { return new(objection) },
-	kindYield:         func() Record { return new(yield) },
-	kindQuestion:      func() Record { return new(question) },
-	kindSeal:          func() Record { return new(Seal) },
-	kindOwner:         func() Record { return new(Owner) },
-	kindConfirmation:  func() Record { return new(Confirmation) },
+	kindSession:        func() Record { return new(Session) },
+	kindSubscriptions:  func() Record { return new(Subscriptions) },
+	kindQueue:          func() Record { return new(Queue) },
+	kindBinding:        func() Record { return new(Binding) },
+	kindCounts:         func() Record { return new(Counts) },
+	kindEnd:            func() Record { return new(end) },
+	kindSnapshotEnd:    func() Record { return new(snapshotEnd) },
+	kindProgress:       func() Record { return new(Progress) },
+	kindObjection:      func() Record { return new(objection) },
+	kindYield:          func() Record { return new(yield) },
+	kindQuestion:       func() Record { return new(question) },
+	kindSeal:           func() Record { return new(Seal) },
+	kindOwner:          func() Record { return new(Owner) },
+	kindConfirmation:   func() Record { return new(Confirmation) },
+	kindResumption:     func() Record { return new(resumption) },
+	kindSeizure:        func() Record { return new(seizure) },
+	kindLateCompletion: func() Record { return new(completion) },
 }
 
 var errMalformed = errors.New("a record about clean sessions or exclusive queues is malformed")
@@ -249,7 +256,22 @@ type (
 	objection   struct{ noFields } // to the name of an object of the receiver; see Observer.Begin
 	yield       struct{ noFields } // asks the receiver to end an object
 	question    struct{ noFields } // asks for the counts that have changed
+	resumption  struct{ noFields } // its id is the new lease of a sender that was away
+	seizure     struct{ noFields } // of an object whose home is away
 )
+
+// A completion frees keys of Taken at a peer that was away when their publisher completed them.
+type completion struct{ keys []record.DedupKey }
+
+func (*completion) kind() kind { return kindLateCompletion }
+
+func (r *completion) code(c *codec.Codec) {
+	codec.List(c, &r.keys, codec.Unlimited, func(k *record.DedupKey) {
+		codec.Number(c, &k.Producer)
+		codec.Number(c, &k.Packet)
+		c.Text(&k.Tag)
+	})
+}
 
 type noFields struct{}
 
@@ -260,3 +282,5 @@ func (*snapshotEnd) kind() kind { return kindSnapshotEnd }
 func (*objection) kind() kind   { return kindObjection }
 func (*yield) kind() kind       { return kindYield }
 func (*question) kind() kind    { return kindQuestion }
+func (*resumption) kind() kind  { return kindResumption }
+func (*seizure) kind() kind     { return kindSeizure }

@@ -1,10 +1,12 @@
 package ephemeral
 
 import (
+	"errors"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
 )
 
 // Taken has the keys of the messages that a node's objects have taken, and that their publishers may still repeat through any node. It is
@@ -89,22 +91,37 @@ func (t *Taken) RemoveOf(publishers map[uint64]bool) {
 // Forget removes the keys of a publisher's messages on all nodes, and then calls done, which must not block. A node that has continued
 // the publisher cannot know which homes have them.
 //
-// Forget fails with ErrLeaseLost unless the node still has the lease. Another node may have continued the publisher otherwise, and the keys
-// may stand for later messages.
-func (n *Node) Forget(lease, publisher uint64, ids []record.MessageID, done func(error)) {
+// Forget fails with ErrLeaseLost if the publisher's claim, which may be nil, is lost. Another node may have continued the publisher
+// then, and the keys may stand for later messages.
+//
+// A peer that is away gets the completion with its changes, and so before any later message with one of the keys.
+func (n *Node) Forget(c *claim.Claim, publisher uint64, ids []record.MessageID, done func(error)) {
 	v := n.view.Load()
-	if v.lease == 0 || v.lease != lease {
+	if v.tenure == 0 || c != nil && (c.Tenure() != v.tenure || c.IsLost()) {
 		done(ErrLeaseLost)
 		return
 	}
-	for _, id := range ids {
-		n.taken.Remove(record.DedupKey{Producer: publisher, MessageID: id})
+	keys := make([]record.DedupKey, len(ids))
+	for i, id := range ids {
+		keys[i] = record.DedupKey{Producer: publisher, MessageID: id}
+		n.taken.Remove(keys[i])
 	}
+	terms := stream.Terms{Optional: true, Obsolete: c.IsVoid}
 	v.afterAll(func(p *Peer, done stream.Done) {
-		completion := append(stream.NewRecord(1+len(ids)*destinationBytes), kindCompletion)
-		for _, id := range ids {
-			completion = appendKey(completion, record.DedupKey{Producer: publisher, MessageID: id})
+		data := append(stream.NewRecord(1+len(keys)*destinationBytes), kindCompletion)
+		for _, key := range keys {
+			data = appendKey(data, key)
 		}
-		p.parcels.Send(completion, done)
+		p.parcels.SendIn(0, data, terms, func(_ []byte, err error) {
+			switch {
+			case errors.Is(err, stream.ErrAway):
+				p.send(0, &completion{keys})
+				p.changes.Drain(done)
+			case errors.Is(err, stream.ErrVoid):
+				done(nil, ErrLeaseLost)
+			default:
+				done(nil, err)
+			}
+		})
 	}, done)
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
@@ -17,7 +16,7 @@ import (
 // carryOut carries out a request of any node, on the shard's goroutine, after agent.admit has found it to be the node's next. Its
 // refusals are known when it returns, unless the log has no room.
 func (a *agent) carryOut(now int64, e *shardrpc.Envelope) {
-	if l, ok := e.Request.(*shardrpc.Leased); ok && a.fenced(l.Lease) {
+	if l, ok := e.Request.(*shardrpc.Leased); ok && a.hasEnded(l.Lease) {
 		a.refuse(shardrpc.WholeRequest, shardrpc.ReasonFenced)
 		return
 	}
@@ -50,9 +49,9 @@ func (a *agent) carryOut(now int64, e *shardrpc.Envelope) {
 	}
 }
 
-// fenced reports whether a lease of the agent's member has ended.
-func (a *agent) fenced(lease uint64) bool {
-	return a.service.admission.Fenced(sequence.Fence{Member: a.watermark.Member, Lease: lease})
+// hasEnded reports whether a tenure of the agent's member has ended.
+func (a *agent) hasEnded(tenure uint64) bool {
+	return tenure == shardrpc.LostTenure || a.service.admission.Ended(a.watermark.Member, tenure)
 }
 
 // agentReply is the Reply of the request that an agent is carrying out. Afterwards the agent is nil: later refusals follow from a
@@ -278,7 +277,7 @@ func (a *agent) settle(q *shard.Queue, u *shardrpc.Update) {
 
 // addConsumer adds a consumer without a window. A stopped consumer takes no messages, and so excludes no other.
 func (a *agent) addConsumer(q *shard.Queue, id, order uint64, o shardrpc.Options, stopped bool) (c *consumer, err error) {
-	if o.Lease != 0 && a.fenced(o.Lease) {
+	if o.Lease != 0 && a.hasEnded(o.Lease) {
 		return nil, claim.ErrLost
 	}
 	c = &consumer{agent: a, id: id, order: order}

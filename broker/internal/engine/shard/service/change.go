@@ -5,6 +5,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // change carries out the request of a claim's holder.
@@ -38,6 +39,8 @@ func (a *agent) admitRecord(rec record.Record, r *shardrpc.Change) (why shardrpc
 	switch rec := rec.(type) {
 	case *record.Claim:
 		return shardrpc.ReasonOther, rec.Member == a.watermark.Member
+	case *record.Seizure:
+		return shardrpc.ReasonOther, a.service.shard.Level() >= feature.Fates
 	case *record.EndSession:
 		q := a.service.shard.Queue(rec.State.QueueID)
 		return shardrpc.ReasonUnforwarded, q == nil || !q.IsSession() || q.SessionQueue().End(r.Forwarded)

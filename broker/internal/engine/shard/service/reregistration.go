@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 )
 
 // A new leader does not know which of its items are with consumers. It stores and confirms messages at once, but holds its queues
@@ -75,15 +76,34 @@ func (v *service) review(now int64) {
 		}
 		v.resumeIfRegistered(now)
 	}
-	for _, l := range leases {
-		if f := fenceOf(l); l.State == visibility.Ended && v.admission.Fence(f) {
-			if a := v.agentOf(holderOf(l)); a != nil {
-				a.giveUp(now)
-			}
-			v.write(now, &record.Fence{Fence: f})
-		}
-	}
 	v.endAbsences(v.isOver)
+	for _, l := range leases {
+		v.followLease(now, l)
+	}
+}
+
+// followLease writes the record that the state of a lease asks for, unless the shard has it.
+func (v *service) followLease(now int64, l visibility.Lease) {
+	f := fenceOf(l)
+	suspension := sequence.Suspension{Fence: f, Tenure: l.Tenure()}
+	var fence record.Record
+	switch {
+	case l.State == visibility.Lapsed && v.shard.Level() < feature.Fates:
+		v.mailbox.waits.Store(true) // the shard's level is about to follow the metadata
+	case l.State == visibility.Lapsed && v.admission.Suspend(suspension):
+		fence = &record.Suspension{Suspension: suspension}
+	case l.State == visibility.Ended && v.admission.Fence(f):
+		fence = &record.Fence{Fence: f}
+	case l.State == visibility.Held && v.admission.Resume(sequence.Resumption(f)):
+		v.write(now, &record.Resumption{Resumption: sequence.Resumption(f)})
+	}
+	if fence == nil {
+		return
+	}
+	if a := v.agentOf(holderOf(l)); a != nil {
+		a.giveUp(now)
+	}
+	v.write(now, fence)
 }
 
 // write writes a record for which no client waits, and proposes it at once.
@@ -224,11 +244,11 @@ func (a *agent) adoptConsumer(q *shard.Queue, k *shardrpc.Registration) *consume
 	return c
 }
 
-// releaseAbandoned frees the claims whose leases the catalogue, which is current, does not list: no fence will come for them. A cluster
+// releaseAbandoned frees the claims whose tenures the catalogue, which is current, does not list: no fence will come for them. A cluster
 // has such claims after it was forced from a member whose catalogue was behind.
 func (v *service) releaseAbandoned(now int64, leases visibility.Leases) {
 	for _, c := range v.shard.Replica.Members.Claims.All() {
-		if !slices.ContainsFunc(leases, func(l visibility.Lease) bool { return l.Member == c.Member && l.Number == c.Lease }) {
+		if !slices.ContainsFunc(leases, func(l visibility.Lease) bool { return l.Member == c.Member && l.Tenure() == c.Lease }) {
 			v.write(now, &record.Release{Claim: c})
 		}
 	}

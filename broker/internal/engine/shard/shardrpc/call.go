@@ -6,6 +6,7 @@ import "time"
 type call struct {
 	request Call
 	since   time.Duration
+	joins   *Consumer // nil unless the call is a Join
 	// apply changes a consumer by a successful result, under the client's lock, before later events; nil for none.
 	apply func(*Result)
 
@@ -16,28 +17,38 @@ type call struct {
 // Call sends a call, and waits for its result for Timeout at most. The error is also that of the result.
 func (c *Client) Call(r Call) (Result, error) { return c.call(r, nil) }
 
-func (c *Client) call(r Call, apply func(*Result)) (result Result, err error) {
+func (c *Client) call(r Call, apply func(*Result)) (Result, error) {
+	return c.await(&call{request: r, apply: apply})
+}
+
+// await sends a call that has no done, and waits for its outcome.
+func (c *Client) await(k *call) (result Result, err error) {
 	answered := make(chan struct{})
-	c.beginCall(r, apply, func(r *Result, failure error) {
+	k.done = func(r *Result, failure error) {
 		result, err = *r, failure
 		close(answered)
-	})
+	}
+	c.beginCall(k)
 	<-answered
 	return result, err
 }
 
 // Start is Call that does not wait. The rules of a Sink apply to done, whose result has any error.
 func (c *Client) Start(r Call, done func(*Result)) {
-	c.beginCall(r, nil, func(r *Result, err error) {
+	c.beginCall(&call{request: r, done: func(r *Result, err error) {
 		r.Fail(err)
 		done(r)
-	})
+	}})
 }
 
 // beginCall sends a call, and does not wait for it.
-func (c *Client) beginCall(r Call, apply func(*Result), done func(*Result, error)) {
+func (c *Client) beginCall(k *call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	r := &k.request
+	if k.joins != nil {
+		r.Options = k.joins.leaderOptions()
+	}
 	if r.Operation == DiscardWhenEmpty {
 		if delete(c.discards, r.Queue); r.On {
 			c.discards[r.Queue] = true
@@ -45,13 +56,14 @@ func (c *Client) beginCall(r Call, apply func(*Result), done func(*Result, error
 	}
 	c.lastID++
 	if r.ID = c.lastID; c.failure != nil {
-		done(new(Result), c.failure)
+		k.done(new(Result), c.failure)
 		return
 	}
-	if c.calls[r.ID] = (&call{request: r, since: c.o.Now(), apply: apply, done: done}); r.isPatient() {
+	k.since, c.calls[r.ID] = c.o.Now(), k
+	if r.isPatient() {
 		c.patient++
 	}
-	c.addCall(r)
+	c.addCall(*r)
 }
 
 // endCall removes a call, and gives it its outcome; mu is held.

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// Timeout is for how long callers wait while the leader does not respond.
-	Timeout = 10 * time.Second
+	// Timeout is for how long callers wait while the leader does not respond. It outlasts the absence of a node, and its return.
+	Timeout = 15 * time.Second
 
 	// A client probes when it has not heard the leader for this long: while it waits, while it has consumers, and otherwise, since
 	// only a client that has registered gets the counts of queues.
@@ -52,6 +52,7 @@ type Client struct {
 	term      uint64
 	lease     uint64 // the last valid one
 	unleased  bool   // it has run out
+	resumed   bool   // it continues a tenure, whose end therefore does not stop the requests of lost claims
 	epoch     uint64
 	sequence  uint64        // of the last events of the epoch
 	register  *pending      // of the epoch, until it has its outcome
@@ -160,6 +161,9 @@ func (c *Client) add(p *pending) {
 // flush sends the requests that are due; mu is held.
 func (c *Client) flush(now time.Duration) {
 	for h, p, ok := c.sender.Next(now); ok; h, p, ok = c.sender.Next(now) {
+		if l, ok := p.request.(*Leased); ok && c.resumed && l.Claim != nil && l.Claim.IsVoid() {
+			p.request = &Leased{Lease: LostTenure, Request: l.Request}
+		}
 		c.o.Send(c.leader, Envelope{Header: h, Epoch: c.epoch, Request: p.request})
 	}
 }
@@ -187,18 +191,27 @@ func (c *Client) beginEpoch() {
 		c.addCall(Call{Operation: DiscardWhenEmpty, Queue: id, On: true})
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.calls)) {
-		c.addCall(c.calls[id].request)
+		k := c.calls[id]
+		if k.joins != nil {
+			k.request.Options = k.joins.leaderOptions() // its claim may be lost by now
+		}
+		c.addCall(k.request)
 	}
 }
 
-// SetLease sets the number of the node's valid lease; zero while it has none.
-func (c *Client) SetLease(number uint64) {
+// SetLease sets the numbers of the node's valid lease and of its tenure; zero while it has no lease. The claims must know by then
+// whether they are lost.
+func (c *Client) SetLease(number, tenure uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sender.SetLease(number)
 	if c.unleased = number == 0; c.unleased {
 		c.excuseClosed()
 		return
+	}
+	c.resumed = number != tenure
+	if !c.Idle() { // the requests have waited for the lease, and not for the leader
+		c.waiting.Store(int64(c.o.Now()))
 	}
 	if number != c.lease && c.lease != 0 && c.leader != 0 { // the fence of the last one has ended the consumers
 		c.beginEpoch()
@@ -218,12 +231,31 @@ func (c *Client) excuseClosed() {
 	}
 }
 
-// Stall returns for how long requests have waited without any outcome.
+// Stall returns for how long requests have waited without any outcome, or any other sign of progress.
 func (c *Client) Stall() time.Duration {
 	if since := c.waiting.Load(); since != 0 {
 		return c.o.Now() - time.Duration(since)
 	}
 	return 0
+}
+
+// hearingTimeout is for how long after its last word a leader counts as in contact. A waiting client probes far more often.
+const hearingTimeout = 2 * time.Second
+
+// HearsLeader reports whether the leader has spoken lately.
+func (c *Client) HearsLeader() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.heard != 0 && c.o.Now()-c.heard < hearingTimeout
+}
+
+// NoteProgress has Stall begin again: the requests wait for a shard that is only busy.
+func (c *Client) NoteProgress() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.Idle() && !c.unleased && c.failure == nil {
+		c.waiting.Store(int64(c.o.Now()))
+	}
 }
 
 // Idle reports whether all requests have their outcomes.

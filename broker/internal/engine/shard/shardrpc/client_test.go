@@ -45,7 +45,7 @@ func newStage(t *testing.T) *stage {
 			s.sent, s.last = append(s.sent, e), max(s.last, e.Number)
 		},
 	})
-	s.SetLease(1)
+	s.SetLease(1, 1)
 	return s
 }
 
@@ -208,7 +208,7 @@ func (s *stage) pass(d time.Duration) {
 func TestRequestsWaitForALeaderAndALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(t)
-		s.SetLease(0)
+		s.SetLease(0, 0)
 		s.Publish(enqueue(1), s.done("a"))
 		s.Publish(enqueue(1), s.done("b"))
 		if len(s.sent) != 1 {
@@ -216,7 +216,7 @@ func TestRequestsWaitForALeaderAndALease(t *testing.T) {
 		}
 		s.elect(1)
 		s.expect()
-		s.SetLease(1)
+		s.SetLease(1, 1)
 		s.expect("Enqueue", "Enqueue", "Register")
 		s.finish(sequence.Refusal{Request: 2, Token: 1})
 		if s.expectGot("a", "b refused"); !s.Idle() {
@@ -230,7 +230,7 @@ func TestNewEpochDescribesTheConsumers(t *testing.T) {
 		"gap":        func(s *stage, k *Consumer) { s.stamp.Sequence++; s.emit(delivered(k, 5)) },
 		"new leader": func(s *stage, _ *Consumer) { s.elect(2) },
 		"given up":   func(s *stage, _ *Consumer) { s.receive(Stamp{Term: 1, Sequence: 1}) },
-		"new lease":  func(s *stage, _ *Consumer) { s.SetLease(2) },
+		"new lease":  func(s *stage, _ *Consumer) { s.SetLease(2, 2) },
 		"malformed": func(s *stage, _ *Consumer) {
 			if s.stamp.Sequence++; s.ReceiveEvents(leader, append(peerMessage(s.stamp), 99), 0) == nil {
 				s.t.Error("an unknown event is accepted")

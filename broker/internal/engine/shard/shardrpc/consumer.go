@@ -26,6 +26,7 @@ type Sink interface {
 type Consumer struct {
 	client    *Client
 	id, queue uint64
+	claim     Holder                  // see JoinUnder; nil for none
 	promise   atomic.Pointer[promise] // see awaitMemory
 
 	// Guarded by client.mu.
@@ -73,13 +74,17 @@ func (c *Client) NewConsumer(queueID uint64, sink Sink, o Options, noAck bool, f
 // Join adds the consumer to its queue, paused.
 func (k *Consumer) Join() (Result, error) {
 	k.limit = k.wantedLimit()
-	r := k.newCall(Join)
-	r.Options = k.leaderOptions()
-	return k.client.call(r, func(r *Result) {
+	return k.client.await(&call{request: k.newCall(Join), joins: k, apply: func(r *Result) {
 		k.order = r.Order
 		k.client.addConsumer(k)
 		k.send(&Update{Uses: !k.options.Passive && !k.options.Browse})
-	})
+	}})
+}
+
+// JoinUnder is Join for the consumer of a session, which no leader continues when its claim is lost.
+func (k *Consumer) JoinUnder(c Holder) (Result, error) {
+	k.claim = c
+	return k.Join()
 }
 
 func (k *Consumer) newCall(o Operation) Call {
@@ -102,6 +107,9 @@ func (k *Consumer) wantedLimit() int {
 func (k *Consumer) leaderOptions() Options {
 	o := k.options
 	o.Limit = k.limit
+	if k.client.resumed && k.claim != nil && k.claim.IsVoid() {
+		o.Lease = LostTenure
+	}
 	return o
 }
 

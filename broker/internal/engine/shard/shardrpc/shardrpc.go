@@ -27,6 +27,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"math"
 )
 
 // An Envelope has a request with its header. One without a request is a probe, which asks for the leader.
@@ -102,11 +103,19 @@ type Settlement struct {
 // A Write has the leader write a record that names no virtual host.
 type Write struct{ Record record.Record }
 
-// A Leased request is one of the holder of a claim. It is refused when the lease is fenced, also if it is sent again under a later one.
+// A Leased request is one of the holder of a claim. Its Lease is the number of the claim's tenure. It is refused when that tenure has
+// ended, also if it is sent again under a later lease.
 type Leased struct {
 	Lease   uint64
-	Request // not a Leased one
+	Request        // not a Leased one
+	Claim   Holder // is not sent; nil for a request that takes effect although its claim is lost
 }
+
+// A Holder is the holder of a claim (package claim), as far as the Client needs it.
+type Holder interface{ IsVoid() bool }
+
+// LostTenure stands for the tenure in the requests and the consumers of a lost claim. Every leader refuses it.
+const LostTenure = math.MaxUint64
 
 // Unwrap returns the request inside a Leased one, and any other itself.
 func Unwrap(r Request) Request {

@@ -33,6 +33,12 @@ func (m *Members) init(r *Replica) {
 // Fenced reports whether the replica has applied a fence. It is safe for concurrent use.
 func (m *Members) Fenced(f sequence.Fence) bool { return m.fences.Load().Fenced(f) }
 
+// Ended reports whether the replica has applied the end of a member's tenure. It is safe for concurrent use.
+func (m *Members) Ended(member, tenure uint64) bool { return m.fences.Load().Ended(member, tenure) }
+
+// Away reports whether the claims of a member can be seized. It is safe for concurrent use.
+func (m *Members) Away(member uint64) bool { return m.fences.Load().Away(member) }
+
 func (m *Members) publishFences() { m.fences.Store(new(m.Watermarks.Clone())) }
 
 func (m *Members) apply(_ entry, rec record.Record) bool {
@@ -43,8 +49,17 @@ func (m *Members) apply(_ entry, rec record.Record) bool {
 		m.Watermarks.Advance(rec.Watermark)
 	case *record.Fence:
 		m.fence(rec.Fence)
+	case *record.Suspension:
+		m.suspend(rec.Suspension)
+	case *record.Resumption:
+		m.Watermarks.Resume(rec.Resumption)
+		m.publishFences()
+	case *record.Seizure:
+		if m.Watermarks.Away(rec.Member) && m.Claims.Release(&record.Release{Claim: rec.Claim}) {
+			m.report(&rec.Claim, true)
+		}
 	case *record.Claim:
-		if !m.Watermarks.Fenced(sequence.Fence{Member: rec.Member, Lease: rec.Lease}) && m.Claims.Claim(rec) {
+		if !m.Watermarks.Ended(rec.Member, rec.Lease) && m.Claims.Claim(rec) {
 			m.report(rec, false)
 		}
 	case *record.Release:
@@ -63,6 +78,18 @@ func (m *Members) fence(f sequence.Fence) {
 	freed := m.Claims.Fence(f)
 	m.replica.owner.Fenced(f, freed)
 	m.publishFences()
+	for i := range freed {
+		m.report(&freed[i], true)
+	}
+}
+
+// suspend frees the claims of the member's tasks, for which other nodes may wait. Its clients keep their claims.
+func (m *Members) suspend(s sequence.Suspension) {
+	if !m.Watermarks.Suspend(s) {
+		return
+	}
+	m.publishFences()
+	freed := m.Claims.Suspend(s.Member)
 	for i := range freed {
 		m.report(&freed[i], true)
 	}

@@ -45,7 +45,7 @@ func (b *Batch) ForgetMoved() (forget func()) {
 			ids[i] = key.MessageID
 		}
 		homes := b.host.Store().Ephemerals()
-		homes.Forget(homes.Lease(), keys[0].Producer, ids, func(error) {}) // under any lease: no later message has these keys
+		homes.Forget(nil, keys[0].Producer, ids, func(error) {}) // under no claim: no later message has these keys
 	}
 }
 

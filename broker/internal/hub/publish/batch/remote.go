@@ -41,14 +41,14 @@ func (b *Batch) homeEntries(p *ephemeral.Peer) *shardEntries {
 	return r.homes[len(r.homes)-1]
 }
 
-// fenceUnlogged refuses the messages that have tokens and pass no log, if the lease of the batch's claim has ended. If they were delivered,
-// their keys would stay in the node's ephemeral.Taken and hide later messages from the objects of its next lease. Messages that pass a
+// fenceUnlogged refuses the messages that have tokens and pass no log, if the batch's claim is lost. If they were delivered,
+// their keys would stay in the node's ephemeral.Taken and hide later messages from its objects. Messages that pass a
 // log are refused by their shards.
 func (b *Batch) fenceUnlogged() {
 	if b.Claim == nil {
 		return
 	}
-	if homes := b.host.Store().Ephemerals(); homes == nil || homes.Lease() == b.Claim.Lease() {
+	if homes := b.host.Store().Ephemerals(); homes == nil || homes.Tenure() == b.Claim.Tenure() && !b.Claim.IsLost() {
 		return
 	}
 	refuse := func(it entry) bool {
@@ -81,7 +81,7 @@ func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 		}
 		for items := h.items; len(items) > 0; {
 			n := b.pack(t, items)
-			h.home.Send(b.host.Name(), &b.remote.parcel, await, b.outcomeOf(f, items[:n]))
+			h.home.Send(b.host.Name(), &b.remote.parcel, b.Claim, await, b.outcomeOf(f, items[:n]))
 			items = items[n:]
 		}
 		if !slices.Contains(b.remote.sentTo, h.home) {

@@ -1,0 +1,322 @@
+package hub_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// longestPause is for how long a node may be cut off without a loss for its clients.
+const longestPause = 10 * time.Second
+
+// pause cuts a node off for some time, calls a function from the start of that time, and waits until the node serves again.
+func (f *failover) pause(n *failoverNode, d time.Duration, meanwhile func()) {
+	f.Helper()
+	f.isolate(n.number)
+	over := time.After(d)
+	f.takes(d, "the work during the pause", meanwhile)
+	<-over
+	f.heal()
+	f.awaitLeases()
+}
+
+// withPausedNode runs a test twice: the node that pauses leads all groups, or none.
+func withPausedNode(t *testing.T, test func(f *failover, paused, other *failoverNode)) {
+	for name, number := range map[string]int{"leader": 0, "follower": 2} {
+		t.Run(name, func(t *testing.T) {
+			withMembers(t, 3, func(f *failover) {
+				f.nodes[1].hub.Node().HandOver(number != 0)
+				test(f, f.nodes[number], f.nodes[1])
+			})
+		})
+	}
+}
+
+// expectKept fails if a visitor was asked to yield.
+func (f *failover) expectKept(all ...*visitor) {
+	f.Helper()
+	for i, v := range all {
+		if len(v.yielded) > 0 {
+			f.Errorf("connection %d has ended", i)
+		}
+	}
+}
+
+func TestPauseKeepsClientsAndTheirMessages(t *testing.T) {
+	withPausedNode(t, func(f *failover, paused, other *failoverNode) {
+		other.declareWillQueue()
+		newTraffic(f).declare("q", false, nil)
+		clean, persistent := paused.visit("clean", 0, lastWords("clean", 0)), paused.visit("persistent", 60, lastWords("persistent", 0))
+		paused.subscribes(clean.Session, "t", 1)
+		paused.subscribes(persistent.Session, "t", 1)
+		_, exclusive := paused.listener("mine", nil, "t")
+		consumer, held := paused.holding("q")
+		remote := other.subscriber("remote", "u", 1)
+
+		inbound, outbound := other.publisher(message.MQTT), clean.publisher(paused)
+		outbound.send("amq.topic", "u", durable("out"))
+		outbound.send("amq.topic", "w", durable("out"))
+		f.pause(paused, longestPause, func() {
+			outbound.Flush()
+			inbound.send("amq.topic", "t", durable("early"))
+			inbound.Flush()
+			time.Sleep(5 * time.Second)
+			inbound.send("amq.topic", "t", durable("late"))
+			inbound.Flush()
+			if time.Sleep(time.Second); inbound.AllConfirmed() {
+				f.Error("a message is confirmed before its clean session has it")
+			}
+		})
+		if refused := slices.Concat(inbound.await(), outbound.await()); len(refused) > 0 {
+			f.Errorf("refused: %v", refused)
+		}
+		consumer.Settle(queue.Accept, hub.Range{From: 1, To: 1})
+		time.Sleep(time.Minute)
+		for _, s := range []*sink{clean.sink, persistent.sink, exclusive} {
+			s.expect(f.T, "early", "late")
+		}
+		remote.expect(f.T, "out")
+		held.expect(f.T, "m")
+		f.expectKept(clean, persistent, remote)
+		other.expectBodies("heirs", "out")
+		other.expectBodies("q")
+	})
+}
+
+func TestPauseLosesOnlyWhatIsClaimed(t *testing.T) {
+	withPausedNode(t, func(f *failover, paused, other *failoverNode) {
+		stays := []*visitor{paused.visit("a", 0, nil), paused.visit("b", 60, nil)}
+		taken := []*visitor{paused.subscriber("clean", "t", 1), paused.visit("persistent", 60, nil), paused.visit("will", 0, lastWords("will", 0))}
+		paused.subscribes(taken[1].Session, "t", 1)
+		_, kept := paused.listener("kept", nil, "k")
+		_, first := paused.listener("exclusive", nil, "t")
+		_, second := paused.listener("durable", nil, "t")
+		var takers []*visitor
+		f.pause(paused, longestPause, func() {
+			f.takes(5*time.Second, "the takeovers", func() {
+				takers = []*visitor{other.visit("clean", 0, nil), other.visit("persistent", 60, nil), other.visit("will", 0, nil)}
+			})
+			f.takes(100*time.Millisecond, "the work of the other nodes", func() {
+				_, err := other.exclusive("exclusive", nil)
+				check(f.T, err)
+				durable := hub.QueueDeclaration{Name: "durable", Spec: object.QueueSpec{Durable: true}, Origin: other.hub.NewOrigin()}
+				_, err = other.host.Queues.Declare(f.Context(), other.access, durable)
+				check(f.T, err)
+				p := takers[1].publisher(other)
+				p.once(takers[1].Session, 1, "t", "m")
+				p.settle()
+				check(f.T, <-release(takers[1].Session, 1))
+			})
+			if _, err := other.host.Queues.Find(other.access, "kept", 7); errcode.CodeOf(err) != errcode.Locked {
+				f.Errorf("a look at an exclusive queue: %v", err)
+			}
+		})
+		for i, v := range taken {
+			if len(v.yielded) == 0 || !errors.Is(v.Claim().Err(), hub.ErrClaimLost) {
+				f.Errorf("the node serves again, and connection %d has its client id", i)
+			}
+		}
+		time.Sleep(time.Minute)
+		f.expectKept(slices.Concat(stays, takers)...)
+		f.expectSessions(5)
+		takers[1].expect(f.T, "m")
+		taken[1].expect(f.T)
+		if kept.cancelled || !first.cancelled || !second.cancelled {
+			f.Errorf("cancelled: %t, %t and %t", kept.cancelled, first.cancelled, second.cancelled)
+		}
+		for _, name := range []string{"kept", "exclusive", "durable"} {
+			f.expectQueue(name, true, f.nodes...)
+		}
+	})
+}
+
+// The client gives up its connection during the pause, and repeats its message through another node.
+func TestPauseVoidsTheRequestsOfAClientThatHasLeft(t *testing.T) {
+	withPausedNode(t, func(f *failover, paused, other *failoverNode) {
+		listener := other.visit("listener", 60, nil)
+		other.subscribes(listener.Session, "t", 2)
+		first := paused.visit("c", 60, nil)
+		late := first.publisher(paused)
+		late.once(first.Session, 1, "t", "once")
+		f.pause(paused, longestPause, func() {
+			late.Flush()
+			first.Claim().Release()
+			second := other.visit("c", 60, nil)
+			p := second.publisher(other)
+			p.once(second.Session, 1, "t", "once")
+			p.settle()
+			check(f.T, <-release(second.Session, 1))
+		})
+		time.Sleep(time.Second)
+		listener.expect(f.T, "once")
+	})
+}
+
+func TestRightTakenDuringAPauseHoldsAtTheReturn(t *testing.T) {
+	withPausedNode(t, func(f *failover, paused, other *failoverNode) {
+		other.bench.user("ann", object.UserLimits{})
+		other.bench.user("bob", object.UserLimits{})
+		paused.access, other.access = paused.login("ann", "c", "/"), other.login("bob", "", "/")
+		v := paused.subscriber("c", "t", 1)
+		p := other.publisher(message.MQTT)
+		f.pause(paused, longestPause, func() {
+			time.Sleep(5 * time.Second)
+			p.send("amq.topic", "t", durable("secret"))
+			p.Flush()
+			_, err := other.put(object.KindPermission, "/", "ann", object.PermissionSpec{Configure: ".*", Write: "^$", Read: "^$"})
+			check(f.T, err)
+		})
+		if _, err := v.publisher(paused).Route([]byte("amq.topic"), []byte("t")); err == nil {
+			f.Error("the client may still publish")
+		}
+		p.await()
+		if got := v.deliveries(); len(got) > 0 {
+			f.Errorf("the client has got %d messages without its right", len(got))
+		}
+	})
+}
+
+// TestRandomPauses has clients publish with QoS 2 to clean sessions and exclusive queues on all nodes, while one node after the other
+// pauses. Some publishers move to another node meanwhile, and repeat their message there.
+func TestRandomPauses(t *testing.T) {
+	for i := range seedCount() {
+		seed := *failoverSeed + uint64(i)
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
+			withMembers(t, 3+2*int(seed%3/2), func(f *failover) {
+				f.rng = rand.New(rand.NewPCG(seed, 5))
+				newPauses(f).run()
+			})
+		})
+	}
+}
+
+// pauses is the state of TestRandomPauses.
+type pauses struct {
+	*failover
+	subscribers []*visitor
+	sinks       []*sink // of the subscribers and of the exclusive queues
+	senders     []*roamer
+	sent        []string
+}
+
+// A roamer is a client that publishes with the packet identifier 1, through any node.
+type roamer struct {
+	*visitor
+	name      string
+	node      *failoverNode
+	publisher *publisher
+	body      string // of the message without PUBCOMP; empty for none
+}
+
+func newPauses(f *failover) *pauses {
+	p := &pauses{failover: f}
+	f.nodes[0].declareWillQueue()
+	for _, n := range f.nodes {
+		n.hub.Node().HandOver(false)
+		name := fmt.Sprint(n.number)
+		v := n.visit("subscriber"+name, uint32(f.rng.IntN(2)*60), lastWords(name, 0))
+		n.subscribes(v.Session, "t", 2)
+		_, exclusive := n.listener("exclusive"+name, nil, "t")
+		p.subscribers, p.sinks = append(p.subscribers, v), append(p.sinks, v.sink, exclusive)
+		r := &roamer{name: "sender" + name}
+		r.connect(n)
+		p.senders = append(p.senders, r)
+	}
+	return p
+}
+
+func (r *roamer) connect(n *failoverNode) {
+	r.node, r.visitor = n, n.visit(r.name, hub.NeverExpires, nil)
+	r.publisher = r.visitor.publisher(n)
+	if r.body != "" {
+		r.publisher.once(r.Session, 1, "t", r.body)
+		r.publisher.Flush()
+	}
+}
+
+// begin routes a message, unless the last one is unfinished.
+func (p *pauses) begin(r *roamer) {
+	if r.body == "" {
+		r.body = fmt.Sprint(len(p.sent))
+		p.sent = append(p.sent, r.body)
+		r.publisher.once(r.Session, 1, "t", r.body)
+	}
+}
+
+func (p *pauses) finish(r *roamer) {
+	if refused := r.publisher.settle(); len(refused) > 0 {
+		p.Fatalf("message %s of %s: %v", r.body, r.name, refused)
+	}
+	check(p.T, <-release(r.Session, 1))
+	r.body = ""
+}
+
+func (p *pauses) run() {
+	for range 6 {
+		p.round(p.anyNode())
+	}
+	time.Sleep(time.Minute)
+	p.expectKept(p.subscribers...)
+	p.nodes[0].expectBodies("heirs")
+	slices.Sort(p.sent)
+	for i, s := range p.sinks {
+		s.mu.Lock()
+		if got := slices.Sorted(slices.Values(s.bodies)); !slices.Equal(got, p.sent) {
+			p.Errorf("receiver %d has %q, want %q", i, got, p.sent)
+		}
+		s.mu.Unlock()
+	}
+}
+
+// round pauses one node. Each sender has a message under way, which a part of the cluster may have.
+func (p *pauses) round(paused *failoverNode) {
+	p.network.SetLatency(time.Millisecond)
+	for _, r := range p.senders {
+		p.begin(r)
+	}
+	early := p.rng.IntN(len(p.senders) + 1)
+	for _, r := range p.senders[:early] {
+		r.publisher.Flush()
+	}
+	time.Sleep(time.Duration(p.rng.IntN(3000)) * time.Microsecond)
+	length := time.Duration(p.rng.IntN(int(longestPause/time.Millisecond))) * time.Millisecond
+	var former []*visitor
+	p.isolate(paused.number)
+	p.clients.Go(func() {
+		time.Sleep(length)
+		p.heal()
+	})
+	for _, r := range p.senders[early:] {
+		r.publisher.Flush()
+	}
+	for _, r := range p.senders {
+		if to := p.anyNode(); to != paused && p.rng.IntN(2) == 0 {
+			former = append(former, r.visitor)
+			r.connect(to)
+		}
+	}
+	for _, r := range p.senders {
+		p.finish(r)
+		p.begin(r)
+		p.finish(r)
+	}
+	p.clients.Wait()
+	p.awaitLeases()
+	for _, v := range former {
+		if len(v.yielded) == 0 {
+			p.Errorf("after %v without node %d, a client id has two connections", length, paused.number)
+		}
+	}
+	for _, r := range p.senders {
+		p.expectKept(r.visitor)
+	}
+}
