@@ -36,6 +36,7 @@ const (
 func (a *router) useClaim(group int) {
 	switch c := a.claims[group]; {
 	case a.lease() == 0:
+	case (c == nil || c.lost) && a.w.now/1000%4 != 0: // clients contend in every fourth second, so that some claims outlast an absence
 	case c == nil || c.lost:
 		a.claims[group] = &claim{holder: holder{a.self.Member, a.tenure, a.event()}}
 		a.submit(group, &request{claim: a.claims[group], step: acquires})

@@ -186,6 +186,7 @@ func (s *shard) followLease(l visibility.Lease) {
 		s.propose(f.Append([]byte{kindFence}))
 	case l.State == visibility.Lapsed && s.admission.Suspend(sequence.Suspension{Fence: f, Tenure: l.Tenure()}):
 		s.propose(binary.LittleEndian.AppendUint64(f.Append([]byte{kindSuspension}), l.Tenure()))
+	case l.State == visibility.Held && s.watermarks.Away(l.Member) && !s.router.w.chance(10): // as if the leader's catalogue were behind
 	case l.State == visibility.Held && s.admission.Resume(sequence.Resumption(f)):
 		s.propose(f.Append([]byte{kindResumption}))
 	}
