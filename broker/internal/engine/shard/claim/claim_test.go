@@ -17,7 +17,7 @@ type instantLog struct{ table Table }
 
 func (l *instantLog) Table() *Table                         { return &l.table }
 func (l *instantLog) Release(_ *Claim, rec *record.Release) { l.table.Release(rec) }
-func (*instantLog) Away(uint64) bool { return false }
+func (*instantLog) Away(uint64) bool                        { return false }
 
 func (l *instantLog) Claim(_ context.Context, _ *Claim, records ...record.Record) error {
 	rec := records[0].(*record.Claim)
