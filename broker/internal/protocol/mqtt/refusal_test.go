@@ -66,7 +66,7 @@ func TestNodeWithoutALeaseRefusesNoExchange(t *testing.T) {
 		time.Sleep(time.Second)
 		p := c.resumable(2, "p")
 		c.isolate(2)
-		time.Sleep(5 * time.Second)
+		time.Sleep(15 * time.Second) // its tenure ends
 		p.send(exactlyOnce(1, "x"))
 		time.AfterFunc(time.Second, c.network.Heal)
 		p.expect("disconnect 89")

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/barrier"
@@ -28,6 +29,7 @@ type cluster struct {
 	retained    retainedWrites
 	subscribers subscribers
 	losses      losses
+	lease       atomic.Uint64 // the last valid one
 	probes      chan struct{} // see Store.ProbeForwarding
 }
 
@@ -149,6 +151,9 @@ func (s *Shard) followProgress(v *membership.View, before uint64) (applied uint6
 // SetLease sets the numbers of the node's valid lease and of its tenure; zero while it has no lease, and sends no request.
 func (st *Store) SetLease(number, tenure uint64) {
 	st.cluster.node.SetLeased(number != 0)
+	if number != 0 {
+		st.cluster.lease.Store(number)
+	}
 	st.cluster.claims.SetLease(number, tenure) // first: the others void what lost claims have sent
 	st.cluster.ephemerals.Renew(number, tenure)
 	for _, s := range st.shards {

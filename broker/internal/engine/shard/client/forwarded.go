@@ -147,13 +147,27 @@ func (st *Store) reference(h *state.Host) shardrpc.Host {
 
 func (forwarded) stage(h *Host, _ *message.Message) Staging {
 	h.store.cluster.retained.staged.Add(1)
-	return Staging{write: h.store.cluster.barrier.BeginWrite()}
+	return Staging{write: h.store.cluster.barrier.BeginWrite(), lease: h.store.cluster.lease.Load()}
 }
+
+// A retainer is the publisher of a retained message that was routed under a lease. The message must not be stored under a later lease:
+// a subscription may have passed the barrier in between, and would get neither the message nor its retained copy.
+type retainer struct {
+	claim   *Claim
+	cluster *cluster
+	lease   uint64
+}
+
+func (r retainer) IsVoid() bool { return r.claim.IsVoid() || r.cluster.lease.Load() != r.lease }
 
 func (forwarded) retain(h *Host, c *Claim, m *message.Message, staging Staging, token uint64, reply shard.Reply) {
 	s := h.store.ShardFor(h.Name(), m.Topic())
 	r := &shardrpc.Retain{Host: s.store.reference(h.State()), Message: m, Reports: staging.reports}
-	s.rpc.Publish(s.under(c, r), func(refusals []sequence.Refusal, err error) {
+	request := s.under(c, r)
+	if leased, ok := request.(*shardrpc.Leased); ok {
+		leased.Claim = retainer{c, s.store.cluster, staging.lease}
+	}
+	s.rpc.Publish(request, func(refusals []sequence.Refusal, err error) {
 		if err = s.outcome(refusals, err); len(refusals) > 0 && refusals[0].Reason == shardrpc.ReasonUnretained {
 			err = h.ErrTooManyRetained()
 		}

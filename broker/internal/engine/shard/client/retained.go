@@ -19,6 +19,7 @@ import (
 // it either live or from the store. On a standalone node subscribers see it from then on. In a cluster they see only committed
 // messages, and the barrier of a subscription waits for the outcomes of the staged messages.
 type Staging struct {
+	lease uint64 // in a cluster, the last valid one when the message was routed
 	// It has one of the next three fields.
 	version uint64        // of retain.Store
 	write   barrier.Write // if it is forwarded
