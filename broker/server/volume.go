@@ -87,13 +87,19 @@ const (
 type room struct {
 	disk   int64 // bytes that the data directory can take
 	memory int64 // bytes for the Go runtime; 0 is any
+	kept   int64 // the size of a member's segments so far, which its peers expect; 0 for none
 }
 
 // fit lowers the size of segments until enough of them fit into the room, and with it the size of messages. Smaller segments that only
-// save space are chosen only if they take the same messages, and not in a cluster, whose members must agree.
+// save space are chosen only if they take the same messages, and not in a cluster, whose members must agree. For that
+// reason a member keeps its size while storage.segmentBytes has the default.
 func (r room) fit(c config.Config) config.Config {
 	segment, message := c.Storage.SegmentBytes, c.Limits.MessageBytes
 	if message > segment/2 { // the validation names the mistake
+		return c
+	}
+	if r.kept > 0 && r.kept <= segment && segment == config.Default().Storage.SegmentBytes {
+		c.Storage.SegmentBytes, c.Limits.MessageBytes = r.kept, min(message, r.kept/2)
 		return c
 	}
 	for ; segment > minSegmentBytes; segment = max(segment/2, minSegmentBytes) {
@@ -124,6 +130,11 @@ func (s *Server) fitRoom(context.Context) error {
 	needed := int64(minSegments * minSegmentBytes)
 	if space.CopyOnWrite && wanted.PeerListener() == "" { // the ballast and the free segment take a third
 		r.disk, needed = r.disk/3*2, needed/2*3
+	} else if space.CopyOnWrite { // a member needs two segments more than minSegments
+		r.disk, needed = r.disk/4*3, needed/3*4
+	}
+	if wanted.PeerListener() != "" {
+		r.kept = present
 	}
 	if present == 0 && r.disk < minSegments*minSegmentBytes {
 		return fmt.Errorf("data directory %s has room for %d KiB, and needs %d MiB even with the smallest storage.segmentBytes: enlarge the volume, free space on it, or choose another directory with --data",

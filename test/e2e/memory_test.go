@@ -27,6 +27,7 @@ metadata: {name: main, namespace: small}
 spec:
   storage: {ephemeral: true}
   resources: {limits: {memory: 512Mi}}
+  configuration: {limits: {backlogBytes: 33554432}}
 `, "apply", "--server-side", "-f", "-")
 		Expect(err).NotTo(HaveOccurred())
 		Eventually(ctx, home.waitingFor).WithTimeout(2 * time.Minute).Should(BeEmpty())

@@ -27,6 +27,9 @@ const (
 	// runtimeShare is the percentage of a container's limit that the broker gives to the Go runtime. From a GOMEMLIMIT it infers that limit.
 	runtimeShare = 90
 
+	// backlogLimit keeps stalled queues from filling the share of a large disk.
+	backlogLimit = "limits: {backlogBytes: 268435456}\n"
+
 	maxDiskBytes   = 8 << 30
 	maxFailures    = 5 // that are reported for one broker
 	sampleInterval = 50 * time.Millisecond
@@ -61,7 +64,7 @@ func startBroker(t *testing.T) *broker {
 	t.Setenv("GOGC", "")
 	t.Setenv("GODEBUG", "")
 	configuration := filepath.Join(dir, "turnstone.yaml")
-	if err := os.WriteFile(configuration, slices.Concat(serviceBusConfiguration(), fleetConfiguration(), activeMQConfiguration()), 0o600); err != nil {
+	if err := os.WriteFile(configuration, slices.Concat([]byte(backlogLimit), serviceBusConfiguration(), fleetConfiguration(), activeMQConfiguration()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	single, err := loopback.Start(t.Context(), loopback.Options{

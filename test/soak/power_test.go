@@ -130,6 +130,9 @@ func copyFiles(to, from vfs.FS, dir string) error {
 		return err
 	}
 	for _, name := range names {
+		if name == "scratch" { // a folder whose files no start reads
+			continue
+		}
 		if err := copyFile(to, from, filepath.Join(dir, name)); err != nil {
 			return err
 		}

@@ -213,10 +213,10 @@ func configured(t *testing.T, yaml string) []string {
 	return []string{"--config", file}
 }
 
-// TestBlocked: a publisher that exceeds the broker's memory is notified when it is blocked and unblocked; a consumer
-// continues. The queue is exclusive, so that a cluster keeps its messages in memory too, on the consumer's node.
+// TestBlocked: a publisher that fills a backlog is notified when it is blocked and unblocked; a consumer
+// continues. The queue is exclusive, so that in a cluster only the consumer's node knows of its backlog.
 func TestBlocked(t *testing.T) {
-	p := start(t, configured(t, "limits:\n  memoryBytes: 1000000\n")...)
+	p := start(t, configured(t, "limits:\n  memoryBytes: 1000000\n  backlogBytes: 1000000\n")...)
 	conn, ch := p.channel()
 	_, other := p.channel()
 	_, err := other.QueueDeclare("q", false, false, true, false, nil)
@@ -230,7 +230,7 @@ func TestBlocked(t *testing.T) {
 			}
 		}
 	}()
-	if b := receive(t, "connection.blocked", blocked); !b.Active || !strings.HasPrefix(b.Reason, "low on memory") {
+	if b := receive(t, "connection.blocked", blocked); !b.Active || !strings.Contains(b.Reason, "backlog") && !strings.HasPrefix(b.Reason, "low on memory") {
 		t.Errorf("notification %+v", b)
 	}
 	deliveries, err := other.Consume("q", "", true, false, false, false, nil)

@@ -365,9 +365,10 @@ func ruleIsTried(b *broker) {
 	}
 }
 
-// Publishers wait while the messages of a virtual host fill its memory. A rule must not, since its own messages may be those.
-func TestARuleDrainsAFullVirtualHost(t *testing.T) {
-	b := newBroker(t, process.StartAlone(t, schemes, "--user", user+":"+password, "--config", writeFile(t, "limits: {memoryBytes: 16777216, memoryBudgetBytes: 33554432}")).Address)
+// Publishers wait while the backlog of a rule is full. The rule itself must go on, or the backlog would never shrink.
+func TestARuleDrainsItsFullBacklog(t *testing.T) {
+	limits := writeFile(t, "limits: {memoryBytes: 16777216, memoryBudgetBytes: 33554432, backlogBytes: 8388608}")
+	b := newBroker(t, process.StartAlone(t, schemes, "--user", user+":"+password, "--config", limits).Address)
 	b.rule("r", `SELECT qos FROM "in"`, `"queueArguments": {"x-max-length-bytes": 1000000000}, "actions": [{"queue": {"name": "out"}}]`)
 	conn := process.Must(amqp.Dial(fmt.Sprintf("amqp://%s:%s@%s", user, password, b.address("amqp"))))
 	defer conn.Close() //nolint:errcheck // the test is over

@@ -85,15 +85,15 @@ func Open(o Options) (*Node, error) {
 		n.logger.Warn("stored messages are confirmed before they are durable: a crash of the machine may lose them", "storage.durability", s.Durability)
 	}
 	var err error
+	if n.scratch, err = scratch.Open(o.FS, filepath.Join(o.Dir, scratchFolder)); err != nil { // the journal may need the space of old files
+		return nil, err
+	}
 	n.journal, n.identity, err = openJournal(journal.Options{
 		FS: o.FS, Dir: o.Dir, SegmentBytes: s.SegmentBytes, SyncEvery: time.Duration(s.SyncIntervalMillis) * time.Millisecond,
 		Logger: n.logger, OnFatal: n.fatal,
 	}, o.Incarnation, o.Peers)
 	if err != nil {
 		return nil, err
-	}
-	if n.scratch, err = scratch.Open(o.FS, filepath.Join(o.Dir, scratchFolder)); err != nil {
-		return nil, errors.Join(err, n.journal.Close())
 	}
 	groups := raftgroup.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}
 	if o.Peers != nil {

@@ -37,6 +37,9 @@ func (a *Account) sharesPartial(n int64) bool {
 	return held <= b.limit()/tinyFraction || held <= b.limit()-b.used.Load()-n
 }
 
+// HasPartial reports whether the account holds the memory of a large message that has not been passed on.
+func (a *Account) HasPartial() bool { return a != nil && a.partial.Load() > smallRequest }
+
 // CountAsPartial declares that n bytes of the account belong to a partial message.
 func (a *Account) CountAsPartial(n int64) {
 	if a != nil {

@@ -3,6 +3,7 @@
 package cgroup
 
 import (
+	"errors"
 	"io/fs"
 	"iter"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 var (
@@ -27,8 +29,25 @@ func MemoryLimit() int64 {
 	return limit.Load()
 }
 
-// Refresh reads the limit again, which may change while the process runs.
-func Refresh() { limit.Store(memoryLimit(os.DirFS("/"))) }
+// Refresh reads the limit again, which may change while the process runs. A process without a free file descriptor keeps the limit that it knows.
+func Refresh() {
+	root := &watchedFS{FS: os.DirFS("/")}
+	if n := memoryLimit(root); !root.exhausted {
+		limit.Store(n)
+	}
+}
+
+// A watchedFS records whether a file could not be opened for lack of resources.
+type watchedFS struct {
+	fs.FS
+	exhausted bool
+}
+
+func (w *watchedFS) Open(name string) (fs.File, error) {
+	f, err := w.FS.Open(name)
+	w.exhausted = w.exhausted || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+	return f, err
+}
 
 // SetFileMemory records how many bytes of the memory are for files in a file system such as tmpfs. The kernel counts these files in
 // the group, and cannot evict them.

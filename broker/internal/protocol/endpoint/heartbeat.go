@@ -75,7 +75,7 @@ func (e *Endpoint) tick(generation uint64) {
 }
 
 // tick ends the connection if its user's access has expired or is revoked, or its peer is silent, and sends a heartbeat if one is due.
-// Time in which the broker does not read is not the peer's silence.
+// Time in which the broker leaves input unread is not the peer's silence.
 func (c *Conn) tick(revised bool, now time.Time) {
 	if !c.StopIfExpired(now) && (revised || c.Access.Withdrawn()) && c.Access.Revoked() {
 		c.dismiss(ErrRevoked, ErrRevoked)
@@ -86,7 +86,7 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	ignored := !reading && !c.wasReading && !heard
 	c.wasReading = reading
 	switch {
-	case c.silenceTimeout > 0 && (heard || listened) && c.traffic.silence(heard) >= c.silenceTimeout:
+	case c.silenceTimeout > 0 && (heard || listened || ignored && c.isBlockedAndSilent()) && c.traffic.silence(heard) >= c.silenceTimeout:
 		c.Stop(c.endpoint.wire.ErrSilent)
 	case listened && c.Account().Stalls(c.In.read.Load()):
 		c.Stop(errStalled)
@@ -97,6 +97,12 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	}
 	c.Access.Tick(now)
 	c.handler.Tick(revised)
+}
+
+// isBlockedAndSilent reports whether a publisher waits for memory, disk or a backlog, and has sent nothing that the broker has yet to read.
+func (c *Conn) isBlockedAndSilent() bool {
+	limit := c.Blockage.Limit()
+	return limit != counters.NoLimit && limit != counters.RateLimit && !c.In.mayHaveInput()
 }
 
 // mayAwaitPong reports whether a client that is blocked for memory or disk may have sent a ping, and is due for an answer. Some clients

@@ -185,7 +185,7 @@ func (m *Monitor) evict(stop <-chan struct{}) {
 // flush writes the scratch data, and returns how many bytes the next batch may have.
 func (m *Monitor) flush() (room int64) {
 	err := m.scratch.Flush()
-	if m.measureDisk() > 2*scratch.BatchBytes+m.limits().MessageBytes && err == nil {
+	if m.measureDisk() > 2*scratch.BatchBytes+m.limits().MessageBytes+m.journal.SegmentBytes() && err == nil {
 		room = scratch.BatchBytes
 	}
 	wasUnable := m.Memory.backlogs.cannotSpill.Swap(room == 0)

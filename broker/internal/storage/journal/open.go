@@ -226,6 +226,7 @@ func (o *opener) adoptSpares(names []string) error {
 		if err := errors.Join(s.file.Close(), o.j.fs.Remove(s.name)); err != nil {
 			return fmt.Errorf("remove spare segment: %w", err)
 		}
+		o.j.pool.replacing.Add(min(s.size, o.j.pool.size))
 	}
 	return nil
 }

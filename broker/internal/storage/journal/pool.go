@@ -22,6 +22,9 @@ import (
 // A released file is better than a new one, which must be written once before it is fast (see prepare). Segments are released several
 // at a time and taken one by one, so the pool keeps a surplus of released files while the journal uses them up.
 type pool struct {
+	// replacing is how many bytes of new spare files may replace the ones that the start has removed, whatever the room.
+	replacing atomic.Int64
+
 	fs      vfs.FS
 	dir     string
 	size    int64
@@ -175,7 +178,7 @@ func (p *pool) name() string {
 }
 
 func (p *pool) create() (*segment, error) {
-	if p.exceedsMemory(p.size) {
+	if p.replacing.Add(-p.size) < 0 && p.exceedsMemory(p.size) {
 		return nil, fmt.Errorf("the directory is in memory, and has used up its room: %w", syscall.ENOSPC)
 	}
 	name := p.name()

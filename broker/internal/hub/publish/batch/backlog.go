@@ -13,6 +13,7 @@ import (
 )
 
 // A batch with messages for a full alarm.Backlog waits before it is handed over. If it waited afterwards, each new connection would add a batch.
+// Only a batch with a large message waits afterwards, until the backlog is overrun.
 //
 // A connection that also consumes the full queue would wait for its own acknowledgements, and a connection that has ended cannot wait. Both go
 // on until the backlog is overrun, and then their messages are refused.
@@ -135,17 +136,36 @@ func (b *Batch) awaitQueue(q *client.Queue) bool {
 		return true
 	case isOwn || syncs.Closed(b.Ended):
 		return !overrun
+	case b.Account.HasPartial() && !overrun: // the user's other large messages need that memory
+		b.passed = append(b.passed, q)
+		return true
 	}
 	b.retainFirst() // new subscribers wait for staged messages
 	if b.OnBlock != nil {
 		b.OnBlock()
+	}
+	b.awaitRoomIn(q)
+	return !syncs.Closed(b.Ended) || !b.IsOverrun(q)
+}
+
+// awaitPassed waits for the full queues that the last batch has passed with a large message.
+func (b *Batch) awaitPassed() {
+	for _, q := range b.passed {
+		b.awaitRoomIn(q)
+	}
+	b.passed = nil
+}
+
+func (b *Batch) awaitRoomIn(q *client.Queue) {
+	over := b.fullUntil(q)
+	if over == nil {
+		return
 	}
 	var homeEnded <-chan struct{}
 	if home := q.Ephemeral().Home(); home != nil {
 		homeEnded = home.Closed()
 	}
 	b.AwaitBacklog(over, homeEnded)
-	return !syncs.Closed(b.Ended) || !b.IsOverrun(q)
 }
 
 // consumes reports whether the publisher's connection has a consumer of a queue's full backlog.

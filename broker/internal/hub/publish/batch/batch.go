@@ -72,7 +72,7 @@ type Batch struct {
 	room      int                // capacity of the entries of all targets
 	load      int                // see TakeLoad; in parts of which an entry has entryLoad
 
-	full            []*client.Queue // see backlog.go
+	full, passed    []*client.Queue // see backlog.go
 	retain          []retaining
 	retainsOnce     bool                   // one of them is published only once
 	transientDelays []shard.TransientDelay // messages that wait in memory for their time
@@ -451,6 +451,7 @@ func (b *Batch) Wait() bool {
 	if !b.hadMessages {
 		return false
 	}
+	b.awaitPassed()
 	if b.hadDurable && b.host.Store().Pressure().Disk.Blocked() {
 		b.awaitDisk()
 	}

@@ -24,7 +24,10 @@ func (b *Batch) AwaitDisk() {
 
 // AwaitDiskForRetained waits before Stage while the disk is full, because new subscribers wait for staged messages.
 func (b *Batch) AwaitDiskForRetained() {
-	if b.waitsForDisk() && !b.Drains && b.host.Store().Pressure().Disk.Blocked() {
+	if b.waitsForDisk() && !b.Drains && b.host.Store().Pressure().DiskIsFull() {
+		if b.OnBlock != nil {
+			b.OnBlock()
+		}
 		b.awaitDisk()
 	}
 }
