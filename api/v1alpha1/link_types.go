@@ -92,6 +92,10 @@ type LinkSpec struct {
 	// DropRefused rejects such messages at the source. With neither field, the link tries them for ever, and other messages wait.
 	// +optional
 	DropRefused bool `json:"dropRefused,omitempty"`
+	// DropWhileAway names the messages that the link does not gather from this broker's topics while it cannot connect to its MQTT peer.
+	// +kubebuilder:validation:Enum=qos0;all
+	// +optional
+	DropWhileAway string `json:"dropWhileAway,omitempty"`
 	// Set is what the link changes in each message.
 	// +optional
 	Set *LinkChanges `json:"set,omitempty"`

@@ -43,6 +43,8 @@ type LoginSource struct {
 	MaxLoginSeconds int32 `json:"maxLoginSeconds,omitempty"`
 	// CacheSeconds is how long a server's answer is used; unset, 60.
 	CacheSeconds int32 `json:"cacheSeconds,omitempty"`
+	// OutageSeconds is how long rights and keys outlast their server; unset, an hour and a day.
+	OutageSeconds *int32 `json:"outageSeconds,omitempty"`
 	// TimeoutMillis is how long a server may take; unset, 4000.
 	TimeoutMillis int32 `json:"timeoutMillis,omitempty"`
 }

@@ -121,7 +121,8 @@ func TestDefaultPasswordOfAnImport(t *testing.T) {
 	p.stop()
 	for _, line := range p.past {
 		if text, _ := json.Marshal(line); strings.Contains(string(text), "auth.defaultPasswords") {
-			said++
+			repeated, _ := line["repeated"].(float64)
+			said += max(int(repeated), 1)
 		}
 	}
 	if said != len(ways) {

@@ -35,7 +35,7 @@ var (
 		"LinkEnd": "URLs Username Password", "LinkTLS": "Key", "LinkWebhook": "Headers SigningKey Secrets", "RuleWebhook": "URL Username Password",
 	}
 	publicFields = map[string]string{
-		"LinkSpec": "User Mode Selector DeadLetterQueue Sealed",
+		"LinkSpec": "User Mode Selector DeadLetterQueue DropWhileAway Sealed",
 		"LinkEnd":  "Protocol VirtualHost Queue QueueArguments ConsumerArguments Exchange RoutingKey Address Topic",
 		"LinkTLS":  "CA Certificate ServerName", "LinkMQTT": "ClientID StateTopic", "LinkWebhook": "Method Body",
 		"LinkTopic": "Filter Direction SourcePrefix TargetPrefix", "LinkChanges": "Properties Headers", "LinkFederation": "Sets",

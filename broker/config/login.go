@@ -47,6 +47,9 @@ type LoginSource struct {
 	MaxLoginSeconds int `json:"maxLoginSeconds,omitempty"`
 	// CacheSeconds is how long a server's answer, or an issuer's keys, are used without asking again. The default is 60.
 	CacheSeconds int `json:"cacheSeconds,omitempty"`
+	// OutageSeconds is how long a web service's yes about a right, or an issuer's keys, stay in use while the server is down. The default is
+	// an hour for rights, and a day for keys.
+	OutageSeconds *int `json:"outageSeconds,omitempty"`
 	// TimeoutMillis is how long the source may take for an answer. The default is 4000.
 	TimeoutMillis int `json:"timeoutMillis,omitempty"`
 }
@@ -234,6 +237,17 @@ const (
 // CacheTime returns how long an answer of the source is used.
 func (s *LoginSource) CacheTime() time.Duration {
 	return time.Duration(cmp.Or(s.CacheSeconds, defaultLoginCacheSeconds)) * time.Second
+}
+
+// OutageTime returns how long an outdated answer of the source is used while its server is down.
+func (s *LoginSource) OutageTime() time.Duration {
+	switch {
+	case s.OutageSeconds != nil:
+		return time.Duration(*s.OutageSeconds) * time.Second
+	case s.Token != nil:
+		return 24 * time.Hour
+	}
+	return time.Hour
 }
 
 // Timeout returns how long the source may take for an answer.

@@ -53,6 +53,10 @@ func (s *LoginSource) validate(errs *problems) {
 	within(errs, "maxLoginSeconds", s.MaxLoginSeconds, 0, 366*86400)
 	within(errs, "cacheSeconds", s.CacheSeconds, 0, 86400)
 	within(errs, "timeoutMillis", s.TimeoutMillis, 0, 60_000)
+	if s.OutageSeconds != nil {
+		within(errs, "outageSeconds", *s.OutageSeconds, 0, 7*86400)
+		errs.addIf(s.Token == nil && s.HTTP == nil, "outageSeconds: it is for the kinds token and http, since other sources are asked only at a login: remove it")
+	}
 	errs.addIf(s.Token == nil && s.LDAP == nil && s.HTTP == nil && (s.CacheSeconds != 0 || s.TimeoutMillis != 0), "cacheSeconds: it and timeoutMillis are for sources that ask a server")
 	errs.addIf(s.InternalUsers && len(s.Grants) > 0, "grants: with internalUsers, users have the roles and tags that the broker has for them")
 	errs.addIf(s.RoleUsersPrefix != "" && (s.InternalUsers || s.Internal != nil || s.Anonymous != nil), "roleUsersPrefix: roles name the broker's own users without it")

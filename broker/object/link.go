@@ -45,6 +45,8 @@ type LinkSpec struct {
 	MaxAttempts     int    `json:"maxAttempts,omitempty"`
 	DeadLetterQueue string `json:"deadLetterQueue,omitempty"`
 	DropRefused     bool   `json:"dropRefused,omitempty"`
+	// DropWhileAway names the messages that the link does not gather from this broker's topics while it cannot connect to its peer.
+	DropWhileAway LinkDrop `json:"dropWhileAway,omitempty"`
 
 	Set        LinkChanges    `json:"set,omitzero"`
 	Federation LinkFederation `json:"federation,omitzero"`
@@ -61,6 +63,15 @@ const (
 	DefaultLinkInFlight = 1000
 	DefaultLinkHops     = 16
 	DefaultLinkRetry    = 5 * time.Second
+)
+
+// LinkDrop names the messages that a link drops while its peer is away. The empty value names none.
+type LinkDrop string
+
+// The messages that a link can drop.
+const (
+	LinkDropQoS0 LinkDrop = "qos0"
+	LinkDropAll  LinkDrop = "all"
 )
 
 // LinkMode decides which messages a link moves, and when.

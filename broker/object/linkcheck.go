@@ -46,13 +46,24 @@ func (s *LinkSpec) Check() error {
 		between("maxInFlight", s.MaxInFlight, maxLinkInFlight), between("maxHops", s.MaxHops, maxLinkHops),
 		between("retrySeconds", s.RetrySeconds, maxLinkSeconds), between("maxAttempts", s.MaxAttempts, math.MaxInt32),
 		between("maxMessages", s.MaxMessages, math.MaxInt64),
-		s.checkMode(), s.checkSource(), s.checkTarget(), s.checkTopics(), s.checkRefusals(), s.checkStandby(), s.Set.check(),
+		s.checkMode(), s.checkSource(), s.checkTarget(), s.checkTopics(), s.checkRefusals(), s.checkStandby(), s.checkDrop(), s.Set.check(),
 	)
 }
 
 func between[N int | int64](field string, n, most N) error {
 	if n < 0 || n > most {
 		return fmt.Errorf("%s is %d: it must be from 0 to %d", field, n, most)
+	}
+	return nil
+}
+
+func (s *LinkSpec) checkDrop() error {
+	switch {
+	case s.DropWhileAway == "":
+	case s.DropWhileAway != LinkDropQoS0 && s.DropWhileAway != LinkDropAll:
+		return fmt.Errorf("dropWhileAway is %q: it must be %s or %s", s.DropWhileAway, LinkDropQoS0, LinkDropAll)
+	case len(s.Topics) == 0 || !s.Source.Speaks().IsMQTT() && !s.Target.Speaks().IsMQTT():
+		return errors.New("dropWhileAway needs topics, and an end at an MQTT broker")
 	}
 	return nil
 }

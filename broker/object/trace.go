@@ -39,7 +39,7 @@ func (s *TraceSpec) Stop(now time.Time) {
 const (
 	MaxTraceTime     = 24 * time.Hour
 	MaxTracedPayload = 4096
-	// MaxTraces is how many traces a broker may have, and MaxTraceBytes how much memory one has on each node.
+	// MaxTraces is how many traces a virtual host may have, and MaxTraceBytes how much memory one has on each node.
 	MaxTraces     = 32
 	MaxTraceBytes = 2 << 20
 )

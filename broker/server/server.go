@@ -26,6 +26,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/loginsource"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/repeats"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/filter"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
@@ -76,6 +77,7 @@ type Server struct {
 	// Set by the steps of start, and safe for concurrent use afterwards.
 	options     Options
 	logger      *slog.Logger
+	refusals    *repeats.Handler // of the logger
 	level       *slog.LevelVar
 	settings    *settings
 	passwords   passwordFiles
@@ -144,7 +146,9 @@ func Run(ctx context.Context, o Options) error {
 			crash.OnExit(s.crashed)
 		}
 		var err error
-		if expelled, err = s.run(ctx); err != nil {
+		expelled, err = s.run(ctx)
+		s.refusals.Flush()
+		if err != nil {
 			return err
 		}
 		if expelled == nil && !s.forced || ctx.Err() != nil {
@@ -193,7 +197,8 @@ func (s *Server) notify(ready bool) {
 
 func newServer(o Options) *Server {
 	s := &Server{options: o, level: new(slog.LevelVar), encryption: newEncryptionKeys(o.Config), volume: newVolume(o.Config.DataDir)}
-	s.logger = newLogger(o.LogTo, o.Config.Log, s.level)
+	s.refusals = repeats.New(newLogger(o.LogTo, o.Config.Log, s.level).Handler())
+	s.logger = slog.New(s.refusals)
 	s.settings, s.passwords.server, s.provisioner.server = &settings{server: s}, s, s
 	s.eraser.server = s
 	s.sockets = listener.New(listener.Options{

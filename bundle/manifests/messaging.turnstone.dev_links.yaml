@@ -134,6 +134,12 @@ spec:
               dropRefused:
                 description: DropRefused rejects such messages at the source. With neither field, the link tries them for ever, and other messages wait.
                 type: boolean
+              dropWhileAway:
+                description: DropWhileAway names the messages that the link does not gather from this broker's topics while it cannot connect to its MQTT peer.
+                enum:
+                - qos0
+                - all
+                type: string
               federation:
                 description: Federation configures a link of mode federate.
                 properties:

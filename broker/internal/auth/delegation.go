@@ -34,6 +34,8 @@ type Client struct {
 	Address             netip.Addr
 	Subject, CommonName string // of its certificate
 	Memo                string // see Claims
+
+	began time.Time // of the login
 }
 
 // ClientOf returns the client that has sent some credentials.
@@ -47,7 +49,7 @@ func ClientOf(c Credentials) *Client {
 
 // memory estimates the bytes of a client, which may be nil.
 func (c *Client) memory() int {
-	const structBytes = 128
+	const structBytes = 144
 	if c == nil {
 		return 0
 	}
@@ -187,7 +189,6 @@ func (a *Access) ask(ctx context.Context, c Check, verb, resource string) error 
 		found := a.lookUpRight(ctx, s, question)
 		switch l.reliesUntil(found.outdated); {
 		case isFailure(found.err):
-			s.counts.FailedChecks.Add(1)
 			return &Failure{Err: errSourceFailed, Why: "source '" + l.source + "': " + Reason(found.err)}
 		case found.err != nil:
 			return refusal(Reason(found.err))
@@ -196,18 +197,40 @@ func (a *Access) ask(ctx context.Context, c Check, verb, resource string) error 
 	return nil
 }
 
-// lookUpRight returns the answer to a question, from the cache or from the server. Users take turns, and wait for at most one timeout.
+// lookUpRight returns the answer to a question, from the cache or from the server. While the server is down, an earlier yes may apply.
 func (a *Access) lookUpRight(ctx context.Context, s *LoginSource, question []string) answer {
-	key := a.authority.secret.Load().sign(question)
-	if found, ok := s.checks.cached(key); ok {
+	key, l, user := a.authority.secret.Load().sign(question), a.principal.login, a.principal.name
+	found, isCached := s.checks.cached(key)
+	if isCached && !isFailure(found.err) {
 		return found
 	}
-	if ended := a.principal.login.ended; ended != nil {
-		ctx = untilClosed{ctx, ended}
+	began := l.terms.Load().client.began
+	if !isCached {
+		lookUp := func(ctx context.Context) answer { return s.askAboutRight(ctx, user, key, question) }
+		if yes, ok := s.checks.keepWhileDown(key, began, lookUp); ok {
+			s.counts.FailedChecks.Add(1)
+			return yes
+		}
+		if l.ended != nil {
+			ctx = untilClosed{ctx, l.ended}
+		}
+		found = lookUp(ctx)
 	}
+	if !isFailure(found.err) {
+		return found
+	}
+	s.counts.FailedChecks.Add(1)
+	if yes, ok := s.checks.keep(key, found.err, began); ok {
+		return yes
+	}
+	return found
+}
+
+// askAboutRight asks the server. Users take turns, and wait for at most one timeout.
+func (s *LoginSource) askAboutRight(ctx context.Context, user string, key Proof, question []string) answer {
 	ctx, cancel := context.WithTimeout(ctx, 2*s.config.Timeout())
 	defer cancel()
-	return s.checks.askOnce(ctx, sourceOf(Credentials{User: a.principal.name}), key, func() answer {
+	return s.checks.askOnce(ctx, sourceOf(Credentials{User: user}), key, func() answer {
 		s.counts.CheckLookups.Add(1)
 		return answer{err: s.inTime(ctx, func(ctx context.Context) error { return s.authorizer.Authorize(ctx, question) })}
 	})

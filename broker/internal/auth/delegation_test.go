@@ -214,3 +214,65 @@ func TestRenewalCannotChangeWhoDecides(t *testing.T) {
 		}
 	})
 }
+
+func TestUsedRightsOutlastAnOutage(t *testing.T) {
+	inBubble(t, func(w *world) {
+		j := new(judge)
+		w.chain(link{config.LoginSource{Name: "web", Grants: staff, OutageSeconds: new(600)}, j})
+		ann := w.mustLogin(as("ann", "right"))
+		use := func(name string) error { return ann.Read(OnQueue, name) }
+		if err := errors.Join(use("used"), use("revoked")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Minute)
+		later := w.mustLogin(as("ann", "right"))
+		j.strict.Store(true)
+		if !isDenied(use("revoked")) {
+			t.Error("a no does not end a right")
+		}
+		j.down.Store(true)
+		time.Sleep(time.Minute)
+		if err := use("used"); err != nil {
+			t.Fatal(err)
+		}
+		if use("revoked") == nil || use("new") == nil || later.Read(OnQueue, "used") == nil {
+			t.Error("an outage grants a right that the login did not have")
+		}
+		if err := use("used"); err != nil {
+			t.Fatal(err)
+		}
+		for range 500 {
+			time.Sleep(time.Second)
+			began := time.Now()
+			if err := use("used"); err != nil || time.Since(began) > 0 {
+				t.Fatalf("got %v after %v", err, time.Since(began))
+			}
+		}
+		time.Sleep(100 * time.Second)
+		if err := use("used"); !errors.Is(err, ErrBusy) {
+			t.Errorf("after outageSeconds, got %v", err)
+		}
+	})
+}
+
+func TestNoAfterAnOutageEndsARight(t *testing.T) {
+	withJudge(t, func(_ *world, j *judge, ann *Access) {
+		for _, isDown := range []bool{false, true} {
+			j.down.Store(isDown)
+			if err := ann.Read(OnQueue, "q"); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Minute)
+		}
+		j.strict.Store(true)
+		j.down.Store(false)
+		if !isDenied(ann.Read(OnQueue, "q")) {
+			t.Error("the right outlasts a no")
+		}
+		j.down.Store(true)
+		time.Sleep(time.Minute)
+		if ann.Read(OnQueue, "q") == nil {
+			t.Error("the next outage brings the right back")
+		}
+	})
+}

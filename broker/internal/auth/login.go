@@ -91,11 +91,16 @@ func (a *Access) Revision() uint64 {
 	return 0
 }
 
-// MemoryBytes estimates the memory of the rights that a login source has given to the peer.
+// MemoryBytes estimates the memory of the rights and the names that a login source has given to the peer.
 func (a *Access) MemoryBytes() int {
 	if l := a.principal.login; l != nil {
+		const headerBytes = 16
 		t := l.terms.Load()
-		return t.rights.memory() + t.client.memory()
+		size := t.rights.memory() + t.client.memory()
+		for _, alias := range l.aliases {
+			size += headerBytes + len(alias)
+		}
+		return size
 	}
 	return 0
 }

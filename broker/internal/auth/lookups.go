@@ -13,7 +13,8 @@ import (
 // lookups stand between the clients and a server. Equal questions wait at one gate, so that the first is asked and the
 // others find its answer in the cache. Different questions take turns by their askers.
 type lookups struct {
-	cacheTime time.Duration
+	cacheTime  time.Duration
+	outageTime time.Duration // see outage.go; zero for logins
 
 	questions gates[Proof]
 	turns     turns
@@ -26,6 +27,7 @@ type lookups struct {
 	pausedUntil      time.Time   // guarded by mu
 	silence          error       // guarded by mu; the last of those errors
 	silenced         *Source     // guarded by mu; the asker of all those lookups, which may be their cause; nil for several
+	outage           outage      // guarded by mu
 }
 
 // MaxLookups is how many questions about logins a server gets at a time, and how many about rights.
@@ -134,6 +136,7 @@ func (l *lookups) remember(asker Source, key Proof, found answer, drops int) ans
 	defer l.mu.Unlock()
 	now, keep := time.Now(), l.cacheTime
 	l.countSilenceLocked(asker, found.err, now)
+	l.noteAnswerLocked(key, found.err, now)
 	switch {
 	case drops != l.drops:
 	case found.err == nil:
@@ -141,7 +144,7 @@ func (l *lookups) remember(asker Source, key Proof, found answer, drops int) ans
 			keep = min(keep, found.expires.Sub(now))
 		}
 		found.outdated = now.Add(keep)
-		l.admitted.put(key, found, now, maxAdmittedBytes)
+		l.admitted.put(key, found, now.Add(-l.outageTime), maxAdmittedBytes)
 	case isFailure(found.err):
 		found.outdated = now.Add(failureTime)
 		l.others.put(key, found, now, maxOtherBytes)
@@ -175,6 +178,7 @@ func (l *lookups) forget() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.admitted, l.others, l.pausedUntil = answerCache{}, answerCache{}, time.Time{}
+	l.outage.kept = nil
 	l.drops++
 }
 
@@ -203,12 +207,31 @@ func (c *answerCache) get(key Proof, now time.Time) (answer, bool) {
 	return found, now.Before(found.outdated)
 }
 
-func (c *answerCache) put(key Proof, found answer, now time.Time, maxBytes int) {
-	size := answerBytes + len(found.user) + len(found.memo) + found.rights.memory()
-	if found.err != nil {
-		size += len(Reason(found.err))
+func (c *answerCache) remove(key Proof) {
+	c.newer.remove(key)
+	c.older.remove(key)
+}
+
+func (g *generation) remove(key Proof) {
+	if found, ok := g.answers[key]; ok {
+		g.bytes -= found.size()
+		delete(g.answers, key)
 	}
-	if c.newer.answers == nil || c.newer.bytes+size > maxBytes/2 || !now.Before(c.older.until) {
+}
+
+func (a *answer) size() int {
+	size := answerBytes + len(a.user) + len(a.memo) + a.rights.memory()
+	if a.err != nil {
+		size += len(Reason(a.err))
+	}
+	return size
+}
+
+// put adds an answer. It may drop the answers that were outdated at the horizon.
+func (c *answerCache) put(key Proof, found answer, horizon time.Time, maxBytes int) {
+	c.remove(key)
+	size := found.size()
+	if c.newer.answers == nil || c.newer.bytes+size > maxBytes/2 || !horizon.Before(c.older.until) {
 		c.older, c.newer = c.newer, generation{answers: make(map[Proof]answer)}
 	}
 	c.newer.answers[key], c.newer.bytes = found, c.newer.bytes+size

@@ -39,7 +39,7 @@ type SourceCounts struct {
 
 // NewLoginSource returns the source of a valid configuration. The counts may have been used by a former source of the same name.
 func NewLoginSource(c config.LoginSource, authenticator Authenticator, counts *SourceCounts) *LoginSource {
-	s := &LoginSource{config: c, authenticator: authenticator, counts: counts, edition: new(edition), checks: lookups{cacheTime: c.CacheTime()}}
+	s := &LoginSource{config: c, authenticator: authenticator, counts: counts, edition: new(edition), checks: lookups{cacheTime: c.CacheTime(), outageTime: c.OutageTime()}}
 	s.byMode = c.HTTP != nil && c.HTTP.AsksAboutQoSOrRetain()
 	s.authorizer, _ = authenticator.(Authorizer)
 	if d, ok := authenticator.(Directory); ok {
@@ -244,7 +244,7 @@ func (s *LoginSource) principalOf(t *attempt, found answer) (Principal, error) {
 	}
 	if found.rights.isDelegated() {
 		given.client = ClientOf(t.Credentials)
-		given.client.Memo = found.memo
+		given.client.Memo, given.client.began = found.memo, now
 	}
 	settings := &t.authority.config().Auth
 	u, _ := t.authority.find(found.user)

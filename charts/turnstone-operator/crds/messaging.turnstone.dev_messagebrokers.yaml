@@ -1583,6 +1583,10 @@ spec:
                       description: Name in the log and in metrics. Renaming a source disconnects its users.
                       pattern: ^[a-z0-9]([a-z0-9-]{0,48}[a-z0-9])?$
                       type: string
+                    outageSeconds:
+                      description: OutageSeconds is how long rights and keys outlast their server; unset, an hour and a day.
+                      format: int32
+                      type: integer
                     require:
                       additionalProperties:
                         type: string

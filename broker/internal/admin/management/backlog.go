@@ -172,18 +172,23 @@ func (g *guard) refusalOf(c object.Change, backlog string) string {
 	return fmt.Sprintf("cannot %s %s: %s; let it finish them, stop it and then return, move or purge them, or %s", verb, c.Key, backlog, remedy)
 }
 
-// storable returns a change without AsClient while a member does not know that field, so that shovels can be made during an upgrade.
+// storable returns a change without AsClient and DropWhileAway while a member does not know these fields, so that shovels and bridges can
+// be made during an upgrade.
 func (g *guard) storable(c object.Change, r *object.Result) object.Change {
 	if c.Kind != object.KindLink || !g.hub.Node().AwaitsLevel(feature.Fates) {
 		return c
 	}
 	s, err := object.Decode[object.LinkSpec](c.Object)
-	if err != nil || !s.AsClient {
+	if err != nil || !s.AsClient && s.DropWhileAway == "" {
 		return c
 	}
-	s.AsClient = false
+	field := "dropWhileAway"
+	if s.AsClient {
+		field = "asClient"
+	}
+	s.AsClient, s.DropWhileAway = false, ""
 	if plain, err := object.New(c.Kind, c.VirtualHost, c.Name, s); err == nil {
-		c.Spec, r.Key, r.Warning = plain.Spec, c.Key, "asClient is not stored until all members are upgraded: write the link again then"
+		c.Spec, r.Key, r.Warning = plain.Spec, c.Key, field+" is not stored until all members are upgraded: write the link again then"
 	}
 	return c
 }

@@ -44,12 +44,10 @@ func (s *Service) Subscribe(ctx context.Context, c *Caller, vhost, filter string
 	if err := cmp.Or(badTruncate, denied); err != nil {
 		return nil, err
 	}
-	select {
-	case s.views <- struct{}{}:
-	default:
+	if !s.views.Take(vhost, maxLiveViews) {
 		return nil, errcode.Errorf(errcode.Unavailable, "%d live views are open, which is the maximum", maxLiveViews)
 	}
-	l := &LiveView{caller: c, render: render, leave: sync.OnceFunc(func() { <-s.views })}
+	l := &LiveView{caller: c, render: render, leave: sync.OnceFunc(func() { s.views.Release(vhost) })}
 	o := inproc.SubscribeOptions{Name: "live view", Logger: s.options.Logger, MaxBytes: maxLiveBytes, Memory: c}
 	if l.subscription, err = topics.Subscribe(ctx, o); err != nil {
 		l.leave()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -60,7 +61,7 @@ type Service struct {
 	started   time.Time
 	sampler   *sampler
 	shares    shares
-	views     chan struct{} // a slot for each live view
+	views     budget.Places // of the live views
 	ruleTests chan struct{} // one slot: the memory of a test is known only afterwards
 }
 
@@ -92,7 +93,7 @@ func New(o Options) *Service {
 		Cluster: &Cluster{options: &o, hub: o.Hub, reports: reports{counted: make(map[string]client.Counters)}},
 		Logins:  &Logins{sampler: sampler, callers: make(map[tokenKey]*Caller)},
 		sampler: sampler, shares: shares{byUser: make(map[string]*share)},
-		options: &o, hub: o.Hub, started: time.Now(), views: make(chan struct{}, maxLiveViews), ruleTests: make(chan struct{}, 1),
+		options: &o, hub: o.Hub, started: time.Now(), ruleTests: make(chan struct{}, 1),
 	}
 }
 

@@ -38,10 +38,12 @@ type bridge struct {
 	connection directive
 	options    []directive
 
-	spec      object.LinkSpec
-	addresses []string // HOST:PORT
-	secure    bool
-	silent    bool // it publishes no state at the remote broker
+	spec          object.LinkSpec
+	addresses     []string // HOST:PORT
+	secure        bool
+	silent        bool // it publishes no state at the remote broker
+	isLazy        bool
+	cleansLocally *bool // local_cleansession; nil follows cleansession
 }
 
 // bridgeOption notes an option of a bridge; false for other options.
@@ -106,6 +108,7 @@ func (i *importer) link(b *bridge) (object.Object, error) {
 		return object.Object{}, errors.New("it needs an address and a topic")
 	}
 	i.complete(b)
+	i.limitQueue(b)
 	o, err := object.New(object.KindLink, object.DefaultVirtualHost, b.connection.word(), b.spec)
 	if err == nil {
 		err = catalog.CheckForm(object.Change{Object: o})
@@ -137,6 +140,34 @@ func (i *importer) complete(b *bridge) {
 		e.MQTT.StateTopic = ""
 	}
 	e.MQTT.PlainClient = e.MQTT.PlainClient && e.Protocol == object.LinkMQTT311
+}
+
+// limitQueue gives a link the limits of a bridge's local session. Mosquitto empties a clean session at each attempt to connect, and
+// queues QoS 0 for an absent peer only with queue_qos0_messages or for a lazy bridge. A topic's QoS caps the QoS of its messages.
+func (i *importer) limitQueue(b *bridge) {
+	s, limits := &b.spec, &i.out.Config.Limits
+	if !s.Goes(object.LinkForward) {
+		return
+	}
+	isClean := *cmp.Or(b.cleansLocally, &s.Target.MQTT.CleanSession)
+	hasQoS := slices.ContainsFunc(s.Topics, func(t object.LinkTopic) bool { return t.Goes(object.LinkForward) && t.MaxQoS() > 0 })
+	dropsQoS0 := !i.queuesQoS0 && !b.isLazy
+	switch {
+	case isClean || dropsQoS0 && !hasQoS:
+		s.DropWhileAway = object.LinkDropAll
+	case dropsQoS0:
+		s.DropWhileAway = object.LinkDropQoS0
+	}
+	arguments := object.Arguments{}
+	if n := limits.SessionQueueMessages; n > 0 {
+		arguments["x-max-length"] = int64(n)
+	}
+	if n := limits.SessionQueueBytes; n > 0 {
+		arguments["x-max-length-bytes"] = n
+	}
+	if len(arguments) > 0 {
+		s.Source.QueueArguments = arguments
+	}
 }
 
 // maxBridgeSeconds is the longest keep-alive of a link, and its longest pause between two attempts.
@@ -180,7 +211,10 @@ func (i *importer) applyToBridge(b *bridge, d directive) error {
 			d.value = words[1]
 		}
 		b.spec.RetrySeconds = i.number(d, 1, maxBridgeSeconds)
+	case "local_cleansession":
+		b.cleansLocally = new(i.truth(d))
 	case "start_type":
+		b.isLazy = d.word() == "lazy"
 		if b.spec.Paused = d.word() == "manual"; b.spec.Paused {
 			i.translate(d.String(), "the link is paused")
 		} else if d.word() != "automatic" {
@@ -188,7 +222,7 @@ func (i *importer) applyToBridge(b *bridge, d directive) error {
 		}
 	case "bridge_receive_maximum":
 		b.spec.MaxInFlight = i.number(d, 1, math.MaxUint16)
-	case "local_username", "local_password", "local_clientid", "local_cleansession":
+	case "local_username", "local_password", "local_clientid":
 		i.translate(d.place(), "it has no effect: a link is no client here, and acts as %q", bridgeUser)
 	default:
 		return i.bridgeTLS(b, d)

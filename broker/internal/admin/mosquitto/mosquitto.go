@@ -80,6 +80,7 @@ type importer struct {
 	securityPlugins, securityFiles []directive
 	perListener                    bool // per_listener_settings
 	nameIsClientID                 bool // use_username_as_clientid
+	queuesQoS0                     bool // queue_qos0_messages
 	retain                         bool // is not available
 	users                          map[string]*user
 	anonymousRules, patternRules   []rule

@@ -196,8 +196,9 @@ func (i *importer) other(d directive) bool {
 			i.skip(d.String(), "clients without an id get one")
 		}
 	case "queue_qos0_messages":
-		if i.truth(d) {
-			i.skip(d.String(), "messages of QoS 0 are dropped while their subscriber is away")
+		i.queuesQoS0 = i.truth(d)
+		if i.queuesQoS0 {
+			i.skip(d.String(), "messages of QoS 0 are dropped while their subscriber is away: only bridges keep them")
 		}
 	case "upgrade_outgoing_qos":
 		if i.truth(d) {

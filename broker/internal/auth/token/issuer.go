@@ -25,12 +25,13 @@ import (
 //   - When the keys are older than the cache time, one login fetches them, and the others go on with the keys that are there.
 //   - A token that no key verifies waits for a fetch that begins after its arrival. So a new key works from its first token on.
 //   - Fetches begin at least minFetchInterval apart, whatever tokens strangers send.
-//   - While the server fails, its last keys are used for maxStaleTime.
+//   - While the server fails, its last keys are used for the outage time.
 type issuer struct {
-	config    config.TokenSource
-	cacheTime time.Duration
-	timeout   time.Duration
-	client    *http.Client
+	config     config.TokenSource
+	cacheTime  time.Duration
+	outageTime time.Duration
+	timeout    time.Duration
+	client     *http.Client
 
 	turn chan struct{} // has an element while a login fetches, or waits to fetch
 	last atomic.Pointer[fetch]
@@ -49,13 +50,12 @@ const (
 	minFetchInterval = 500 * time.Millisecond
 	// retryInterval is the time after a failed fetch in which logins that have a key do not try again.
 	retryInterval = 10 * time.Second
-	maxStaleTime  = 24 * time.Hour
 	maxBodyBytes  = 1 << 20
 	maxRedirects  = 3
 )
 
 func newIssuer(c config.LoginSource, secure *tls.Config) *issuer {
-	i := &issuer{config: *c.Token, cacheTime: c.CacheTime(), timeout: c.Timeout(), turn: make(chan struct{}, 1)}
+	i := &issuer{config: *c.Token, cacheTime: c.CacheTime(), outageTime: c.OutageTime(), timeout: c.Timeout(), turn: make(chan struct{}, 1)}
 	i.client = &http.Client{
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true},
 		CheckRedirect: func(r *http.Request, before []*http.Request) error {
@@ -121,7 +121,7 @@ func (i *issuer) fetchInTurn(ctx context.Context, known *fetch) *fetch {
 	if keys, err := i.fetchKeys(ctx); err != nil {
 		next.err = err
 	} else {
-		next.keys, next.usable = keys, next.began.Add(i.cacheTime+maxStaleTime)
+		next.keys, next.usable = keys, next.began.Add(i.cacheTime+i.outageTime)
 	}
 	i.replace(known, next)
 	return i.last.Load()

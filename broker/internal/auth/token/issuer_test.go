@@ -145,7 +145,7 @@ func TestBrokenProvider(t *testing.T) {
 				t.Errorf("%s: each login waits %v", want, time.Since(began))
 			}
 			expect(t, "a key that may be new", s, sign(newKey("new"), nil), "failed")
-			time.Sleep(maxStaleTime)
+			time.Sleep(24 * time.Hour)
 			expect(t, "with outdated keys", s, token, "failed: "+want)
 		})
 	}

@@ -150,6 +150,9 @@ func (s *service) ask(ctx context.Context, question []string) (response, error) 
 }
 
 func (r response) wrongStatus() error {
+	if r.status == http.StatusUnauthorized || r.status == http.StatusForbidden {
+		return fmt.Errorf("the service answers with status %d: %w", r.status, auth.ErrForbidden)
+	}
 	return fmt.Errorf("the service answers with status %d", r.status)
 }
 

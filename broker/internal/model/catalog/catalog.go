@@ -29,7 +29,8 @@ type State struct {
 	// children are the objects that refer to an object and are deleted with it: everything in a virtual host, the
 	// permissions of a user, the bindings of an exchange or a queue.
 	children map[object.Key]map[object.Key]struct{}
-	queues   map[string]int // count by virtual host, without transient ones
+	queues   map[string]int     // count by virtual host, without transient ones
+	places   map[object.Key]int // see placesOf
 	admins   map[string]struct{}
 	aliases  map[object.Key][]*object.Object // sorted; see alias.go
 
@@ -45,6 +46,7 @@ func New() *State {
 		byKind:    make(map[object.Kind]map[*object.Object]*Lifetime),
 		children:  make(map[object.Key]map[object.Key]struct{}),
 		queues:    make(map[string]int),
+		places:    make(map[object.Key]int),
 		digests:   new(digests),
 		admins:    make(map[string]struct{}),
 		aliases:   make(map[object.Key][]*object.Object),
@@ -112,6 +114,7 @@ func (s *State) link(o *object.Object, life *Lifetime) {
 	}
 	s.objects[o.Key], s.byKind[o.Kind][o] = o, life
 	s.linkAlias(o)
+	countPlace(&s.places, o.Key, 1)
 	s.hadPlainSecrets = s.hadPlainSecrets || HasPlainSecrets(o)
 	for _, p := range parents(o) {
 		if s.children[p] == nil {
@@ -136,6 +139,7 @@ func (s *State) unlink(o *object.Object) {
 	delete(s.objects, o.Key)
 	delete(s.byKind[o.Kind], o)
 	s.unlinkAlias(o)
+	countPlace(&s.places, o.Key, -1)
 	for _, p := range parents(o) {
 		delete(s.children[p], o.Key)
 		if len(s.children[p]) == 0 {

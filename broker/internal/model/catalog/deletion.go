@@ -112,6 +112,7 @@ func (d *Draft) cascade(k object.Key) {
 	}
 	if n := d.countOf(o.Kind); n != nil {
 		*n--
+		countPlace(&d.newPlaces, k, -1)
 	}
 	if o.Kind == object.KindUser {
 		delete(d.admins, o.Name)

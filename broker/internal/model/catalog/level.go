@@ -15,8 +15,11 @@ func LevelOf(o *object.Object) (_ feature.Level, part string) {
 	}
 	switch o.Kind {
 	case object.KindLink:
-		if s := Stored[object.LinkSpec](o); s.AsClient || len(s.StandbyFor.URLs) > 0 {
+		switch s := Stored[object.LinkSpec](o); {
+		case s.AsClient || len(s.StandbyFor.URLs) > 0:
 			return feature.Fates, "asClient or standbyFor of a link"
+		case s.DropWhileAway != "":
+			return feature.Fates, "dropWhileAway of a link"
 		}
 	case object.KindRule:
 		if Stored[object.RuleSpec](o).DropFailed {

@@ -12,9 +12,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// maxLinks is how many links a broker may have.
-const maxLinks = 2000
-
 func checkLink(s *object.LinkSpec) error {
 	if err := cmp.Or(s.Check(), checkLinkEnd("source", &s.Source), checkLinkEnd("target", &s.Target)); err != nil {
 		return err
@@ -69,11 +66,10 @@ func (d *Draft) admitLink(o *object.Object) error {
 	if o.Kind != object.KindLink {
 		return nil
 	}
-	before := d.get(o.Key)
-	if before == nil && d.links >= maxLinks {
-		return fmt.Errorf("the broker has %d links, which is the maximum: delete one", maxLinks)
+	if err := d.checkPlace(o.Key); err != nil {
+		return err
 	}
-	if err := RestoreSecrets(o, before, d.sealer); err != nil {
+	if err := RestoreSecrets(o, d.get(o.Key), d.sealer); err != nil {
 		return err
 	}
 	s := Stored[object.LinkSpec](o)

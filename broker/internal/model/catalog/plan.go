@@ -39,6 +39,7 @@ type Draft struct {
 	lifetimes map[object.Key]*Lifetime      // of the transient ones among changed
 	created   map[object.Key][]object.Key   // the children among changed that are new, by parent
 	queues    map[string]int                // count by virtual host
+	newPlaces map[object.Key]int            // what the draft adds to State.places
 	admins    map[string]struct{}
 	globals   int           // count of global parameters
 	bans      int           // count
@@ -405,6 +406,7 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	}
 	if n := d.countOf(o.Kind); n != nil && d.get(o.Key) == nil {
 		*n++
+		countPlace(&d.newPlaces, o.Key, 1)
 	}
 	if d.changed[o.Key] = &o; life != nil {
 		d.lifetimes[o.Key] = life

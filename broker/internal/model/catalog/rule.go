@@ -8,9 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// maxRules is how many rules a broker may have.
-const maxRules = 2000
-
 func checkRule(s *object.RuleSpec) error {
 	if _, err := ruleplan.Compile("", s); err != nil {
 		return err
@@ -29,12 +26,11 @@ func (d *Draft) admitRule(o *object.Object) error {
 	if o.Kind != object.KindRule {
 		return nil
 	}
+	if err := d.checkPlace(o.Key); err != nil {
+		return err
+	}
 	before := d.get(o.Key)
-	switch most := longestName - len(object.RuleQueuePrefix); {
-	case before != nil:
-	case d.rules >= maxRules:
-		return fmt.Errorf("the broker has %d rules, which is the maximum: delete one", maxRules)
-	case len(o.Name) > most:
+	if most := longestName - len(object.RuleQueuePrefix); before == nil && len(o.Name) > most {
 		return fmt.Errorf("the name of a rule can have at most %d bytes", most)
 	}
 	return RestoreSecrets(o, before, d.sealer)

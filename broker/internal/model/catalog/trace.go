@@ -33,12 +33,11 @@ func checkTrace(s *object.TraceSpec) error {
 // admitTrace returns why a valid trace cannot be stored now; nil for other kinds.
 func (d *Draft) admitTrace(o *object.Object) error {
 	const slack = 5 * time.Minute // the client's clock may be ahead
-	switch {
-	case o.Kind != object.KindTrace:
-	case d.get(o.Key) == nil && d.traces >= object.MaxTraces:
-		return fmt.Errorf("the broker has %d traces, which is the maximum: delete one", object.MaxTraces)
-	case Stored[object.TraceSpec](o).Until.Sub(d.with.Now()) > object.MaxTraceTime+slack:
+	if o.Kind != object.KindTrace {
+		return nil
+	}
+	if Stored[object.TraceSpec](o).Until.Sub(d.with.Now()) > object.MaxTraceTime+slack {
 		return fmt.Errorf("until may be at most %.0f hours from now", object.MaxTraceTime.Hours())
 	}
-	return nil
+	return d.checkPlace(o.Key)
 }

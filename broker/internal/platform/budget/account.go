@@ -138,6 +138,9 @@ func (a *Account) fits(n int64, f factor) bool {
 	if a == nil {
 		return true
 	}
+	if !a.owner.laneHasRoom(f) {
+		return false
+	}
 	b := a.owner.budget
 	return a.allows(a.Used()+n, a.owner.used.Load()+n, b.limit()-b.used.Load()-n, f) || a.fitsItsSource(n)
 }
@@ -162,6 +165,8 @@ func (a *Account) refuse(n int64, what string) error {
 	b.refused[a.kind].Add(1)
 	holder := fmt.Sprintf("user %q", o.name)
 	switch {
+	case o.lane != 0:
+		holder = fmt.Sprintf("links and rules of virtual host %q", o.name)
 	case o.host:
 		holder = fmt.Sprintf("virtual host %q", o.name)
 	case o.name == Unauthenticated:

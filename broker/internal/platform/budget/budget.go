@@ -35,6 +35,7 @@ const (
 	Requests                // bodies and responses of the admin API
 	Writes                  // messages on their way to the log
 	States                  // what queues keep beside messages: annotations, the states of groups, and the IDs in duplicate windows
+	Links                   // the messages that links and rules have in flight, and the outputs of rules; see lane.go
 	Transient               // messages that only memory holds
 	Backlog                 // the positions of stored messages, also of delayed ones
 	Retained                // retained messages
@@ -44,7 +45,7 @@ const (
 	kinds
 )
 
-var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "states", "transient", "backlog", "retained", "objects", "documents"}
+var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "states", "links", "transient", "backlog", "retained", "objects", "documents"}
 
 // String returns the kind's label in metrics.
 func (k Kind) String() string { return kindNames[k] }
@@ -79,6 +80,7 @@ type ownerKey struct {
 	name   string
 	host   bool // a virtual host, not a user
 	source bool // an address; see arrival.go
+	lane   Lane // of a virtual host's links; zero for other owners
 }
 
 // An owner is a user or a virtual host.
@@ -155,14 +157,18 @@ type OwnerUsage struct {
 
 // Largest returns the n owners that hold most, the largest first.
 func (b *Budget) Largest(n int) []OwnerUsage {
-	var all []OwnerUsage
+	sums := make(map[ownerKey]int64)
 	b.mu.Lock()
 	for _, o := range b.owners {
 		if used := o.used.Load(); used > 0 && o.name != Unauthenticated && !o.source && !(o.host && o.name == "") {
-			all = append(all, OwnerUsage{Name: o.name, VirtualHost: o.host, Bytes: used})
+			sums[ownerKey{name: o.name, host: o.host}] += used
 		}
 	}
 	b.mu.Unlock()
+	var all []OwnerUsage
+	for key, used := range sums {
+		all = append(all, OwnerUsage{Name: key.name, VirtualHost: key.host, Bytes: used})
+	}
 	slices.SortFunc(all, func(x, y OwnerUsage) int { return cmp.Or(cmp.Compare(y.Bytes, x.Bytes), cmp.Compare(x.Name, y.Name)) })
 	return all[:min(n, len(all))]
 }

@@ -29,6 +29,9 @@ func (a *Account) MayDeliver(n int64) bool {
 	if a == nil {
 		return true
 	}
+	if !a.owner.laneHasRoom(usual) {
+		return isClosed(a.used.Load())
+	}
 	limit := a.owner.budget.limit()
 	n += n / 4                                          // a buffer grows by a quarter
 	if a.owner.used.Load()+n > limit/(2*tinyFraction) { // a tiny owner has the other half of its exemption to spare
@@ -73,10 +76,18 @@ func (a *Account) TakeUnsent(n int64) error {
 // the same owner have returned. If the account is closed first, resume may never be called.
 func (a *Account) WhenMayDeliver(n int64, resume func()) {
 	a.owner.budget.refused[a.kind].Add(1)
-	a.Add(waitingBytes)
+	a.Add(a.placeBytes())
 	if l := &a.owner.line; l.add(waitingDelivery{a, n, resume}) {
 		crash.Go(l.serve) // ends when none waits, so at the latest when the owner's accounts are closed
 	}
+}
+
+// placeBytes returns what a place in a line counts as. The places of links count as a part of their objects: they could fill their lane.
+func (a *Account) placeBytes() int64 {
+	if a.kind == Links {
+		return 0
+	}
+	return waitingBytes
 }
 
 // AwaitPromise waits in the line of WhenMayDeliver, and promises n bytes. It returns false if stop is closed first; the caller must then
@@ -100,6 +111,8 @@ type line struct {
 	mu      sync.Mutex
 	waiting []waitingDelivery // guarded by mu
 	served  bool              // guarded by mu; a goroutine runs serve
+	// favoursSmall means that the smallest delivery was served last; see alternateLocked. It is guarded by mu.
+	favoursSmall bool
 }
 
 type waitingDelivery struct {
@@ -124,7 +137,7 @@ func (l *line) add(d waitingDelivery) (first bool) {
 func (l *line) serve() {
 	for d, ok := l.next(); ok; d, ok = l.next() {
 		d.account.owner.budget.Wait(func() bool { return d.account.MayDeliver(d.bytes) }, nil, nil)
-		d.account.Add(-waitingBytes)
+		d.account.Add(-d.account.placeBytes())
 		d.resume()
 	}
 }
@@ -136,6 +149,9 @@ func (l *line) next() (d waitingDelivery, ok bool) {
 	if l.served = len(l.waiting) > 0; !l.served {
 		l.waiting = nil
 		return d, false
+	}
+	if l.waiting[0].account.kind == Links {
+		l.alternateLocked()
 	}
 	d, l.waiting[0] = l.waiting[0], d
 	l.waiting = capacity.Trim(l.waiting[1:], keptWaiting)

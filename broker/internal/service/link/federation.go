@@ -7,11 +7,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
@@ -24,6 +26,12 @@ const (
 	maxFederatedOnNode = 4 * maxFederated
 )
 
+// federated counts the federation of a node.
+type federated struct {
+	links atomic.Int64
+	flows budget.Places
+}
+
 // federation is the planner of a link of mode object.LinkFederate. It has a flow for each exchange and queue that a policy selects.
 type federation struct {
 	*run
@@ -32,14 +40,15 @@ type federation struct {
 	err     error
 }
 
-// follow looks at all exchanges and queues when any has changed. That takes a tenth of the time at most.
+// follow looks at all exchanges and queues when any has changed. All links of a node together spend at most a tenth of the time on that.
 func (p *federation) follow(ctx context.Context) error {
 	began, now := time.Now(), [2]uint64{p.Hub.Catalog().Revision(), p.host.Router().Generation()}
 	if now == p.seen && p.err == nil || began.Before(p.notTill) {
 		return p.err
 	}
 	wanted := p.selected()
-	p.seen, p.notTill, p.err = now, time.Now().Add(10*time.Since(began)), nil
+	pause := 10 * time.Since(began) * time.Duration(p.federated.links.Load())
+	p.seen, p.notTill, p.err = now, time.Now().Add(pause), nil
 	p.stopUnwanted(wanted)
 	flows := p.currentFlows()
 	for _, f := range flows {
@@ -48,13 +57,14 @@ func (p *federation) follow(ctx context.Context) error {
 	room := maxFederated - len(flows)
 	for key := range wanted {
 		f, err := p.newFederated(key)
-		if room--; p.federated.Add(1) > maxFederatedOnNode || room < 0 {
+		if err == nil && (room <= 0 || !p.federated.flows.Take(p.object.VirtualHost, maxFederatedOnNode)) {
 			err = fmt.Errorf("policies select too many exchanges and queues: a link federates %d, and a node %d: narrow their patterns", maxFederated, maxFederatedOnNode)
 		}
-		if p.err = err; err != nil {
-			p.federated.Add(-1)
+		if err != nil {
+			p.err = err
 			break
 		}
+		room--
 		p.startFlow(ctx, f)
 	}
 	return p.err

@@ -41,6 +41,8 @@ type flow struct {
 	userIDs  userIDs     // that it takes
 	shelf    *shelf      // nil for a flow that sets aside only at its source
 	budget   *budget.Budget
+	vhost    string
+	stall    stall
 	logger   *slog.Logger
 	progress progress
 	opposite *flow // may share its connection with this one; nil for none
@@ -49,20 +51,22 @@ type flow struct {
 	// setsAside means that a message which the target refuses for good does not hold up the others.
 	setsAside bool
 
-	stop     context.CancelCauseFunc
-	running  sync.WaitGroup
-	wake     end.Signal
-	quiet    end.Signal   // raised when the flow stops and has nothing in flight
-	stale    atomic.Bool  // the user's rights have changed since the source was checked
-	drained  atomic.Bool  // the source's queue was empty while nothing was in flight
-	finished atomic.Bool  // a flow of mode object.LinkOnce has moved its messages
-	answered atomic.Int64 // when the target last answered or began to owe an answer, in nanoseconds since 1970; zero while it owes nothing
+	stop       context.CancelCauseFunc
+	running    sync.WaitGroup
+	wake       end.Signal
+	quiet      end.Signal   // raised when the flow stops and has nothing in flight
+	stale      atomic.Bool  // the user's rights have changed since the source was checked
+	peerIsBack atomic.Bool  // the opposite flow has connected, so this one must not go on dropping
+	drained    atomic.Bool  // the source's queue was empty while nothing was in flight
+	finished   atomic.Bool  // a flow of mode object.LinkOnce has moved its messages
+	answered   atomic.Int64 // when the target last answered or began to owe an answer, in nanoseconds since 1970; zero while it owes nothing
 	// remaining is how many messages a flow of mode object.LinkOnce still moves; negative until that is known, and in other modes.
 	remaining int64
 }
 
 func (r *run) newFlow(key flowKey, from, to end.End) *flow {
 	f := &flow{key: key, spec: &r.spec, from: from, to: to, mayAct: r.mayAct, budget: r.Hub.Budget(), logger: r.Logger, wake: end.NewSignal(), quiet: end.NewSignal(), remaining: -1}
+	f.vhost, f.stall.countsAttempts = r.object.VirtualHost, r.spec.MaxAttempts > 0
 	if federated := key.exchange + key.queue; federated != "" {
 		f.logger = f.logger.With("federated", federated)
 	}
@@ -100,13 +104,15 @@ func (f *flow) start(ctx context.Context) {
 	})
 }
 
-// pump runs a pump to its end. It returns false after a panic.
+// pump runs a pump to its end. It returns false after a panic, and if the pump has given its messages back.
 func (f *flow) pump(ctx, draining context.Context) (ended bool) {
 	defer crash.Contain(f)
+	moving, settling, stop := f.stall.interruptible(ctx, draining)
+	defer stop()
 	p := newPump(f)
 	defer p.close()
-	p.run(ctx, draining)
-	return true
+	p.run(moving, settling)
+	return settling.Err() == nil || ctx.Err() != nil
 }
 
 // awaitOpposite keeps a flow that stops from closing a connection on which the opposite flow still settles.
@@ -146,6 +152,9 @@ func (f *flow) observe(ctx context.Context) {
 			f.answered.CompareAndSwap(since, time.Now().UnixNano())
 			f.progress.fail(fmt.Errorf("the target has confirmed nothing for %v: it may block its publishers", silenceTimeout))
 		}
+		if err := f.stall.check(); err != nil {
+			f.progress.fail(err)
+		}
 		before := f.progress.snapshot()
 		if !counts || waiting+before.InFlight == 0 && before.State == client.LinkRunning && f.spec.Mode != object.LinkOnce {
 			continue
@@ -162,6 +171,9 @@ func (f *flow) observe(ctx context.Context) {
 		}
 		waiting = now.Ready
 		f.progress.setReady(waiting)
+		if waiting+before.InFlight+f.progress.snapshot().InFlight == 0 && f.stall.end() {
+			f.wake.Raise()
+		}
 		if after := f.progress.snapshot(); waiting+before.InFlight+after.InFlight == 0 && before.Moved == after.Moved && after.State == client.LinkRunning {
 			f.drained.Store(true)
 			f.wake.Raise()

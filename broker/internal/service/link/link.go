@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -56,8 +55,8 @@ type Options struct {
 // A Service runs the links that fall to its node. Its methods are safe for concurrent use.
 type Service struct {
 	options   Options
-	wake      end.Signal   // a run has ended
-	federated atomic.Int64 // flows of all runs
+	wake      end.Signal // a run has ended
+	federated federated
 	turns     rule.Turns
 
 	// These belong to the goroutine of Run.

@@ -84,6 +84,14 @@ func (p *progress) fail(err error) {
 	p.warned = p.noteLocked("fails, and tries again", err) || p.warned
 }
 
+// warn records a failure that leaves the flow running.
+func (p *progress) warn(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.now.Errors++
+	p.noteLocked("works only in part, and tries the rest again", err)
+}
+
 // giveUp counts a message that was set aside, dead-lettered or dropped.
 func (p *progress) giveUp(refusal error) {
 	p.mu.Lock()

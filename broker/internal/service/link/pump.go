@@ -21,6 +21,7 @@ import (
 //   - Deliveries are settled in their order. Messages are sent in that order, also when they are sent again.
 //   - The source is opened only while the target is open. When the target fails, the source stays open, and its messages wait in the
 //     window. Giving them back would count against the source queue's delivery limit with each attempt, and end in their loss.
+//     Only a queue of this broker takes them back for free, which the flow uses when memory is short; see stall.go.
 //   - When the source ends that wait, as after its consumer timeout, it stays closed until the target has taken a copy of the first
 //     message; see probe.go.
 //   - When a volatile source fails, its messages are still sent. It opens again after the last of them.
@@ -42,6 +43,7 @@ type pump struct {
 	outcomes *end.Outcomes
 	letters  *deadLetters
 	copies   copies
+	dropper  *dropper // nil unless the peer is away
 
 	pause   end.Backoff
 	retryAt time.Time // nothing is opened or sent before
@@ -100,10 +102,13 @@ func (p *pump) run(ctx, draining context.Context) {
 		}
 		p.takeAnswers(draining)
 		p.settle(draining)
-		if ending || p.wish == release {
+		if ending || p.wish == release || p.hasRecovered() {
 			p.stopSource(draining)
 		}
 		p.takeDeliveries(draining)
+		if p.dropper != nil && p.peerIsBack.Swap(false) {
+			p.retryAt = time.Time{}
+		}
 		if now := time.Now(); !now.Before(p.retryAt) && (!ending || now.Before(lastSend)) && p.mayAct() {
 			if !ending {
 				p.open(ctx)
@@ -155,6 +160,11 @@ func (p *pump) untilDue() time.Duration {
 	return time.Hour
 }
 
+// hasRecovered reports whether the source was opened for a stall that has ended.
+func (p *pump) hasRecovered() bool {
+	return p.source != nil && p.account.Lane() == budget.Stalled && !p.stall.lasts()
+}
+
 // trim frees the memory of a pump that has no messages.
 func (p *pump) trim() {
 	if len(p.entries) == 0 {
@@ -179,6 +189,7 @@ func (p *pump) fail(what string, err error) {
 		wait = max(wait, min(refusal.RetryAfter, time.Hour))
 	}
 	p.failing, p.retryAt = true, time.Now().Add(wait)
+	p.stall.failed()
 	p.progress.fail(fmt.Errorf("%s: %w", what, err))
 }
 
@@ -231,10 +242,13 @@ func (p *pump) openTarget(ctx context.Context) (err error) {
 	}
 	p.outcomes = end.NewOutcomes(p.wake)
 	target, err := p.to.OpenTarget(ctx, p.outcomes)
-	if err == nil {
-		p.target = target
+	if err != nil {
+		p.beginDropping(ctx)
+		return err
 	}
-	return err
+	p.endDropping()
+	p.target = target
+	return nil
 }
 
 func (p *pump) ask(ctx context.Context) (err error) {
@@ -259,7 +273,10 @@ func (p *pump) openSource(ctx context.Context) error {
 	if p.remaining > 0 {
 		limit = int(min(int64(limit), p.remaining))
 	}
-	account := p.budget.Open(budget.Connections, p.spec.User)
+	account := p.openAccount()
+	if account.Lane() == budget.Stalled {
+		limit = 1
+	}
 	inbox := end.NewInbox(limit, account, p.wake)
 	source, err := p.from.OpenSource(ctx, inbox)
 	if err != nil {
@@ -268,6 +285,10 @@ func (p *pump) openSource(ctx context.Context) error {
 		return err
 	}
 	p.source, p.inbox, p.account = source, inbox, account
+	if p.opposite != nil && p.spec.DropWhileAway != "" {
+		p.opposite.peerIsBack.Store(true)
+		p.opposite.wake.Raise()
+	}
 	return nil
 }
 
@@ -286,6 +307,9 @@ func (p *pump) takeDeliveries(ctx context.Context) {
 	if p.source == nil || p.stopped {
 		return
 	}
+	if warning := p.inbox.TakeWarning(); warning != nil {
+		p.progress.warn(fmt.Errorf("source: %w", warning))
+	}
 	var err error
 	if p.deliveries, err = p.inbox.Take(p.deliveries); err == nil && p.stale.Swap(false) {
 		err = p.from.(checker).Check()
@@ -300,6 +324,9 @@ func (p *pump) takeDeliveries(ctx context.Context) {
 
 // admit moves the deliveries that were taken into the window.
 func (p *pump) admit() {
+	if len(p.deliveries) > 0 {
+		p.stall.received()
+	}
 	loops := 0
 	for _, d := range p.deliveries {
 		if p.remaining == 0 {
@@ -454,6 +481,7 @@ func (p *pump) settle(ctx context.Context) {
 		}
 		p.remove(len(done))
 		p.inbox.Release(len(done), bytes)
+		p.stall.settled(len(p.entries) > 0)
 		if len(p.skips) > 0 {
 			keeper.Skip(p.skips)
 		}
@@ -474,7 +502,7 @@ func (p *pump) report() {
 		p.moved, p.inFlight = 0, len(p.entries)
 	}
 	switch {
-	case p.failing || p.blocked || p.hasOrphans():
+	case p.failing || p.blocked || p.hasOrphans() || p.stall.lasts():
 	case p.source != nil && p.target != nil:
 		p.progress.enter(client.LinkRunning)
 	case p.declared && p.wish != move && (p.target != nil || p.spec.Paused):
@@ -538,6 +566,7 @@ func (p *pump) closeTarget() {
 func (p *pump) close() {
 	defer p.letters.close()
 	defer p.closeTarget()
+	p.endDropping()
 	p.closeSource()
 	p.report()
 }

@@ -2,12 +2,14 @@ package link
 
 import (
 	"context"
+	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
@@ -47,13 +49,19 @@ func (p *rulePlanner) follow(ctx context.Context) error {
 	target, err := rule.New(rule.Options{
 		Hub: p.Hub, Host: p.host, Fleets: p.Fleets, Logger: p.Logger, Access: p.access, Plan: plan, Counts: p.counts, Turns: p.turns,
 		EndOptions: func(e *object.LinkEnd) (end.Options, error) { return p.endOptions(e, object.LinkReverse) },
-		OnRetry:    f.progress.fail, OnFailure: f.progress.note,
+		Account:    f.stall.currentAccount, OnCompute: f.stall.compute, OnFailure: f.progress.note,
+		OnRetry: func(err error) {
+			if !errors.Is(err, budget.ErrExhausted) {
+				f.stall.failed()
+			}
+			f.progress.fail(err)
+		},
 	})
 	if err != nil {
 		return err
 	}
 	f.to, f.isPatient, f.mayAct = target, true, func() bool { return p.mayAct() && p.isCurrent() }
-	f.setsAside = true
+	f.setsAside, f.stall.countsAttempts = true, p.rule.Attempts() > 0
 	f.prepare = func(m *message.Message, _ bool) verdict {
 		v := send
 		if !target.Takes(m) {

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -47,7 +46,7 @@ type run struct {
 	stop      context.CancelCauseFunc
 	stopped   <-chan struct{} // closed by stop
 	ended     chan struct{}
-	federated *atomic.Int64                     // the flows of federation on this node
+	federated *federated
 	own       progress                          // of what precedes the flows
 	discards  func(o, next *object.Object) bool // is Service.takeDiscard
 
@@ -168,6 +167,10 @@ func (r *run) serve(ctx context.Context) error {
 	r.access = access
 	r.rules, r.maxBytes = r.currentRules(), r.Hub.Limits().MessageBytes
 	defer func() { r.ends = r.stopFlows(func(flowKey) bool { return true }) }()
+	if r.spec.Mode == object.LinkFederate {
+		r.federated.links.Add(1)
+		defer r.federated.links.Add(-1)
+	}
 	planner := r.planner()
 	for generation := uint64(0); ; {
 		if now := r.Hub.Authority().Generation(); now != generation {
@@ -253,7 +256,7 @@ func (r *run) stopFlows(which func(flowKey) bool) (ends []end.End) {
 	defer r.mu.Unlock()
 	for _, f := range flows {
 		if delete(r.flows, f.key); r.spec.Mode == object.LinkFederate {
-			r.federated.Add(-1)
+			r.federated.flows.Release(r.object.VirtualHost)
 		}
 		r.own.inherit(f.progress.snapshot())
 	}

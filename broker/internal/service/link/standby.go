@@ -51,7 +51,7 @@ func (s *standby) trim(ctx context.Context, f *flow) error {
 
 // discard removes the first messages of a flow's source.
 func discard(ctx context.Context, f *flow, messages int) error {
-	account := f.budget.Open(budget.Connections, f.spec.User)
+	account := f.budget.OpenLane(budget.Moving, f.vhost)
 	defer account.Close()
 	wake := end.NewSignal()
 	inbox := end.NewInbox(min(messages, f.spec.InFlight()), account, wake)

@@ -55,6 +55,7 @@ type Inbox struct {
 	bytes     int64
 	full      bool
 	err       error
+	warning   error
 	oldest    *message.Message // see Watch
 	watched   time.Time
 	locks     locks
@@ -151,6 +152,23 @@ func (in *Inbox) Fail(err error) {
 		in.err = err
 	}
 	in.wake.Raise()
+}
+
+// Warn reports a failure after which the source goes on, for the link's status.
+func (in *Inbox) Warn(err error) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.warning = err
+	in.wake.Raise()
+}
+
+// TakeWarning returns the last error of Warn, once.
+func (in *Inbox) TakeWarning() error {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	warning := in.warning
+	in.warning = nil
+	return warning
 }
 
 // Take returns the deliveries since its last call, and the error of Fail. The inbox continues with the memory of spare.

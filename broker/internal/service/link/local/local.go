@@ -44,7 +44,8 @@ type Options struct {
 // An End is a queue, an exchange or the topics of a virtual host. It implements end.End and end.Queue.
 type End struct {
 	Options
-	retainedSent atomic.Bool
+	retainedSent   atomic.Bool
+	bufferSelector string // leaves other messages in the buffer
 }
 
 // New returns an end in this broker.
@@ -160,6 +161,28 @@ func (e *End) Check() error {
 		}
 	}
 	return e.Access.Read(auth.OnQueue, e.queue())
+}
+
+// ToDrop returns an end whose source takes some messages out of the buffer. The end's own next source begins with the retained messages
+// again, since the buffer may have had newer ones.
+func (e *End) ToDrop(which object.LinkDrop) *End {
+	e.retainedSent.Store(false)
+	drop := New(e.Options)
+	drop.SendsRetained = false
+	if which == object.LinkDropQoS0 {
+		drop.bufferSelector = "JMSDeliveryMode = 'NON_PERSISTENT'"
+	}
+	return drop
+}
+
+// TakesBack reports whether the end's queue outlasts its source, and so keeps the messages that the source gives back.
+func (e *End) TakesBack() bool {
+	v, err := e.Hub.VirtualHost(e.Access.VirtualHost())
+	if err != nil {
+		return false
+	}
+	q := v.Queues.Lookup(e.queue())
+	return q == nil || !q.Spec().AutoDelete
 }
 
 // Renew keeps a queue with x-expires while the link waits without a consumer, as the count of another broker's queue does.

@@ -49,6 +49,7 @@ func (e *End) OpenSource(ctx context.Context, inbox *end.Inbox) (end.Source, err
 		s.prefetch = newPrefetch(inbox.Limit())
 		o.Limit = s.prefetch.limit
 	}
+	o.Selector = e.bufferSelector
 	if e.Buffer == "" {
 		o.Selector = e.Spec.Selector
 	}

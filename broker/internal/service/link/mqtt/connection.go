@@ -74,7 +74,7 @@ func (c *connection) handshake(connect *packet.Connect) error {
 	}
 	c.resumed, c.reportsState, c.keepAlive = p.SessionPresent, connect.Will != nil, c.client.End.Heartbeat()
 	if !c.resumed {
-		c.client.subscribed.Store(false)
+		c.client.missing.Store(nil)
 	}
 	if seconds := p.Properties.Number(packet.ServerKeepAlive, 0); seconds > 0 { // [MQTT5-3.2.2-21]; more pings do no harm
 		c.keepAlive = min(c.keepAlive, time.Duration(seconds)*time.Second)
@@ -96,6 +96,7 @@ func (c *connection) start() {
 	})
 	if len(c.client.Filters) > 0 {
 		c.stream.Spawn(c.feed)
+		c.stream.Spawn(c.retryRefused)
 	}
 }
 

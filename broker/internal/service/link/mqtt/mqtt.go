@@ -26,8 +26,8 @@ import (
 type client struct {
 	end.Options
 	version packet.Version
-	// subscribed means that the peer's session has the filters.
-	subscribed atomic.Bool
+	// missing are the filters that the peer's session lacks; nil if that is not known.
+	missing atomic.Pointer[[]end.Filter]
 
 	turn    chan struct{} // a lock that a context can give up on; it guards current
 	current *connection

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,8 @@ type peer struct {
 	version      packet.Version
 	connack      packet.Connack
 	refuseBridge bool
-	mute         bool // to pings
+	mute         bool         // to pings
+	forbidden    atomic.Value // a filter
 	conn         net.Conn
 	got          chan packet.Packet
 	inbox        *end.Inbox
@@ -89,7 +91,15 @@ func (p *peer) serve(conn net.Conn) {
 			}
 			p.send(&p.connack)
 		case *packet.Subscribe:
-			go p.send(&packet.Suback{PacketID: got.PacketID, Reasons: []packet.ReasonCode{packet.GrantedQoS2}})
+			answer := &packet.Suback{PacketID: got.PacketID}
+			for _, s := range got.Subscriptions {
+				reason := packet.GrantedQoS2
+				if p.forbidden.Load() == s.Filter {
+					reason = packet.Failure
+				}
+				answer.Reasons = append(answer.Reasons, reason)
+			}
+			go p.send(answer)
 		case *packet.Disconnect:
 			return
 		}
@@ -320,4 +330,24 @@ func TestBridgeFlagIsLeftOutOnlyForOneDirection(t *testing.T) {
 		p.requireError(err, "both directions")
 		p.require(p.End.(end.Remover).Remove(p.Context(), true) == nil && received[*packet.Connect](p)[0].CleanStart)
 	})
+}
+
+func TestRefusedFilterIsReportedAndTriedAgain(t *testing.T) {
+	for _, version := range []packet.Version{packet.V311, packet.V5} {
+		scripted(t, version, object.LinkMQTT{}, func(p *peer) {
+			c := p.End.(*client)
+			c.Filters = append(c.Filters, end.Filter{Filter: "retired/#"})
+			p.forbidden.Store("retired/#")
+			source := p.source(10)
+			defer source.Close()
+			p.requireError(p.inbox.TakeWarning(), "retired/#")
+			p.send(&packet.Publish{Topic: []byte("a")})
+			p.require(len(must(p.deliveries())) == 1)
+			received[*packet.Subscribe](p)
+			p.forbidden.Store("")
+			time.Sleep(time.Minute)
+			again := received[*packet.Subscribe](p)
+			p.require(len(again) == 1 && len(again[0].Subscriptions) == 1 && p.inbox.TakeWarning() == nil, again)
+		})
+	}
 }

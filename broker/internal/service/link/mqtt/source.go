@@ -3,9 +3,7 @@ package mqtt
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -27,7 +25,7 @@ const (
 	stallTimeout    = 2 * time.Second
 )
 
-// subscribeID is the packet identifier of the only SUBSCRIBE or UNSUBSCRIBE of a connection.
+// subscribeID is the packet identifier of each SUBSCRIBE and UNSUBSCRIBE. A connection has one of them in flight at most.
 const subscribeID = firstID1 - 1
 
 var errGap = errors.New("messages were left with the peer while the link had no room for them: connecting again to get them")
@@ -50,18 +48,22 @@ type incoming struct {
 	shedding     bool
 	gap          bool
 	stopped      bool
-	subscribing  bool
+	requested    []end.Filter // of the SUBSCRIBE that awaits its answer
 
 	waiting end.Signal // the backlog may have deliveries for the inbox
 	moved   end.Signal // the backlog is empty
 	opened  end.Signal // OpenSource may return
 
+	refused      end.Signal // a SUBACK has refused filters
 	unsubscribed end.Signal // an UNSUBACK has come
 	declined     end.Signal // a message that the peer keeps has come after the stop
 }
 
 func newIncoming() incoming {
-	return incoming{waiting: end.NewSignal(), moved: end.NewSignal(), opened: end.NewSignal(), unsubscribed: end.NewSignal(), declined: end.NewSignal()}
+	return incoming{
+		waiting: end.NewSignal(), moved: end.NewSignal(), opened: end.NewSignal(),
+		refused: end.NewSignal(), unsubscribed: end.NewSignal(), declined: end.NewSignal(),
+	}
 }
 
 // stop hands the backlog over, and drops all further messages. The peer keeps those with QoS 1 and 2.
@@ -90,49 +92,6 @@ func (c *connection) attachSource(inbox *end.Inbox) bool {
 	c.in.inbox = inbox
 	c.in.waiting.Raise()
 	return true
-}
-
-// subscribe waits for the SUBACK, unless that is stuck behind messages which the engine takes only after OpenSource has returned.
-func (c *connection) subscribe(ctx context.Context) error {
-	if c.client.version != packet.V5 && c.client.subscribed.Load() {
-		return nil // the peer would send its retained messages again [MQTT-3.8.4-3]
-	}
-	p := packet.Subscribe{PacketID: subscribeID}
-	for _, f := range c.client.Filters {
-		s := packet.Subscription{Filter: f.Filter, QoS: f.QoS}
-		if c.client.version == packet.V5 {
-			s.NoLocal, s.RetainAsPublished, s.RetainHandling = !strings.HasPrefix(f.Filter, "$share/"), true, 1 // [MQTT5-3.8.3-4]
-		}
-		p.Subscriptions = append(p.Subscriptions, s)
-	}
-	c.mu.Lock()
-	c.in.subscribing = true
-	c.mu.Unlock()
-	c.stream.Append(func(dst []byte) []byte { return p.Append(dst, c.client.version) })
-	ctx, cancel := context.WithTimeoutCause(ctx, 3*c.keepAlive, errors.New("the peer has not answered the subscription"))
-	defer cancel()
-	return c.stream.Await(ctx, c.in.opened)
-}
-
-func (c *connection) handleSuback(frame []byte) error {
-	var p packet.Suback
-	if err := p.Decode(frame, c.client.version); err != nil {
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.in.subscribing || p.PacketID != subscribeID || len(p.Reasons) != len(c.client.Filters) {
-		return errors.New("the peer has sent a SUBACK that fits no SUBSCRIBE")
-	}
-	for i, reason := range p.Reasons {
-		if reason >= packet.Failure {
-			return fmt.Errorf("the peer has refused the subscription to %.200q: %s", c.client.Filters[i].Filter, describe(reason, p.Properties))
-		}
-	}
-	c.in.subscribing = false
-	c.client.subscribed.Store(true)
-	c.in.opened.Raise()
-	return nil
 }
 
 func (c *connection) handlePublish(frame []byte) error {

@@ -41,7 +41,7 @@ type target struct {
 	publisher *publisher // nil before the first Send, whose context ends its waits
 	answered  uint64     // the number of the last message that has its answer
 	isHeavy   bool
-	holding   holding // its account is open during a Send
+	holding   holding // of the present Send
 }
 
 // A task is one action for one message.
@@ -98,8 +98,8 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 	}
 	r := rounds.Get().(*round)
 	defer rounds.Put(r)
-	t.holding = holding{account: t.Hub.Budget().Open(budget.Connections, t.Plan.Spec.User), overdraft: t.Turns.overdraft}
-	defer t.holding.account.Close()
+	account := t.Account()
+	t.holding = holding{account: account, overdraft: t.Turns.overdrafts[account.Lane()]}
 	defer t.holding.release()
 	for begun := time.Now(); len(messages) > 0 && time.Since(begun) < sendTimeout; {
 		n, err := t.runRound(ctx, r, messages)

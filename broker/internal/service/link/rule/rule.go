@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
@@ -37,6 +38,10 @@ type Options struct {
 	Plan   *ruleplan.Plan
 	Counts *Counts
 	Turns  Turns
+	// Account returns the account of the messages that are being sent, in which their outputs count too.
+	Account func() *budget.Account
+	// OnCompute is called when the rule begins to make outputs, which includes its waits for a turn and for memory, and when it has ended.
+	OnCompute func(begins bool)
 	// EndOptions returns the options for the end of a webhook.
 	EndOptions func(*object.LinkEnd) (end.Options, error)
 	// OnRetry gets an error after which a task is tried again, and OnFailure one that the error action has taken. They may be called at once.

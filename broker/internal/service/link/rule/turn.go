@@ -12,7 +12,7 @@ import (
 )
 
 // A rule can make megabytes of a small message, and their size is known only afterwards. So rules compute in turns, which bounds the memory
-// that nobody has counted yet. A rule keeps its outputs beyond its turn only if the budget has room for them.
+// that is not counted yet. A rule keeps its outputs beyond its turn only if the budget has room for them.
 
 const (
 	// heavyCost is the time for each message from which a rule is heavy.
@@ -25,14 +25,15 @@ const (
 type Turns struct {
 	all   semaphore // one for each processor
 	heavy semaphore // half as many, so that heavy rules delay neither clients nor other rules
-	// overdraft lets one rule at a time exceed the budget, which the unsettled messages of the waiting rules may fill.
-	overdraft semaphore
+	// overdrafts let one rule of each lane exceed the budget, which the unsettled messages of the waiting rules may fill.
+	overdrafts map[budget.Lane]semaphore
 }
 
 // NewTurns returns the turns of a node.
 func NewTurns() Turns {
 	n := runtime.GOMAXPROCS(0)
-	return Turns{all: make(semaphore, max(n, 2)), heavy: make(semaphore, max(n/2, 1)), overdraft: make(semaphore, 1)}
+	overdrafts := map[budget.Lane]semaphore{budget.Moving: make(semaphore, 1), budget.Stalled: make(semaphore, 1), budget.Keeping: make(semaphore, 1)}
+	return Turns{all: make(semaphore, max(n, 2)), heavy: make(semaphore, max(n/2, 1)), overdrafts: overdrafts}
 }
 
 type semaphore chan struct{}
@@ -68,23 +69,30 @@ type holding struct {
 	account   *budget.Account
 	overdraft semaphore
 	overdraws bool
+	bytes     int64
 }
 
 // take counts outputs, or returns why there is no room for them.
 func (h *holding) take(outputBytes int) error {
-	if outputBytes > modestBytes {
-		err := h.account.TakeUrgent(int64(outputBytes), "the outputs of a rule")
-		if h.overdraws = err != nil && h.overdraft.tryAcquire(); !h.overdraws {
+	n := int64(outputBytes)
+	if n <= modestBytes {
+		h.account.Add(n)
+	} else if err := h.account.TakeUrgent(n, "the outputs of a rule"); err != nil {
+		if !h.overdraft.tryAcquire() {
 			return err
 		}
+		h.overdraws = true
+		h.account.Add(n)
 	}
-	h.account.Add(int64(outputBytes))
+	h.bytes += n
 	return nil
 }
 
 // release ends the count.
 func (h *holding) release() {
-	if h.account.Add(-h.account.Used()); h.overdraws {
+	h.account.Add(-h.bytes)
+	h.bytes = 0
+	if h.overdraws {
 		h.overdraws = false
 		h.overdraft.release()
 	}
@@ -93,6 +101,8 @@ func (h *holding) release() {
 // compute returns the batch that a function makes with a round's runner, in place of the runner's earlier outputs. It calls the function
 // again while the memory is short. Its error is that ctx has ended.
 func (t *target) compute(ctx context.Context, r *round, makeBatch func() batch) (b batch, err error) {
+	t.OnCompute(true)
+	defer t.OnCompute(false)
 	t.holding.release()
 	for pause := (end.Backoff{Longest: object.DefaultLinkRetry}); ; {
 		if r.maxBytes = maxRoundBytes; !t.holding.account.Fits(2 * maxRoundBytes) {

@@ -1,0 +1,157 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
+)
+
+// A flow stalls when it settles none of its messages for some time. It keeps them while its lane of the budget has room. Otherwise its
+// pump ends, and the messages go back to their queue, which counts no failed delivery for that.
+//
+// The next pump takes one message at a time, in the lane budget.Stalled. So stalled flows take turns with each other, and delay no other
+// flow. With its first settlement the flow returns to the lane budget.Moving.
+//
+// A slow target looks like a stalled one. So the flow's patience doubles whenever it gives up, until the target has had time to answer.
+
+const (
+	minPatience = time.Second
+	maxPatience = 2 * time.Hour // longer than any timeout of a request
+	// keptBytes is what a stalled flow may hold in any case.
+	keptBytes = 1 << 10
+)
+
+var errStalled = errors.New("the target takes no message while the memory for links and rules is short: the messages wait in their queue")
+
+// A stall watches a flow for a lack of progress. Its methods are safe for concurrent use.
+type stall struct {
+	// countsAttempts means that the flow gives a message up after some attempts, for which it needs the time.
+	countsAttempts bool
+
+	mu          sync.Mutex      // guards the rest
+	account     *budget.Account // of the last source
+	stopPump    func()
+	since       time.Time // of the wait for a settlement; zero without messages
+	patience    time.Duration
+	isComputing bool // a rule waits for a processor or for memory, and not for its target
+	hasFailed   bool // the target has reported a failure during the wait
+	isStalled   bool
+}
+
+// interruptible returns the contexts for a pump, which also end when the flow gives its messages back. The caller calls stop.
+func (s *stall) interruptible(ctx, draining context.Context) (_, _ context.Context, stop func()) {
+	ctx, stopMoving := context.WithCancel(ctx)
+	draining, stopDraining := context.WithCancel(draining)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopPump = func() {
+		stopDraining()
+		stopMoving()
+	}
+	return ctx, draining, s.stopPump
+}
+
+// openAccount returns an account for the messages of the flow's next source.
+func (f *flow) openAccount() *budget.Account {
+	source, isLocal := f.from.(*local.End)
+	takesBack := isLocal && source.TakesBack()
+	s := &f.stall
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	lane := budget.Moving
+	switch {
+	case !takesBack:
+		lane, s.isStalled = budget.Keeping, false
+	case s.isStalled:
+		lane = budget.Stalled
+	}
+	s.account, s.since = f.budget.OpenLane(lane, f.vhost), time.Time{}
+	return s.account
+}
+
+// currentAccount returns the account of the open source.
+func (s *stall) currentAccount() *budget.Account {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.account
+}
+
+// received begins the wait for a settlement, unless the flow waits already.
+func (s *stall) received() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.since.IsZero() {
+		s.since, s.hasFailed = time.Now(), false
+	}
+}
+
+// settled records progress. The patience falls back to a few times what the target has needed.
+func (s *stall) settled(hasMore bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.patience = min(s.patience, max(4*min(now.Sub(s.since), maxPatience), s.patience/2))
+	s.since, s.hasFailed, s.isStalled = time.Time{}, false, false
+	if hasMore {
+		s.since = now
+	}
+}
+
+// failed records a failed attempt at the target.
+func (s *stall) failed() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hasFailed = true
+}
+
+// compute records the beginning or the end of a time that is not the target's.
+func (s *stall) compute(begins bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isComputing, s.since = begins, time.Now()
+}
+
+// lasts reports whether the flow has given its messages back, and has settled none since.
+func (s *stall) lasts() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isStalled
+}
+
+// end ends the stall of a flow that has no messages left, and reports whether there was one.
+func (s *stall) end() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was := s.isStalled
+	s.isStalled = false
+	return was
+}
+
+// check ends the pump if the flow must give its messages back. It returns errStalled if the flow's status has no other cause for that.
+func (s *stall) check() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	patience, isVain := max(s.patience, minPatience), s.hasFailed && !s.countsAttempts
+	if isVain {
+		patience = minPatience
+	}
+	if s.since.IsZero() || s.isComputing || time.Since(s.since) < patience {
+		return nil
+	}
+	if s.account.Used() <= keptBytes || s.account.Lane() == budget.Keeping || !s.account.IsCrowded() {
+		return nil
+	}
+	if !isVain {
+		s.patience = min(2*patience, maxPatience)
+	}
+	s.since, s.isStalled = time.Time{}, true
+	s.stopPump()
+	if s.hasFailed {
+		return nil
+	}
+	return errStalled
+}
