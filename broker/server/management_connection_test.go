@@ -127,16 +127,19 @@ func TestManagementOfMQTT(t *testing.T) {
 }
 
 func TestManagementShowsBlockedPublishers(t *testing.T) {
-	b, ctx := startManaged(t, func(c *config.Config) { c.Limits.MemoryBytes = 1 << 20 }), t.Context()
+	b, ctx := startManaged(t, func(c *config.Config) { c.Limits.MemoryBytes, c.Limits.BacklogBytes = 1<<20, 1<<20 }), t.Context()
 	must(b.root.DeclareQueue(ctx, "", "q", object.QueueSpec{}))
-	check(t, must(b.dialAMQP("app").Channel()).Publish("", "q", false, false, amqp.Publishing{Body: make([]byte, 2<<20)}))
-	eventually(t, "alarm", func() bool {
-		return b.onlyConnection().Blocked == client.BlockedByMemory && must(b.root.Status(ctx)).MemoryAlarm
+	must(b.root.DeclareQueue(ctx, "", "other", object.QueueSpec{}))
+	ch := must(b.dialAMQP("app").Channel())
+	check(t, ch.Publish("", "q", false, false, amqp.Publishing{Body: make([]byte, 2<<20)}))
+	eventually(t, "a full backlog", func() bool {
+		large := must(b.root.Status(ctx)).Backlogs
+		return len(large) == 1 && large[0].Queue == "q" && large[0].Full
 	})
-	equal(t, "publish during the alarm", statusOf(b.root.Publish(ctx, client.PublishRequest{RoutingKey: "q"})), 503)
-	b.put(object.KindVirtualHost, "", "other", object.VirtualHostSpec{})
-	b.put(object.KindPermission, "other", "root", object.PermissionSpec{Write: ".*"})
-	must(b.root.Publish(ctx, client.PublishRequest{VirtualHost: "other", RoutingKey: "q"}))
+	check(t, ch.Publish("", "q", false, false, amqp.Publishing{}))
+	eventually(t, "the block", func() bool { return b.onlyConnection().Blocked == client.BlockedByBacklog })
+	equal(t, "publish to the full backlog", statusOf(b.root.Publish(ctx, client.PublishRequest{RoutingKey: "q"})), 503)
+	must(b.root.Publish(ctx, client.PublishRequest{RoutingKey: "other"}))
 	must(b.root.Purge(ctx, "", "q"))
 	eventually(t, "end of the block", func() bool { return b.onlyConnection().Blocked == "" })
 }

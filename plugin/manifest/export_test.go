@@ -86,7 +86,8 @@ func sample(t *testing.T) []object.Object {
 		make2(t, object.KindLink, "/", "bridge", object.LinkSpec{
 			User: "app", Target: object.LinkEnd{URLs: []string{"mqtts://far.example"}, Username: "near", TLS: object.LinkTLS{ServerName: "far"}, MQTT: object.LinkMQTT{ClientID: "id"}},
 			Topics: []object.LinkTopic{{Filter: "#", Direction: object.LinkBoth, QoS: new(uint8(0)), SourcePrefix: "a/"}}, Selector: "n > 1", Paused: true,
-			MaxInFlight: 5, MaxHops: 2, RetrySeconds: 9, MaxAttempts: 3, DeadLetterQueue: "dead", Set: object.LinkChanges{Headers: object.Arguments{"n": int64(1)}, Trace: true},
+			DropWhileAway: object.LinkDropQoS0,
+			MaxInFlight:   5, MaxHops: 2, RetrySeconds: 9, MaxAttempts: 3, DeadLetterQueue: "dead", Set: object.LinkChanges{Headers: object.Arguments{"n": int64(1)}, Trace: true},
 		}),
 		make2(t, object.KindLink, "/", "Once", object.LinkSpec{
 			User: "admin", Mode: object.LinkOnce, MaxMessages: 7, DropRefused: true, AsClient: true, Source: object.LinkEnd{Queue: "orders"}, Target: object.LinkEnd{VirtualHost: "Tenant A", Queue: "orders"},

@@ -41,7 +41,7 @@ func samples() []fields {
 	return []fields{
 		&ConnectionInfo{connection, b("client"), b("secret"), b("user"), true, true}, &RemoveInfo{consumer, -1}, &DestinationInfo{connection, queue, true},
 		&TransactionInfo{local, Commit}, &TransactionInfo{TransactionID{Type: TypeXATransactionID}, Begin}, &Response{Command: 1},
-		&Response{2, Exception{b("class"), b("text")}}, &ConsumerInfo{consumer, true, queue, 1000, b("a = 1"), b("name"), true, true, true, 3},
+		&Response{2, Exception{b("class"), b("text")}}, &ConsumerInfo{consumer, true, queue, 1000, b("a = 1"), b("name"), true, true, true, true, 3},
 		&ConsumerControl{true, consumer, 1}, &MessagePull{consumer, -1}, &MessageAck{local, consumer, Poison, id, id, 2, Exception{}},
 		&RemoveSubscriptionInfo{b("name")}, &ProducerInfo{producer, queue, 1024}, &m, &Dispatch{Consumer: consumer, Message: m}, &Dispatch{Consumer: consumer},
 	}

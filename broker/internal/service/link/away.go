@@ -33,8 +33,8 @@ func (p *pump) beginDropping(ctx context.Context) {
 	f, ended, buffer := p.flow, make(chan struct{}), source.ToDrop(p.spec.DropWhileAway)
 	p.dropper = &dropper{stop, ended}
 	go func() { // ends at endDropping, or with its source
-		defer close(ended)
 		defer crash.Contain(f)
+		defer close(ended)
 		if err := f.drop(ctx, buffer); err != nil {
 			f.progress.fail(fmt.Errorf("dropWhileAway: %w", err))
 		}
