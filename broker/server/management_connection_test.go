@@ -133,7 +133,7 @@ func TestManagementShowsBlockedPublishers(t *testing.T) {
 	ch := must(b.dialAMQP("app").Channel())
 	check(t, ch.Publish("", "q", false, false, amqp.Publishing{Body: make([]byte, 2<<20)}))
 	eventually(t, "a full backlog", func() bool {
-		large := must(b.root.Status(ctx)).Backlogs
+		large := must(b.root.Status(ctx)).Node.Backlogs
 		return len(large) == 1 && large[0].Queue == "q" && large[0].Full
 	})
 	check(t, ch.Publish("", "q", false, false, amqp.Publishing{}))

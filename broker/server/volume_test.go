@@ -40,7 +40,7 @@ func TestDirectoryInMemoryHasAShareOfTheLimit(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	defer os.RemoveAll(dir)
+	defer os.RemoveAll(dir) //nolint:errcheck // the test is over
 	v := newVolume(dir)
 	v.memory = func() int64 { return 10 << 20 }
 	if err := os.WriteFile(filepath.Join(dir, "file"), make([]byte, 1<<20), 0o600); err != nil {

@@ -95,9 +95,6 @@ func (h health) fields(url string) []field {
 	if h.Status == nil {
 		return fields
 	}
-	for _, b := range h.Backlogs {
-		fields = append(fields, field{"Large backlog", describeBacklog(b)})
-	}
 	fields = append(fields, field{"Node", h.Name}, field{"Members", summaryOf(h.Members)}, field{"Version", h.Version})
 	totals := totalFields(h.Totals)
 	if h.Clustered {
@@ -108,6 +105,9 @@ func (h health) fields(url string) []field {
 	n := h.Node
 	if n == nil {
 		return fields
+	}
+	for _, b := range n.Backlogs {
+		fields = append(fields, field{"Large backlog", describeBacklog(b)})
 	}
 	var listeners []string
 	for _, l := range n.Listeners {

@@ -31,6 +31,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -115,6 +117,26 @@ func (e exposed) anyHas(within parser.Node, label string) bool {
 		return nil
 	})
 	return found
+}
+
+// makeLargeBacklog gives a broker a backlog that its metrics report.
+func (o *operator) makeLargeBacklog(ctx context.Context, b *v1alpha1.MessageBroker) {
+	GinkgoHelper()
+	const limit = 10_000
+	change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) {
+		s.Configuration = &v1alpha1.Configuration{Limits: &v1alpha1.Limits{BacklogBytes: new(int64(limit))}}
+	})
+	admin := o.admin(ctx, b)
+	Expect(admin.DeclareQueue(ctx, "/", "stalled", object.QueueSpec{Durable: true})).Error().NotTo(HaveOccurred())
+	persistent := &adminapi.Properties{DeliveryMode: 2}
+	Expect(admin.Publish(ctx, adminapi.PublishRequest{RoutingKey: "stalled", Properties: persistent, Payload: strings.Repeat("x", limit)})).Error().NotTo(HaveOccurred())
+	Eventually(func() ([]adminapi.Backlog, error) {
+		s, err := admin.Status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return s.Node.Backlogs, nil
+	}).ShouldNot(BeEmpty())
 }
 
 // scrape reads metrics of a broker as Prometheus does because of a PodMonitor: with the Secrets and the name that it names.
@@ -213,6 +235,8 @@ var _ = Describe("Monitoring", func() {
 		r.Namespace, r.Name = n, "measured"
 		Expect(api.Create(ctx, r)).To(Succeed())
 		Eventually(func() string { return reread(ctx, r).Status.State }).Should(Equal("running"))
+
+		o.makeLargeBacklog(ctx, b)
 
 		change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) { s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", S3: store} })
 		Eventually(func() metav1.Condition { return note(reread(ctx, b), condition.BackupSucceeded) }).Should(because(metav1.ConditionFalse, condition.SecretNotFound))

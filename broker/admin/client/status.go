@@ -16,12 +16,10 @@ type Status struct {
 	Time        time.Time `json:"time"`
 	MemoryAlarm bool      `json:"memoryAlarm"`
 	DiskAlarm   bool      `json:"diskAlarm"`
-	// Backlogs are up to 20 backlogs of this node that have used up half of their shares, the fullest first.
-	Backlogs []Backlog `json:"backlogs,omitempty"`
-	Totals   Totals    `json:"totals"`
-	Rates    Rates     `json:"rates"`              // without the tag monitoring only received, delivered and acknowledged, of the user's queues
-	Counters *Counters `json:"counters,omitempty"` // needs the tag monitoring
-	Node     *Node     `json:"node,omitempty"`     // needs the tag monitoring
+	Totals      Totals    `json:"totals"`
+	Rates       Rates     `json:"rates"`              // without the tag monitoring only received, delivered and acknowledged, of the user's queues
+	Counters    *Counters `json:"counters,omitempty"` // needs the tag monitoring
+	Node        *Node     `json:"node,omitempty"`     // needs the tag monitoring
 }
 
 // A Backlog is the messages that one queue or MQTT session keeps, beside their share of the disk or the memory.
@@ -105,6 +103,8 @@ type Node struct {
 	SocketLimit        int64      `json:"socketLimit"`
 	Listeners          []Listener `json:"listeners,omitempty"`
 	Problems           []string   `json:"problems,omitempty"` // why the broker does not serve
+	// Backlogs are up to 20 backlogs that have used up half of their shares, the fullest first.
+	Backlogs []Backlog `json:"backlogs,omitempty"`
 }
 
 // A Listener is an address at which the broker accepts connections.

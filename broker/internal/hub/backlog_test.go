@@ -59,6 +59,7 @@ func (b *bench) feed(exchange, key string, origin uint64, bodies []string) *feed
 			f.send(exchange, key, message.Message{QoS: 1, Payload: []byte(body)})
 			f.settle()
 			f.sent.Add(1)
+			time.Sleep(time.Millisecond) // the broker comes to rest
 		}
 	}()
 	time.Sleep(5 * time.Second)

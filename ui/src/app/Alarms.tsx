@@ -19,7 +19,7 @@ export function Alarms({ status, cluster }: { status: Schema["Status"]; cluster?
           <b>Disk alarm.</b> Publishers are blocked. Consume or purge messages, or enlarge the disk.
         </Notice>
       )}
-      {status.backlogs?.slice(0, shownBacklogs).map((b) => (
+      {status.node?.backlogs?.slice(0, shownBacklogs).map((b) => (
         <Notice key={`${b.vhost} ${b.queue}`} tone={b.full ? "bad" : "warn"}>
           <b>
             The backlog of <Text value={b.queue} /> has used {Math.round(100 * b.fill)} % of its share.

@@ -20,7 +20,6 @@ func (s *Service) Status(c *Caller) (client.Status, error) {
 	}
 	out := client.Status{Version: s.options.Version, Name: s.options.Name, Clustered: s.hub.Node().Member() != 0, Time: time.Now().UTC(), Totals: s.sampler.census(maxCensusAge).sum(hosts)}
 	out.MemoryAlarm, out.DiskAlarm = s.hub.Storage().Alarms()
-	out.Backlogs = s.largeBacklogs(c, hosts)
 	if c.Has(Monitoring) {
 		out.Rates, out.Counters, out.Node = s.sampler.series.currentRates(), new(s.Counters()), new(s.node())
 	} else if samples := s.sampler.tracks.samplesOf(hosts); len(samples) > 0 {
@@ -30,25 +29,17 @@ func (s *Service) Status(c *Caller) (client.Status, error) {
 	return out, nil
 }
 
-// largeBacklogs returns client.Status.Backlogs, of the queues that a caller sees in some virtual hosts.
-func (s *Service) largeBacklogs(c *Caller, hosts []*hub.VirtualHost) (all []client.Backlog) {
-	for _, b := range s.hub.LargeBacklogs() {
-		i := slices.IndexFunc(hosts, func(v *hub.VirtualHost) bool { return v.Name() == b.Queue.VirtualHost() })
-		if i >= 0 && c.seesQueue(hosts[i], b.Queue) {
-			all = append(all, client.Backlog{
-				VirtualHost: b.Queue.VirtualHost(), Queue: b.Queue.Name(), Bytes: b.Stored + b.Transient, Fill: b.Fill, Full: b.Full, Consumer: b.ConsumerName(),
-			})
-		}
-	}
-	return all
-}
-
 func (s *Service) node() client.Node {
 	n := s.options.Node()
 	n.Started, n.UptimeSeconds = s.started.UTC(), int64(time.Since(s.started).Seconds())
 	n.PID, n.Processors, n.Goroutines = os.Getpid(), runtime.GOMAXPROCS(0), runtime.NumGoroutine()
 	n.Memory, n.MessageMemory, n.MessageMemoryLimit = s.options.Memory(), s.hub.Storage().MemoryBytes(), s.hub.Limits().MemoryBytes
 	n.BudgetUsed, n.Budget = s.hub.Budget().Used(), s.hub.Budget().Limit()
+	for _, b := range s.hub.LargeBacklogs() {
+		n.Backlogs = append(n.Backlogs, client.Backlog{
+			VirtualHost: b.Queue.VirtualHost(), Queue: b.Queue.Name(), Bytes: b.Stored + b.Transient, Fill: b.Fill, Full: b.Full, Consumer: b.ConsumerName(),
+		})
+	}
 	return n
 }
 

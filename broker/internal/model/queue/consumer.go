@@ -187,7 +187,7 @@ func (c *Consumer) offer(it *Item, tag uint64) *Delivery {
 	d := c.pending.add(&deliveryLender)
 	d.set(c.queue, it, tag)
 	if c.offered += int32(it.Size) + deliveryBytes; c.offered >= maxOffered {
-		c.queue.Effects.more = true
+		c.queue.more = true
 	}
 	return d
 }

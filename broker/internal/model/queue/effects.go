@@ -15,7 +15,6 @@ type Effects struct {
 	freed        int64        // see TakeFreedBytes
 	acknowledged uint32       // see TakeUnlogged
 	accepted     uint32       // see TakeAcceptedCount
-	more         bool         // a touched consumer got as much as Take passes on at a time
 }
 
 // rareEffects are those that most queues never have. Every idle MQTT connection has a queue.
@@ -118,10 +117,10 @@ func (e *Effects) TakeEvicted() (evicted []*Consumer) {
 // DeliverMore gives waiting items to consumers that took all that one Take passes on, and reports whether
 // there are effects to take.
 func (q *Queue) DeliverMore(now int64) bool {
-	if !q.Effects.more {
+	if !q.more {
 		return false
 	}
-	q.Effects.more = false
+	q.more = false
 	q.Pump(now)
 	return len(q.Effects.touched) > 0
 }
@@ -129,8 +128,8 @@ func (q *Queue) DeliverMore(now int64) bool {
 // Yield is the alternative to DeliverMore for an owner that has other work: it reports whether more may be delivered, and if so
 // leaves the queue Examining.
 func (q *Queue) Yield() bool {
-	q.selection.examining = q.selection.examining || q.Effects.more
-	return q.Effects.more
+	q.selection.examining = q.selection.examining || q.more
+	return q.more
 }
 
 // takeFreed takes over a level's count of dropped bodies.

@@ -33,6 +33,7 @@ type Queue struct {
 	// OnHold makes the queue only store: it delivers nothing, lets nothing expire, and drops nothing over its limits.
 	OnHold bool
 
+	more      bool     // a consumer got as much as Effects.Take passes on at a time
 	favoured  favoured // with FairPriority
 	options   Options
 	levels    levels // nil while there was no item
@@ -376,7 +377,7 @@ func (q *Queue) Pump(now int64) {
 	if q.selection.cursors > 0 && !q.selection.examining {
 		q.selection.examineWaiting(q, now)
 	}
-	if !q.Effects.more { // otherwise consumers take more at once
+	if !q.more { // otherwise consumers take more at once
 		q.dropOverLimit()
 	}
 }

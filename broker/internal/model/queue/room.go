@@ -45,7 +45,7 @@ func (c *Consumer) starves(size uint32) bool {
 	c.starved = true
 	c.review()
 	if len(c.pending.all()) > 0 {
-		c.queue.Effects.more = true
+		c.queue.more = true
 	} else {
 		r.Await(bytes)
 	}

@@ -45,7 +45,7 @@ func (q *Queue) FinishWithdrawn(it *Item, dead bool) {
 func (c *Consumer) Reclaim(d *Delivery) (it Item, ok bool) {
 	q := c.queue
 	q.Totals.Delivered--
-	q.Effects.more = true // the consumer may get another one
+	q.more = true // the consumer may get another one
 	if c.credit.counted {
 		c.credit.given--
 		c.credit.left++

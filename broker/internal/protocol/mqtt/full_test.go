@@ -63,7 +63,7 @@ func TestLargePacketWaitsBeyondTheKeepAlive(t *testing.T) {
 		other := b.hub.Budget().Open(budget.Connections, "other")
 		other.Add(b.hub.Budget().Limit() - 512<<10)
 		time.AfterFunc(time.Minute, other.Close)
-		go p.Write((&packet.Publish{Topic: []byte("t"), QoS: 1, PacketID: 1, Payload: make([]byte, 500<<10)}).Append(nil, packet.V311))
+		go p.Write((&packet.Publish{Topic: []byte("t"), QoS: 1, PacketID: 1, Payload: make([]byte, 500<<10)}).Append(nil, packet.V311)) //nolint:errcheck // the test reads the answer
 		p.expectAfterPongs("puback 1")
 	})
 }
@@ -74,10 +74,10 @@ func TestStalledPacketsGiveWay(t *testing.T) {
 		whole := (&packet.Publish{Topic: []byte("t"), QoS: 1, PacketID: 1, Payload: make([]byte, 700<<10)}).Append(nil, packet.V311)
 		p := b.connectedByPipe("p", 2)
 		for i := range 3 {
-			go b.connectedByPipe(fmt.Sprint("stalled", i), 0).Write(whole[:100<<10])
+			go b.connectedByPipe(fmt.Sprint("stalled", i), 0).Write(whole[:100<<10]) //nolint:errcheck // the broker ends the connection
 		}
 		synctest.Wait()
-		go p.Write(whole)
+		go p.Write(whole) //nolint:errcheck // the test reads the answer
 		if pongs := p.expectAfterPongs("puback 1"); pongs == 0 || pongs > 2*budget.StallSeconds {
 			t.Errorf("the publisher has waited for about %d seconds", pongs)
 		}

@@ -117,7 +117,7 @@ func openOn(t *testing.T, fs vfs.FS) *journal.Journal {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { j.Close() })
+	t.Cleanup(func() { j.Close() }) //nolint:errcheck // the test is over
 	synctest.Wait()
 	return j
 }
@@ -162,7 +162,7 @@ func TestFullVolumeThatCopiesOnWrite(t *testing.T) {
 			t.Errorf("a full journal has room for %d bytes, and its volume for %d", free, disk.free())
 		}
 		disk.setOthers(disk.free())
-		j.Close()
+		j.Close() //nolint:errcheck // the test is over
 		j = openOn(t, disk)
 		for range 100 {
 			if err := appendKiB(j); err != nil {

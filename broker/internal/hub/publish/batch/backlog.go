@@ -29,7 +29,7 @@ const (
 )
 
 // ErrBacklogFull refuses a message of a publisher that cannot wait.
-var ErrBacklogFull = errcode.Wrapf(errcode.TooMany, budget.ErrExhausted, "a queue for the message has used up the share of a backlog: consume or purge that queue")
+var ErrBacklogFull = errcode.Wrapf(errcode.Unavailable, budget.ErrExhausted, "a queue for the message has used up the share of a backlog: consume or purge that queue")
 
 // Feeds records that the batch has a message which goes to a queue, now or after its delay.
 func (b *Batch) Feeds(q *client.Queue) {
