@@ -41,7 +41,7 @@ func keepHeadroom() {
 	collected := make(chan struct{}, 1)
 	signalCollections(collected)
 	crash.Go(func() { adjust(collected) }) // as long as the process lives
-	crash.Go(collectWhenQuiet)             // likewise
+	crash.Go(collectWhenQuiet)             // as long as the process lives
 }
 
 // crowdHeadroom returns the headroom for a crowd within the present limit.
@@ -187,7 +187,8 @@ func (g *guard) run(limit func() int64) {
 // setLimit sets the limits of the runtime and of the guard; 0 is any.
 func (g *guard) setLimit(bytes int64) {
 	const anyBytes = math.MaxInt64 / 2
-	if bytes = min(cmp.Or(bytes, anyBytes), anyBytes); bytes != g.soft {
+	bytes = min(cmp.Or(bytes, anyBytes), anyBytes)
+	if bytes != g.soft {
 		g.soft, g.limit = bytes, bytes+bytes/tolerance
 		debug.SetMemoryLimit(bytes)
 	}

@@ -127,6 +127,9 @@ func (o *operator) makeLargeBacklog(ctx context.Context, b *v1alpha1.MessageBrok
 		s.Configuration = &v1alpha1.Configuration{Limits: &v1alpha1.Limits{BacklogBytes: new(int64(limit))}}
 	})
 	admin := o.admin(ctx, b)
+	permission, err := object.New(object.KindPermission, "/", "admin", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+	Expect(err).NotTo(HaveOccurred())
+	Expect(admin.Apply(ctx, adminapi.ApplyRequest{Changes: []object.Change{{Object: permission}}})).Error().NotTo(HaveOccurred())
 	Expect(admin.DeclareQueue(ctx, "/", "stalled", object.QueueSpec{Durable: true})).Error().NotTo(HaveOccurred())
 	persistent := &adminapi.Properties{DeliveryMode: 2}
 	Expect(admin.Publish(ctx, adminapi.PublishRequest{RoutingKey: "stalled", Properties: persistent, Payload: strings.Repeat("x", limit)})).Error().NotTo(HaveOccurred())

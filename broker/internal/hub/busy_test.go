@@ -149,7 +149,8 @@ func TestLearnerVotesAmongLargeMessages(t *testing.T) {
 			if turns++; turns > 300 {
 				f.Fatal("the learners do not vote")
 			}
-			if time.Sleep(13 * time.Millisecond); turns%4 == 0 { // not in step with the ticks
+			time.Sleep(13 * time.Millisecond)
+			if turns%4 == 0 { // not in step with the ticks
 				p.send("", "q", durable(body))
 				p.settle()
 			}

@@ -147,7 +147,8 @@ func TestWillsOfALostNode(t *testing.T) {
 		f.nodes[2].hub.Node().HandOver(false)
 		f.kill(f.nodes[0])
 		n := f.nodes[2]
-		if time.Sleep(visibility.AbsenceTimeout); len(n.bodies("heirs")) > 0 {
+		time.Sleep(visibility.AbsenceTimeout)
+		if len(n.bodies("heirs")) > 0 {
 			f.Error("a will is published although its node may only pause")
 		}
 		for _, step := range []struct {

@@ -74,7 +74,8 @@ func (qs *Queues) makeEphemeral(ctx context.Context, node *ephemeral.Node, d Que
 	leased := false
 	q, err := qs.makeInMemory(d, func(q *Queue) {
 		q.SetEphemeral(node.NewRef(node.Tenure()))
-		if leased = qs.hub.node.ValidLease() == lease; leased { // after an absence its id could outrank a queue that is confirmed
+		leased = qs.hub.node.ValidLease() == lease
+		if leased { // after an absence its id could outrank a queue that is confirmed
 			q.Ephemeral().Begin(homeQueue{q}, homeQueue{q}.record())
 		}
 	})

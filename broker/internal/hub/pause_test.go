@@ -72,7 +72,8 @@ func TestPauseKeepsClientsAndTheirMessages(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			inbound.send("amq.topic", "t", durable("late"))
 			inbound.Flush()
-			if time.Sleep(time.Second); inbound.AllConfirmed() {
+			time.Sleep(time.Second)
+			if inbound.AllConfirmed() {
 				f.Error("a message is confirmed before its clean session has it")
 			}
 		})

@@ -102,7 +102,8 @@ func (s *shard) applyClaim(q *request, first bool) {
 	case q.step == acquires && s.holder == holder{}:
 		s.holder = c
 	case q.step == acquires && s.watermarks.Away(s.holder.member):
-		if s.holder = c; first {
+		s.holder = c
+		if first {
 			w.note("seized claims", nil)
 		}
 	}

@@ -60,7 +60,7 @@ func (s *Stream) Accept(lease uint64) {
 	}
 }
 
-// Renew has all packets name a new lease of this side, also those of earlier records. The peer can then tell them from the copies that
+// Renew has all packets name a new lease of this side, also the packets of earlier records. The peer can then tell them from the copies that
 // were sent before the obsolete records became void.
 func (s *Stream) Renew(lease uint64) {
 	s.mu.Lock()

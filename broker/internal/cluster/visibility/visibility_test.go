@@ -83,7 +83,8 @@ func TestBrokenConnectionCostsOneLease(t *testing.T) {
 func TestRecordsOutOfTurnChangeNothing(t *testing.T) {
 	leases := Leases{{one, 3, Held, 0, 0}}
 	for _, l := range []Lease{{Process{1, 12}, 0, Held, 0, 0}, {one, 2, Ended, 0, 0}, {one, 3, Fenced, 0, 0}, {two, 3, Ended, 0, 0}} {
-		if leases.Apply(9, l); !slices.Equal(leases, Leases{{one, 3, Held, 0, 0}}) {
+		leases.Apply(9, l)
+		if !slices.Equal(leases, Leases{{one, 3, Held, 0, 0}}) {
 			t.Fatalf("%v leaves %v", l, leases)
 		}
 	}

@@ -164,7 +164,8 @@ func (r *get) handle(_ *Queue, now int64) { r.delivery, r.remaining, r.ok = r.co
 func (c *Consumer) GetNow(now int64) (d queue.Delivery, remaining int, ok bool) {
 	q := c.queue
 	for q.expiry.Renew(); ; {
-		if d, remaining, ok = c.state.Get(now); !ok || d.Message != nil {
+		d, remaining, ok = c.state.Get(now)
+		if !ok || d.Message != nil {
 			return d, remaining, ok
 		}
 		if one := q.readable(c.state, []queue.Delivery{d}); len(one) > 0 {

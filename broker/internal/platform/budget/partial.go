@@ -92,7 +92,8 @@ func (a *Account) ReleasePartial(n int64) {
 		repaid := min(n, b.partials.overdraft)
 		a.used.Add(-repaid)
 		n -= repaid
-		if b.partials.overdraft -= repaid; b.partials.overdraft == 0 {
+		b.partials.overdraft -= repaid
+		if b.partials.overdraft == 0 {
 			b.partials.overdrawn.Store(nil)
 			defer b.Wake()
 		}

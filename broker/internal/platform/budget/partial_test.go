@@ -70,7 +70,8 @@ func TestStallsOnlyWhileOthersWait(t *testing.T) {
 		if !still() || !stalls(overdrawn, 100) || stalls(all[1], 100<<10) {
 			t.Error("only the trickling connection should stall")
 		}
-		if overdrawn.Close(); still() || err != nil {
+		overdrawn.Close()
+		if still() || err != nil {
 			t.Errorf("after the end of the stalled connection: %v", err)
 		}
 	})

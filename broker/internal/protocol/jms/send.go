@@ -167,7 +167,8 @@ func (c *Client) provide(p *part, arguments func() (object.Arguments, error)) (e
 			return err
 		}
 	}
-	if c.Flush(); !c.OwnFlowControl && c.IsBlocked() { // a full disk would refuse the queue
+	c.Flush()
+	if !c.OwnFlowControl && c.IsBlocked() { // a full disk would refuse the queue
 		c.AwaitRoom()
 	}
 	return c.Space().EnsureQueue(p.Name, a)

@@ -42,7 +42,8 @@ func (m *Monitor) AwaitHeadroom(n int64, stop, ended <-chan struct{}) bool {
 
 // Finish follows when admitted messages are stored or refused.
 func (m *Monitor) Finish(n int64) {
-	if m.admitted.Add(-n); m.waiting.Load() > 0 {
+	m.admitted.Add(-n)
+	if m.waiting.Load() > 0 {
 		m.finished.Broadcast()
 	}
 }

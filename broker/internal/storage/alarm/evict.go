@@ -115,7 +115,7 @@ func (b *Backlog) evict(bytes int64, stop <-chan struct{}) {
 }
 
 const (
-	// evictTimeout is how long the other backlogs wait for the owner of one.
+	// evictTimeout is how long the other backlogs wait for a busy owner.
 	evictTimeout = 100 * time.Millisecond
 	// retryInterval is the time between two evictions while the disk takes no scratch data.
 	retryInterval = 100 * time.Millisecond

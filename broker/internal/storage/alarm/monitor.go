@@ -42,7 +42,7 @@ type Options struct {
 	// Space returns why no messages can be stored: on this disk, or on too many of a cluster.
 	Space  func() error
 	Budget *budget.Budget
-	Limits func() *config.Limits // the current ones
+	Limits func() *config.Limits // returns the current limits
 	Logger *slog.Logger
 }
 

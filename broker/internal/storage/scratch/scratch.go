@@ -47,7 +47,7 @@ type Store struct {
 type file struct {
 	vfs.File
 	name    string
-	runs    []*Run // also those that have ended or moved
+	runs    []*Run // including the runs that have ended or moved
 	size    int64
 	live    int64
 	readers int

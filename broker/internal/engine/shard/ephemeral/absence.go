@@ -13,7 +13,7 @@ import (
 //
 //   - Messages for its objects wait for its return, and so do their confirmations. Changes do not wait.
 //   - A client that wants the name of one of its objects seizes the object. Every node then ends the proxy, and tells the home.
-//   - Its own messages are not taken. After its return it sends them again under its new lease, without those of lost claims.
+//   - Its own messages are not taken. After its return it sends them again under its new lease, without the messages of lost claims.
 //   - A node that returns sends each peer a resumption. The peer waits for the node again from then on, and its acknowledgement
 //     follows all changes, completions and seizures that have not waited. The node uses its lease only after these acknowledgements.
 //

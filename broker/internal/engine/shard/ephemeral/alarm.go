@@ -85,7 +85,8 @@ func (p *Peer) setAlarm(what Alarm, on bool) bool {
 		c.Out = binary.AppendUvarint(c.Out, what.Object)
 	}
 	p.parcels.Send(c.Out, nil)
-	if delete(a.given, what); on {
+	delete(a.given, what)
+	if on {
 		if a.given == nil {
 			a.given = make(map[Alarm]bool)
 		}
