@@ -38,7 +38,7 @@ func TestSegmentsFitTheRoom(t *testing.T) {
 func TestDirectoryInMemoryHasAShareOfTheLimit(t *testing.T) {
 	dir, err := os.MkdirTemp("/dev/shm", "turnstone-")
 	if err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // the test is over
 	v := newVolume(dir)
