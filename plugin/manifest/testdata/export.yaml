@@ -406,6 +406,7 @@ spec:
   brokerRef:
     name: broker
   deadLetterQueue: dead
+  dropWhileAway: qos0
   maxAttempts: 3
   maxHops: 2
   maxInFlight: 5

@@ -700,6 +700,19 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: TurnstoneBacklogLarge
+      annotations:
+        description: Its publishers wait at 100%. Its consumer is {{ or $labels.consumer
+          "absent" }}.
+        runbook_url: https://github.com/turnstone-mq/turnstone/blob/main/docs/runbooks/TurnstoneBacklogLarge.md
+        summary: Queue {{ $labels.queue }} of broker {{ $labels.namespace }}/{{ $labels.broker
+          }} has used {{ $value | humanizePercentage }} of its share
+      expr: max by (namespace, broker, vhost, queue, consumer) (turnstone_backlog_fill_ratio{consumer!=""})
+        or on (namespace, broker, vhost, queue) max by (namespace, broker, vhost,
+        queue) (turnstone_backlog_fill_ratio)
+      for: 2m
+      labels:
+        severity: warning
     - alert: TurnstoneLinkDown
       annotations:
         description: It cannot reach an end, or its target refuses messages.
