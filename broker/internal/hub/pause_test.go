@@ -186,6 +186,22 @@ func TestRightTakenDuringAPauseHoldsAtTheReturn(t *testing.T) {
 	})
 }
 
+// The leader of a delayed message is cut off just before it sends the message to a clean session and an exclusive queue.
+func TestPauseVoidsTheMovesOfAFormerLeader(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		v := f.nodes[1].subscriber("c", "t", 1)
+		_, exclusive := f.nodes[2].listener("mine", nil, "t")
+		p := f.nodes[1].publisher(message.MQTT)
+		p.later(time.Second, "amq.topic", "t", durable("due"))
+		p.settle()
+		time.Sleep(900 * time.Millisecond)
+		f.pause(f.nodes[0], longestPause, func() { v.expect(f.T, "due") })
+		time.Sleep(5 * time.Second)
+		v.expect(f.T, "due")
+		exclusive.expect(f.T, "due")
+	})
+}
+
 // TestRandomPauses has clients publish with QoS 2 to clean sessions and exclusive queues on all nodes, while one node after the other
 // pauses. Some publishers move to another node meanwhile, and repeat their message there.
 func TestRandomPauses(t *testing.T) {

@@ -27,6 +27,14 @@ func (s *Shard) CheckLeader() error {
 	return nil
 }
 
+// WatchLeadership returns a function that reports whether this node has been a follower of the shard at any time since the call. Both
+// are safe for concurrent use.
+func (s *Shard) WatchLeadership() (deposed func() bool) {
+	before := s.deposals.Load()
+	leads := s.IsLeader()
+	return func() bool { return !leads || s.deposals.Load() != before }
+}
+
 func (s *Shard) errNotLeading() error {
 	return errcode.Wrap(errcode.Unavailable, fmt.Sprintf("this node does not lead shard %d", s.Number()), raftgroup.ErrNotLeading)
 }
@@ -113,6 +121,7 @@ func (q *Queue) takeOver(now int64) {
 
 func (s leadership) follow() {
 	s.following.Store(true)
+	s.deposals.Add(1)
 	mover(s).announce()
 }
 

@@ -45,8 +45,9 @@ type Shard struct {
 	// Handle is the value that package client keeps for the shard.
 	Handle    any
 	store     *Store
-	started   atomic.Bool // the goroutine runs
-	following atomic.Bool // see leadership.go; the pipeline's goroutine changes it
+	started   atomic.Bool   // the goroutine runs
+	following atomic.Bool   // see leadership.go; the pipeline's goroutine changes it
+	deposals  atomic.Uint64 // how often it has ceased to lead
 	nextDue   *delay.Timer
 
 	// The goroutine that recovers the store owns the rest, and then the pipeline's goroutine.

@@ -304,14 +304,22 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 	if !p.batch.HasToken() {
 		return // a batch without tokens is not confirmed
 	}
-	if s := d.queue.Shard(); s != nil && s.CheckLeader() != nil {
-		postpone(letters, s.CheckLeader()) // the next leader has them
-		return
+	var deposed func() bool
+	if s := d.queue.Shard(); s != nil {
+		deposed = s.WatchLeadership()
+		if err := s.CheckLeader(); err != nil {
+			postpone(letters, err) // the next leader has them
+			return
+		}
+		p.batch.SendAsLeader(deposed)
 	}
-	defer p.batch.ForgetMoved()()
+	forget := p.batch.ForgetMoved()
 	p.Submit()
 	for _, r := range <-refused { // is signalled also when the broker stops
 		d.refused(&letters[r.Token-1], r)
+	}
+	if deposed == nil || !deposed() { // otherwise the next leader sends the letters again, and the homes need the keys
+		forget()
 	}
 }
 

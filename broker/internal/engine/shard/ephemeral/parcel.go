@@ -7,7 +7,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/claim"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 )
@@ -185,9 +184,9 @@ const itemBytes = 128
 // Done gets the outcome, and must not block; it may be nil. Objects that have ended take their messages as a deleted queue does, so the
 // only errors are ErrLeaseLost and errcode.ErrClosed.
 //
-// The claim is the publisher's, and may be nil. If it ends during an absence of either node, the parcel fails: the publisher may have
-// repeated and completed its messages through another node.
-func (p *Peer) Send(vhost string, parcel *Parcel, c *claim.Claim, await func(over <-chan struct{}) bool, done func([]Refusal, error)) {
+// Obsolete reports whether another node may have repeated and completed the messages; it may be nil. If it returns true after an absence
+// of either node, the parcel fails.
+func (p *Peer) Send(vhost string, parcel *Parcel, obsolete func() bool, await func(over <-chan struct{}) bool, done func([]Refusal, error)) {
 	var finish stream.Done
 	if done != nil {
 		finish = func(reply []byte, err error) {
@@ -211,11 +210,7 @@ func (p *Peer) Send(vhost string, parcel *Parcel, c *claim.Claim, await func(ove
 			break
 		}
 	}
-	var terms stream.Terms
-	if c != nil && done != nil {
-		terms.Obsolete = c.IsOver
-	}
-	p.parcels.SendIn(room, parcel.data, terms, finish)
+	p.parcels.SendIn(room, parcel.data, stream.Terms{Obsolete: obsolete}, finish)
 	parcel.data, parcel.previous = nil, nil
 }
 

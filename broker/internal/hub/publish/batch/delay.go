@@ -89,6 +89,7 @@ func (b *Batch) beginMove(from *client.Shard) error {
 	if from == nil {
 		return nil
 	}
+	b.SendAsLeader(from.WatchLeadership())
 	if err := from.CheckLeader(); err != nil { // a successor may have moved them while this node waited for its lease
 		return err
 	}

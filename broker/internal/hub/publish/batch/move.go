@@ -25,6 +25,14 @@ func (b *Batch) BeginMove(key record.DedupKey) {
 	}
 }
 
+// SendAsLeader follows the routing of a move. An absence then voids the batch's parcels if deposed returns true, because the next leader
+// may have moved the messages, and had the homes forget their keys. A node learns of that leader before it uses a new lease.
+func (b *Batch) SendAsLeader(deposed func() bool) {
+	if b.remote != nil {
+		b.remote.deposed = deposed
+	}
+}
+
 // ForgetMoved returns a function that has the homes forget the keys of the batch. The caller calls it when the shard has given the
 // messages up. Otherwise a sweep removes the keys when their producer has ended.
 func (b *Batch) ForgetMoved() (forget func()) {
@@ -90,6 +98,7 @@ func (b *Batch) moveEphemeral(lossy bool) error {
 // MoveDead puts the batch's dead letters into their queues, and has their own shard decide the transaction. A full queue
 // fails the move. After an error the batch is void; otherwise Submit handles its rest.
 func (b *Batch) MoveDead(from *client.Shard, decide transaction.Decision) error {
+	b.SendAsLeader(from.WatchLeadership())
 	if err := from.CheckLeader(); err != nil {
 		return err
 	}

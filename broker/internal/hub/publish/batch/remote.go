@@ -21,10 +21,11 @@ import (
 
 // remote is the state of a batch that has had proxies among its targets.
 type remote struct {
-	homes  []*shardEntries   // one for each peer
-	sentTo []*ephemeral.Peer // by the last Submit
-	parcel ephemeral.Parcel
-	to     []ephemeral.Destination // scratch
+	homes   []*shardEntries   // one for each peer
+	sentTo  []*ephemeral.Peer // by the last Submit
+	parcel  ephemeral.Parcel
+	to      []ephemeral.Destination // scratch
+	deposed func() bool             // see SendAsLeader; nil for a client
 }
 
 // homeEntries returns the part of the batch for the objects of a peer.
@@ -81,7 +82,11 @@ func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 		}
 		for items := h.items; len(items) > 0; {
 			n := b.pack(t, items)
-			h.home.Send(b.host.Name(), &b.remote.parcel, b.Claim, await, b.outcomeOf(f, items[:n]))
+			done, obsolete := b.outcomeOf(f, items[:n]), b.remote.deposed
+			if b.Claim != nil && done != nil {
+				obsolete = b.Claim.IsOver
+			}
+			h.home.Send(b.host.Name(), &b.remote.parcel, obsolete, await, done)
 			items = items[n:]
 		}
 		if !slices.Contains(b.remote.sentTo, h.home) {
