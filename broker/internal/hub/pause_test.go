@@ -202,6 +202,32 @@ func TestPauseVoidsTheMovesOfAFormerLeader(t *testing.T) {
 	})
 }
 
+// The node that has answered PUBREL starts again before the paused node has its completion.
+func TestPacketIDIsFreeAfterAPause(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		lost, paused := f.nodes[1], f.nodes[2]
+		v := paused.subscriber("subscriber", "t", 2)
+		first := lost.visit("c", hub.NeverExpires, nil)
+		p := first.publisher(lost)
+		p.once(first.Session, 1, "t", "first")
+		p.settle()
+		f.isolate(paused.number)
+		time.Sleep(4 * time.Second)
+		check(f.T, <-release(first.Session, 1))
+		first.end()
+		f.heal()
+		f.replace(lost, f.powerOff(lost)).enter()
+		f.awaitLeases()
+
+		second := f.nodes[0].visit("c", hub.NeverExpires, nil)
+		p = second.publisher(f.nodes[0])
+		p.once(second.Session, 1, "t", "second")
+		p.settle()
+		f.expectKept(v)
+		v.expect(f.T, "first", "second")
+	})
+}
+
 // TestRandomPauses has clients publish with QoS 2 to clean sessions and exclusive queues on all nodes, while one node after the other
 // pauses. Some publishers move to another node meanwhile, and repeat their message there.
 func TestRandomPauses(t *testing.T) {

@@ -2,11 +2,14 @@ package ephemeral
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 )
 
 // A peer is away while this node's replicas have the fence of its newest lease. Its proxies stay, and both streams keep their records:
@@ -129,6 +132,37 @@ func (n *Node) followSeizure(id uint64) {
 	}
 }
 
+// announceCompletion tells all peers of keys that this peer must remove, unless it has returned.
+func (p *Peer) announceCompletion(keys []record.DedupKey) bool {
+	p.presence.mu.Lock()
+	defer p.presence.mu.Unlock()
+	if p.Away() {
+		p.node.view.Load().broadcast(p.presence.lease, &completion{member: p.lease.Member, keys: keys})
+	}
+	return p.Away()
+}
+
+// followCompletion removes the keys of a completion, or passes it on to its member, because its first sender may end before the member
+// returns. A member that uses a later lease has had the completion, and its keys may stand for later messages.
+func (n *Node) followCompletion(lapsed uint64, c *completion) {
+	if c.member != n.self.Member {
+		for _, p := range n.view.Load().peers {
+			if p.lease.Member == c.member {
+				p.send(lapsed, c)
+			}
+		}
+		return
+	}
+	n.following.Lock()
+	defer n.following.Unlock()
+	if max(n.Tenure(), n.used.Number) > lapsed {
+		return
+	}
+	for _, key := range c.keys {
+		n.taken.Remove(key)
+	}
+}
+
 // endSeals ends the seals of a peer that is away. Their deletions cannot take effect after the fence, and they would refuse publishers.
 func (p *Peer) endSeals() {
 	p.proxying.Lock()
@@ -140,21 +174,23 @@ func (p *Peer) endSeals() {
 	}
 }
 
-// announceReturn sends all peers a resumption, if a lease continues a tenure. It returns a count of the peers that have yet to answer.
-func (n *Node) announceReturn(l visibility.Lease) (unanswered *atomic.Int32) {
-	unanswered = new(atomic.Int32)
+// announceReturn sends all peers a resumption, if a lease continues a tenure, and counts the answers that are still to come. If a peer
+// ends without an answer, the others are asked again: it may have given them a seizure or a completion after their answers.
+func (n *Node) announceReturn(l visibility.Lease, unanswered *atomic.Int64) {
 	v := n.view.Load()
 	if l.Continues == 0 || l.Continues != v.tenure {
-		return unanswered
+		return
 	}
-	unanswered.Store(int32(len(v.peers)))
+	unanswered.Add(int64(len(v.peers)))
 	for _, p := range v.peers {
-		p.changes.Send(encode(l.Number, &resumption{}), func([]byte, error) {
+		p.changes.Send(encode(l.Number, &resumption{}), func(_ []byte, err error) {
+			if errors.Is(err, stream.ErrPeerEnded) {
+				n.announceReturn(l, unanswered)
+			}
 			unanswered.Add(-1)
 			n.changed.Broadcast()
 		})
 	}
-	return unanswered
 }
 
 // Renew has the node send its messages under a lease that continues its tenure. The claims must know by then whether they are lost.

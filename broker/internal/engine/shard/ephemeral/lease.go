@@ -3,6 +3,7 @@ package ephemeral
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/stream"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
@@ -113,7 +114,8 @@ func (n *Node) noteCompletion() {
 func (n *Node) AwaitObjects(ctx context.Context, l visibility.Lease, stop <-chan struct{}) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	unanswered := n.announceReturn(l)
+	var unanswered atomic.Int64
+	n.announceReturn(l, &unanswered)
 	ready := func() bool {
 		return n.Tenure() == 0 || n.Complete() && unanswered.Load() == 0 && n.yielding.Load() == 0
 	}

@@ -155,9 +155,7 @@ func (p *Peer) apply(data []byte) (reply []byte) {
 	case *seizure:
 		p.node.followSeizure(id)
 	case *completion:
-		for _, key := range r.keys {
-			p.node.taken.Remove(key)
-		}
+		p.node.followCompletion(id, r)
 	default:
 		p.change(id, record)
 	}

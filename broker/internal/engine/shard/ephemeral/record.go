@@ -260,12 +260,16 @@ type (
 	seizure     struct{ noFields } // of an object whose home is away
 )
 
-// A completion frees keys of Taken at a peer that was away when their publisher completed them.
-type completion struct{ keys []record.DedupKey }
+// A completion frees keys of Taken at a member that was away when their publisher completed them. Its id is the lease that had lapsed.
+type completion struct {
+	member uint64
+	keys   []record.DedupKey
+}
 
 func (*completion) kind() kind { return kindLateCompletion }
 
 func (r *completion) code(c *codec.Codec) {
+	codec.Number(c, &r.member)
 	codec.List(c, &r.keys, codec.Unlimited, func(k *record.DedupKey) {
 		codec.Number(c, &k.Producer)
 		codec.Number(c, &k.Packet)

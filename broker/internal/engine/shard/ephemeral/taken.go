@@ -94,7 +94,7 @@ func (t *Taken) RemoveOf(publishers map[uint64]bool) {
 // Forget fails with ErrLeaseLost if the publisher's claim, which may be nil, is lost. Another node may have continued the publisher
 // then, and the keys may stand for later messages.
 //
-// A peer that is away gets the completion with its changes, and so before any later message with one of the keys.
+// A peer that is away gets the completion with the changes of every node, and so before any later message with one of the keys.
 func (n *Node) Forget(c *claim.Claim, publisher uint64, ids []record.MessageID, done func(error)) {
 	v := n.view.Load()
 	if v.tenure == 0 || c != nil && (c.Tenure() != v.tenure || c.IsLost()) {
@@ -107,21 +107,25 @@ func (n *Node) Forget(c *claim.Claim, publisher uint64, ids []record.MessageID, 
 		n.taken.Remove(keys[i])
 	}
 	terms := stream.Terms{Optional: true, Obsolete: c.IsVoid}
-	v.afterAll(func(p *Peer, done stream.Done) {
-		data := append(stream.NewRecord(1+len(keys)*destinationBytes), kindCompletion)
-		for _, key := range keys {
-			data = appendKey(data, key)
+	v.afterAll(func(p *Peer, done stream.Done) { p.sendCompletion(keys, terms, done) }, done)
+}
+
+// sendCompletion has the peer remove keys. If the peer is away, done waits until the other peers have passed the keys on.
+func (p *Peer) sendCompletion(keys []record.DedupKey, terms stream.Terms, done stream.Done) {
+	data := append(stream.NewRecord(1+len(keys)*destinationBytes), kindCompletion)
+	for _, key := range keys {
+		data = appendKey(data, key)
+	}
+	p.parcels.SendIn(0, data, terms, func(_ []byte, err error) {
+		switch {
+		case errors.Is(err, stream.ErrVoid):
+			done(nil, ErrLeaseLost)
+		case !errors.Is(err, stream.ErrAway):
+			done(nil, err)
+		case p.announceCompletion(keys):
+			p.node.view.Load().afterAll(func(other *Peer, drained stream.Done) { other.changes.Drain(drained) }, func(failure error) { done(nil, failure) })
+		default: // the peer has just returned
+			p.sendCompletion(keys, terms, done)
 		}
-		p.parcels.SendIn(0, data, terms, func(_ []byte, err error) {
-			switch {
-			case errors.Is(err, stream.ErrAway):
-				p.send(0, &completion{keys})
-				p.changes.Drain(done)
-			case errors.Is(err, stream.ErrVoid):
-				done(nil, ErrLeaseLost)
-			default:
-				done(nil, err)
-			}
-		})
-	}, done)
+	})
 }
