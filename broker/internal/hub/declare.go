@@ -26,7 +26,8 @@ type QueueDeclaration struct {
 	Origin   uint64 // the declaring connection
 	Gone     func() // for a new transient queue: called after its removal. It must not call the hub
 
-	authors []string
+	authors   []string
+	generated bool // the broker has made the name up
 }
 
 // declareAttempts is how often a declaration makes a queue that other clients delete at once, before it fails.
@@ -47,8 +48,8 @@ func (qs *Queues) Declare(ctx context.Context, access *auth.Access, d QueueDecla
 
 func (qs *Queues) declare(ctx context.Context, access *auth.Access, d QueueDeclaration) (*Queue, error) {
 	d.Spec.Arguments = catalog.WithoutUndefinedType(d.Spec.Arguments)
-	generated := !d.Passive && d.Name == ""
-	if generated {
+	d.generated = !d.Passive && d.Name == ""
+	if d.generated {
 		d.Name = "amq.gen-" + randomName()
 	}
 	if !d.Passive {
@@ -64,22 +65,10 @@ func (qs *Queues) declare(ctx context.Context, access *auth.Access, d QueueDecla
 		if q != nil || err != nil {
 			return q, err
 		}
-		if d.Passive || generated && attempt > 0 || attempt == declareAttempts {
+		if d.Passive || d.generated && attempt > 0 || attempt == declareAttempts {
 			return nil, qs.host.notFound("queue", d.Name)
 		}
-		if !generated && strings.HasPrefix(d.Name, "amq.") {
-			return nil, errcode.Errorf(errcode.Refused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
-		}
-		if err := qs.mayDeadLetter(access, d.Name, d.Spec.Arguments); err != nil {
-			return nil, err
-		}
-		if err := qs.mayReadVirtualTopic(access, d.Name); err != nil {
-			return nil, err
-		}
-		if err := qs.checkRoom(d.Name); err != nil {
-			return nil, err
-		}
-		if err := qs.host.admit(object.KindQueue, d.Name, d.Spec.Arguments); err != nil {
+		if err := qs.mayMake(access, d); err != nil {
 			return nil, err
 		}
 		if queueForwards(d.Spec.Arguments, "x-") {
@@ -91,6 +80,23 @@ func (qs *Queues) declare(ctx context.Context, access *auth.Access, d QueueDecla
 	}
 }
 
+// mayMake returns why a client may not make the queue of a declaration.
+func (qs *Queues) mayMake(access *auth.Access, d QueueDeclaration) error {
+	if !d.generated && strings.HasPrefix(d.Name, "amq.") {
+		return errcode.Errorf(errcode.Refused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
+	}
+	if err := qs.mayDeadLetter(access, d.Name, d.Spec.Arguments); err != nil {
+		return err
+	}
+	if err := qs.mayReadVirtualTopic(access, d.Name); err != nil {
+		return err
+	}
+	if err := qs.checkRoom(d.Name); err != nil {
+		return err
+	}
+	return qs.host.admit(object.KindQueue, d.Name, d.Spec.Arguments)
+}
+
 // checkRoom checks whether the virtual host may have one more queue. The catalogue checks the durable ones again;
 // transient queues, which it does not know, are counted only here.
 func (qs *Queues) checkRoom(name string) error {
@@ -100,6 +106,9 @@ func (qs *Queues) checkRoom(name string) error {
 	}
 	qs.mu.RLock()
 	n := len(qs.byName) - qs.replies
+	if q := qs.byName[name]; q != nil && q.Ephemeral().Home().Away() { // a declaration seizes it
+		n--
+	}
 	qs.mu.RUnlock()
 	if spec.MaxQueues > 0 && n >= spec.MaxQueues {
 		return errcode.Errorf(errcode.TooMany, "cannot declare queue '%s' in vhost '%s': queue limit in vhost '%s' (%d) is reached", name, qs.host.Name(), qs.host.Name(), spec.MaxQueues)
@@ -117,7 +126,7 @@ func (qs *Queues) declared(ctx context.Context, access *auth.Access, d QueueDecl
 	for {
 		q, err := qs.search(ctx, d.Name, d.Origin)
 		if errcode.CodeOf(err) == errcode.Locked && !d.Passive {
-			if err := qs.seize(ctx, d.Name, err); err != nil {
+			if err := qs.seize(ctx, access, d, err); err != nil {
 				return nil, err
 			}
 			continue

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -101,11 +102,21 @@ func (qs *Queues) makeEphemeral(ctx context.Context, node *ephemeral.Node, d Que
 	return nil, qs.hub.editor().awaitChanges(ctx)
 }
 
-// seize frees the name of another connection's exclusive queue, if the queue's node is away. Otherwise it returns the refusal.
-func (qs *Queues) seize(ctx context.Context, name string, refusal error) error {
-	q := qs.LookupAny(name)
+// seize frees the name of another connection's exclusive queue, if the queue's node is away. Otherwise it returns the refusal. A
+// declaration that would fail afterwards leaves the queue alone.
+func (qs *Queues) seize(ctx context.Context, access *auth.Access, d QueueDeclaration, refusal error) error {
+	q := qs.LookupAny(d.Name)
 	if q == nil || q.MayUse(0) { // another declaration was faster
 		return nil
+	}
+	if !q.Ephemeral().Home().Away() {
+		return refusal
+	}
+	if err := qs.mayMake(access, d); err != nil {
+		return err
+	}
+	if err := catalog.CheckQueue(d.Spec, qs.hub.strictness()); err != nil {
+		return precondition(err)
 	}
 	if seized, err := q.Ephemeral().Seize(ctx); seized {
 		return err

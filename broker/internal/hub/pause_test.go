@@ -228,6 +228,29 @@ func TestPacketIDIsFreeAfterAPause(t *testing.T) {
 	})
 }
 
+func TestRefusedDeclarationSeizesNoQueue(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		paused, other := f.nodes[2], f.nodes[1]
+		unnamed, err := paused.host.Queues.Declare(f.Context(), paused.access, hub.QueueDeclaration{Exclusive: true, Origin: 1})
+		check(f.T, err)
+		paused.exclusiveQueue("mine", nil, "t")
+		f.pause(paused, longestPause, func() {
+			time.Sleep(5 * time.Second)
+			if _, err := other.exclusive(unnamed.Name(), nil); errcode.CodeOf(err) != errcode.Refused {
+				f.Errorf("a declaration with a reserved name: %v", err)
+			}
+			for _, a := range []object.Arguments{{"x-dead-letter-exchange": 1}, {"x-dead-letter-routing-key": "k"}} {
+				d := hub.QueueDeclaration{Name: "mine", Spec: object.QueueSpec{Arguments: a}, Exclusive: true, Origin: other.hub.NewOrigin()}
+				if _, err := other.host.Queues.Declare(f.Context(), other.access, d); errcode.CodeOf(err) != errcode.Precondition {
+					f.Errorf("a declaration with %v: %v", a, err)
+				}
+			}
+		})
+		f.expectQueue(unnamed.Name(), true, f.nodes...)
+		f.expectQueue("mine", true, f.nodes...)
+	})
+}
+
 // TestRandomPauses has clients publish with QoS 2 to clean sessions and exclusive queues on all nodes, while one node after the other
 // pauses. Some publishers move to another node meanwhile, and repeat their message there.
 func TestRandomPauses(t *testing.T) {
