@@ -251,6 +251,31 @@ func TestRefusedDeclarationSeizesNoQueue(t *testing.T) {
 	})
 }
 
+func TestPausedNodeCountsAsSilent(t *testing.T) {
+	withPausedNode(t, func(f *failover, paused, other *failoverNode) {
+		for _, n := range f.nodes {
+			go n.hub.Node().ServePeers(f.Context(), func(request []byte) []byte { return request }) // ends with the test
+		}
+		ask := func(answers int, complete bool) {
+			f.Helper()
+			f.takes(100*time.Millisecond, "a request to the peers", func() {
+				if responses, err := other.hub.Node().AskPeers(f.Context(), []byte("?")); len(responses) != answers || (err == nil) != complete {
+					f.Errorf("%d responses, want %d: %v", len(responses), answers, err)
+				}
+			})
+		}
+		f.pause(paused, longestPause, func() {
+			time.Sleep(7 * time.Second)
+			ask(1, false)
+		})
+		ask(2, true)
+		f.banish(paused, func() {
+			time.Sleep(5 * time.Second)
+			ask(1, true)
+		})
+	})
+}
+
 // TestRandomPauses has clients publish with QoS 2 to clean sessions and exclusive queues on all nodes, while one node after the other
 // pauses. Some publishers move to another node meanwhile, and repeat their message there.
 func TestRandomPauses(t *testing.T) {

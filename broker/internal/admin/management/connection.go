@@ -319,7 +319,7 @@ func (cl *Cluster) closeEverywhere(ctx context.Context, r closeRequest) (client.
 			closed.Connections += there.Connections
 		}
 	}
-	if err != nil {
+	if err != nil && (r.Close.ID == 0 || closed.Connections == 0) { // only one node has the connection with an ID
 		return closed, errcode.Errorf(errcode.Unavailable, "%d connections were closed, but %v: try again", closed.Connections, err)
 	}
 	return closed, nil

@@ -34,6 +34,8 @@ const (
 type Options struct {
 	// Peers returns the numbers of the members that must respond.
 	Peers func() []uint64
+	// Awaited returns the peers that are worth waiting for; nil stands for all. Ask counts the others as silent at once.
+	Awaited func() []uint64
 	// Send passes a message to a member's Handle, or loses it.
 	Send func(member uint64, data []byte)
 }
@@ -52,6 +54,9 @@ type message struct {
 
 // New returns a node.
 func New(o Options) *Node {
+	if o.Awaited == nil {
+		o.Awaited = o.Peers
+	}
 	return &Node{o: o, requests: make(chan message, inboxSize)}
 }
 
@@ -101,17 +106,17 @@ func (n *Node) Ask(ctx context.Context, body []byte) (responses [][]byte, silent
 	for _, member := range silent {
 		n.send(member, request, number, body)
 	}
-	for len(silent) > 0 && ctx.Err() == nil {
+	isAwaited := func(member uint64) bool { return slices.Contains(n.o.Awaited(), member) }
+	for slices.ContainsFunc(silent, isAwaited) && ctx.Err() == nil {
 		select {
 		case m := <-inbox:
 			if i := slices.Index(silent, m.from); i >= 0 {
 				responses, silent = append(responses, m.body), slices.Delete(silent, i, i+1)
 			}
 		case <-check.C:
-			peers := n.o.Peers()
-			silent = slices.DeleteFunc(silent, func(member uint64) bool { return !slices.Contains(peers, member) })
 		case <-ctx.Done():
 		}
 	}
-	return responses, silent
+	peers := n.o.Peers()
+	return responses, slices.DeleteFunc(silent, func(member uint64) bool { return !slices.Contains(peers, member) })
 }

@@ -68,7 +68,8 @@ func New(o Options) *Node {
 	})
 	peers.Handle(replication.Usage, func(from replication.Process, report []byte) { n.usage.Handle(visibility.Process(from), report) })
 	n.scatter = scatter.New(scatter.Options{
-		Peers: n.livePeers, Send: func(member uint64, data []byte) { peers.SendPeerMessage(member, replication.Management, data) },
+		Peers: n.peersWithClients, Awaited: n.livePeers,
+		Send: func(member uint64, data []byte) { peers.SendPeerMessage(member, replication.Management, data) },
 	})
 	peers.Handle(replication.Management, func(from replication.Process, data []byte) { n.scatter.Handle(from.Member, data) })
 	return n

@@ -52,8 +52,19 @@ func (n *Node) livePeers() []uint64 {
 	return slices.DeleteFunc(slices.Compact(members), func(m uint64) bool { return m == n.Member() })
 }
 
+// peersWithClients returns livePeers and the other members that are away, which keep their clients.
+func (n *Node) peersWithClients() []uint64 {
+	members := n.livePeers()
+	for _, l := range n.metadata.Leases() {
+		if l.Lasts() && l.Member != n.Member() && !slices.Contains(members, l.Member) {
+			members = append(members, l.Member)
+		}
+	}
+	return members
+}
+
 // AskPeers sends a request to the ServePeers of the other members that may have clients, and returns their responses. The error
-// names a member that has not responded.
+// names a member that has not responded. AskPeers does not wait for a member that is away.
 func (n *Node) AskPeers(ctx context.Context, request []byte) ([][]byte, error) {
 	if n.scatter == nil {
 		return nil, nil
