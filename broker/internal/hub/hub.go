@@ -112,6 +112,7 @@ type Hub struct {
 	rightsChanged  chan struct{}                  // has room for one
 	largeBacklogs  atomic.Pointer[[]LargeBacklog] // see LargeBacklogs
 	reviewWanted   chan chan struct{}             // see awaitReview
+	returnChecks   sync.Map                       // has keys of type *func(); see OnReturn
 	uses           *review.Set
 	closing        chan struct{} // closed by Close
 	origins        atomic.Uint64

@@ -1,17 +1,22 @@
 package hub_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"net"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -273,6 +278,57 @@ func TestPausedNodeCountsAsSilent(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			ask(1, true)
 		})
+	})
+}
+
+// An idleClient is the handler of a connection that logs in with its first byte, and does nothing else.
+type idleClient struct {
+	endpoint.Conn
+	login *auth.Access
+}
+
+func (c *idleClient) HandleInput() error {
+	c.In.Take(len(c.In.Unread()))
+	if err := c.Enter(c.login, endpoint.ParkedBytes); err != nil {
+		return err
+	}
+	c.Open(0, 0)
+	return nil
+}
+
+func (*idleClient) HandleStop(error)           {}
+func (*idleClient) HandleNotify()              {}
+func (*idleClient) HandleWritable()            {}
+func (*idleClient) Shrink()                    {}
+func (*idleClient) Close(error)                {}
+func (*idleClient) Tick(bool)                  {}
+func (*idleClient) Identity() (string, string) { return "test", "" }
+
+func TestBanMadeDuringAPauseHoldsAtTheReturn(t *testing.T) {
+	withPausedNode(t, func(f *failover, paused, other *failoverNode) {
+		other.bench.user("ann", object.UserLimits{})
+		e := endpoint.New(endpoint.Options{Hub: paused.hub, Logger: slog.New(slog.DiscardHandler)}, endpoint.Wire{Name: "test"})
+		e.Start()
+		defer func() { check(f.T, e.Shutdown(context.Background())) }()
+		c := &idleClient{login: paused.login("ann", "", "/")}
+		near, far := net.Pipe()
+		go e.Run(c, far, "", func() {}) // ends with Shutdown at the latest
+		_, err := near.Write([]byte{0})
+		check(f.T, err)
+		eventually(f.T, "the client is connected", c.Live)
+
+		f.isolate(paused.number)
+		time.Sleep(6 * time.Second)
+		ban := object.BanSpec{BanTarget: object.BanTarget{User: "ann"}}
+		_, err = other.put(object.KindBan, "", ban.Name(), ban)
+		check(f.T, err)
+		f.heal()
+		for deadline := time.Now().Add(time.Minute); !paused.hub.Node().HasLease() && time.Now().Before(deadline); {
+			time.Sleep(time.Millisecond) // much shorter than the endpoint's tick
+		}
+		if cause := c.End.Cause(); !errors.Is(cause, endpoint.ErrBanned) {
+			f.Errorf("the node serves again, and the end of the connection has the cause %v", cause)
+		}
 	})
 }
 

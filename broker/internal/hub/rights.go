@@ -52,8 +52,19 @@ func (h *Hub) followServers() {
 // ReviewRights has the node review all rights that are in use. It does not wait.
 func (h *Hub) ReviewRights() { syncs.Offer(h.rightsChanged, struct{}{}) }
 
-// awaitReview returns when a review that began after the call has stopped the uses of lost rights, or the hub stops.
+// OnReturn has a function called whenever the node has been away: when it has all changes of the catalogue, and before it serves again.
+// Remove ends that.
+func (h *Hub) OnReturn(check func()) (remove func()) {
+	h.returnChecks.Store(&check, nil)
+	return func() { h.returnChecks.Delete(&check) }
+}
+
+// awaitReview calls the functions of OnReturn. It returns when a review that began after the call has stopped the uses of lost rights,
+// or the hub stops.
 func (h *Hub) awaitReview() {
+	for check := range h.returnChecks.Range {
+		(*check.(*func()))()
+	}
 	reviewed := make(chan struct{})
 	select {
 	case h.reviewWanted <- reviewed:

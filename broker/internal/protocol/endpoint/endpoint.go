@@ -34,6 +34,9 @@ type Endpoint struct {
 	seconds atomic.Uint32          // since the start, as of the last tick
 	outage  atomic.Pointer[outage] // nil while the node can serve
 
+	banning sync.Mutex // held by stopBanned
+	bans    uint64     // guarded by banning; their generation at the last check
+
 	logins *crowd.Line // see Conn.GiveWay
 
 	pollerOnce sync.Once
@@ -52,7 +55,11 @@ func New(o Options, w Wire) *Endpoint {
 // Start begins the checks of every second.
 func (e *Endpoint) Start() {
 	generation := e.Hub.Authority().Generation()
-	e.Go(func() { e.tick(generation) }) // ends when Stopping is closed
+	remove := e.Hub.OnReturn(e.stopBanned)
+	e.Go(func() { // ends when Stopping is closed
+		defer remove()
+		e.tick(generation)
+	})
 }
 
 // Run serves a socket with a handler until the connection ends, closes the socket, and calls ended. It returns before that when

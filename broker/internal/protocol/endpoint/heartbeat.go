@@ -52,7 +52,6 @@ func (e *Endpoint) tick(generation uint64) {
 	defer e.closePoller()
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	var bans uint64 // their generation at the last check
 	for {
 		select {
 		case <-e.stopping:
@@ -67,10 +66,7 @@ func (e *Endpoint) tick(generation uint64) {
 		}
 		now := time.Now()
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
-		if latest := e.Hub.Authority().Bans().Generation(); latest != bans {
-			e.stopBanned(bans + 1)
-			bans = latest
-		}
+		e.stopBanned()
 	}
 }
 
@@ -125,9 +121,17 @@ func (c *Conn) StopIfExpired(now time.Time) bool {
 	return expired
 }
 
-// stopBanned ends the connections that the bans from a generation on match. That may take long, so it does not hold the lock for which
+// stopBanned ends the connections that the bans since its last call match. That may take long, so it does not hold the lock for which
 // new connections wait.
-func (e *Endpoint) stopBanned(generation uint64) {
+func (e *Endpoint) stopBanned() {
+	e.banning.Lock()
+	defer e.banning.Unlock()
+	latest := e.Hub.Authority().Bans().Generation()
+	if latest == e.bans {
+		return
+	}
+	generation := e.bans + 1
+	e.bans = latest
 	live := make([]*Conn, 0, e.Count())
 	e.eachLive(func(c *Conn) { live = append(live, c) })
 	for _, c := range live {
