@@ -16,7 +16,7 @@ type Blocked string
 const (
 	BlockedByMemory       Blocked = "memory"       // it has published during a memory alarm
 	BlockedByDisk         Blocked = "disk"         // it has published during a disk alarm
-	BlockedByBacklog      Blocked = "backlog"      // it has published to a queue whose backlog is full
+	BlockedByBacklog      Blocked = "backlog"      // it has published to a queue whose backlog is full, or whose node is away
 	BlockedByRate         Blocked = "rate"         // it is over a rate limit
 	BlockedByBackpressure Blocked = "backpressure" // the client does not read what the broker sends
 )

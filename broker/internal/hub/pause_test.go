@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -328,6 +329,40 @@ func TestBanMadeDuringAPauseHoldsAtTheReturn(t *testing.T) {
 		}
 		if cause := c.End.Cause(); !errors.Is(cause, endpoint.ErrBanned) {
 			f.Errorf("the node serves again, and the end of the connection has the cause %v", cause)
+		}
+	})
+}
+
+func TestWaitForAPausedNodeEndsWithTheConnection(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		paused, other := f.nodes[2], f.nodes[1]
+		_, exclusive := paused.listener("mine", nil, "t")
+		var blockage hub.Blockage
+		ended, returned, sent := make(chan struct{}), make(chan struct{}), 0
+		p := other.publisher(message.MQTT)
+		p.Publisher = other.host.NewPublisher(hub.PublisherOptions{Access: other.access, Encoding: message.MQTT, Ended: ended, Blockage: &blockage})
+		f.pause(paused, longestPause, func() {
+			f.clients.Go(func() {
+				defer close(returned)
+				for ; sent < 40 && !syncs.Closed(ended); sent++ {
+					p.send("amq.topic", "t", message.Message{Payload: make([]byte, 100<<10)})
+					p.Flush()
+				}
+			})
+			time.Sleep(5 * time.Second)
+			if blockage.Limit() == 0 {
+				f.Error("the publisher does not show as blocked")
+			}
+			close(ended)
+			time.Sleep(100 * time.Millisecond)
+			if !syncs.Closed(returned) || blockage.Limit() != 0 {
+				f.Error("the publisher waits after the end of its connection")
+			}
+		})
+		f.clients.Wait()
+		time.Sleep(time.Second)
+		if got := len(exclusive.all()); got != sent {
+			f.Errorf("%d of %d messages have arrived", got, sent)
 		}
 	})
 }

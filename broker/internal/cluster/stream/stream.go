@@ -18,10 +18,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // window is how many bytes may be unacknowledged before AwaitRoom waits.
@@ -97,12 +99,38 @@ func (s *Stream) Send(record []byte, done Done) { s.sendRecord(sent{packet: reco
 // Room is a part of the stream's window, in bytes.
 type Room int64
 
+// usualWait is how long a sender may wait for room while its peer is only busy.
+const usualWait = 500 * time.Millisecond
+
+// TryRoom is AwaitRoom that gives up after a moment.
+func (s *Stream) TryRoom(bytes int) Room {
+	if n := roomFor(bytes); s.room.TryAcquire(n) {
+		return Room(n)
+	}
+	ctx, cancel := context.WithTimeout(s.open, usualWait)
+	defer cancel()
+	return s.awaitRoom(ctx, bytes)
+}
+
 // AwaitRoom waits while much is unacknowledged, and returns room for a record that costs the peer so many bytes. Callers get room in
-// their order. SendIn or Release must follow.
-func (s *Stream) AwaitRoom(bytes int) Room { return s.awaitRoom(s.open, bytes) }
+// their order. SendIn or Release must follow. The room is zero if ended, which may be nil, or the stream is closed before.
+func (s *Stream) AwaitRoom(bytes int, ended <-chan struct{}) Room {
+	ctx, cancel := context.WithCancel(s.open)
+	defer cancel()
+	crash.Go(func() { // ends with the call
+		select {
+		case <-ended:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return s.awaitRoom(ctx, bytes)
+}
+
+func roomFor(bytes int) int64 { return min(int64(bytes)+recordOverhead, window) }
 
 func (s *Stream) awaitRoom(ctx context.Context, bytes int) Room {
-	n := min(int64(bytes)+recordOverhead, window)
+	n := roomFor(bytes)
 	if s.room.Acquire(ctx, n) != nil { // SendIn gives the reason
 		return 0
 	}

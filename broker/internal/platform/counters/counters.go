@@ -93,6 +93,7 @@ const (
 	DiskLimit
 	RateLimit
 	BacklogLimit // of a queue that the publisher feeds
+	PeerLimit    // of the messages that wait for another node, which is away or slow
 )
 
 // A Blockage tells other goroutines why the publishers of a connection wait. It is written only around a wait.

@@ -53,6 +53,8 @@ func (c *connection) Tick(bool) {
 	switch c.Blockage.Limit() {
 	case counters.PeerMemoryLimit:
 		reason = cmp.Or(reason, "low on memory on another node")
+	case counters.PeerLimit:
+		reason = cmp.Or(reason, "waiting for another node")
 	case counters.BacklogLimit:
 		reason = cmp.Or(reason, "a queue that this connection publishes to has used up the share of a backlog")
 	}

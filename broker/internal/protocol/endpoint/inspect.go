@@ -95,6 +95,7 @@ func (c *Conn) Log(level slog.Level, msg string, args ...any) {
 var blockedBy = map[counters.Limit]client.Blocked{
 	counters.MemoryLimit: client.BlockedByMemory, counters.PeerMemoryLimit: client.BlockedByMemory,
 	counters.DiskLimit: client.BlockedByDisk, counters.RateLimit: client.BlockedByRate, counters.BacklogLimit: client.BlockedByBacklog,
+	counters.PeerLimit: client.BlockedByBacklog,
 }
 
 // ErrForced matches every Forced.

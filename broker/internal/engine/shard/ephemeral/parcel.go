@@ -9,6 +9,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // The stream of messages has these records, with numbers in unsigned LEB128:
@@ -80,6 +82,7 @@ const MaxParcelBytes = 512 << 10
 
 // A Parcel gathers messages for the objects of one peer, which are all in one virtual host.
 type Parcel struct {
+	ticket Ticket
 	data   []byte
 	start  int // of the record in data
 	last   []Destination
@@ -133,7 +136,7 @@ func BytesAfter(previous, m *message.Message) int {
 // Begin begins a parcel that will have about so many bytes.
 func (p *Parcel) Begin(t Ticket, size int) {
 	data := stream.NewRecord(3 + size + destinationBytes)
-	*p = Parcel{data: binary.AppendUvarint(append(data, kindParcel, 0), uint64(t)), start: len(data), last: p.last[:0]}
+	*p = Parcel{ticket: t, data: binary.AppendUvarint(append(data, kindParcel, 0), uint64(t)), start: len(data), last: p.last[:0]}
 }
 
 // Len returns the bytes of the parcel, including those that its siblings have left out.
@@ -178,40 +181,86 @@ func readKey(in *codec.Reader) record.DedupKey {
 // itemBytes is about how much memory a message takes in each queue of its home.
 const itemBytes = 128
 
-// Send sends a parcel of a virtual host, and waits while the peer has much to apply. While the peer has no memory for the virtual host, Send
-// calls await with the channel of Full. If await returns false, the parcel leaves all the same, and the peer may refuse it.
+// A Sender is the publisher of parcels, on whose goroutine Send waits.
+type Sender interface {
+	// AwaitAlarm waits for a channel of Peer.Full. If it returns false, the parcel leaves all the same, and the peer may refuse it.
+	AwaitAlarm(p *Peer, over <-chan struct{}) bool
+	// AwaitPeer calls wait, which may take as long as an absence, with a channel that is closed when the publisher's connection ends.
+	AwaitPeer(wait func(ended <-chan struct{}))
+}
+
+// maxOverdraft is how many bytes may wait for a peer beside the window of its stream. Publishers whose connections have ended use them.
+const maxOverdraft = 16 << 20
+
+// ErrNoRoom refuses a parcel whose publisher cannot wait for the peer.
+var ErrNoRoom = errcode.Errorf(errcode.Unavailable, "the node of a subscriber takes no messages at the moment: try again")
+
+// Send sends a parcel of a virtual host, and waits while the peer has much to apply. Outside a transaction, which holds room in other
+// queues, it also waits while the peer has no memory for the virtual host.
 //
 // Done gets the outcome, and must not block; it may be nil. Objects that have ended take their messages as a deleted queue does, so the
-// only errors are ErrLeaseLost and errcode.ErrClosed.
+// only errors are ErrLeaseLost, errcode.ErrClosed and ErrNoRoom. With the last one, Send returns false.
 //
 // Obsolete reports whether another node may have repeated and completed the messages; it may be nil. If it returns true after an absence
 // of either node, the parcel fails.
-func (p *Peer) Send(vhost string, parcel *Parcel, obsolete func() bool, await func(over <-chan struct{}) bool, done func([]Refusal, error)) {
-	var finish stream.Done
-	if done != nil {
-		finish = func(reply []byte, err error) {
-			switch {
-			case errors.Is(err, stream.ErrPeerEnded):
-				err = nil
-			case errors.Is(err, stream.ErrVoid):
-				err = ErrLeaseLost
-			}
-			done(decodeRefusals(reply), err)
-		}
-	}
+func (p *Peer) Send(vhost string, parcel *Parcel, from Sender, obsolete func() bool, done func([]Refusal, error)) bool {
 	cost := parcel.Len() + parcel.items*itemBytes
-	room := p.parcels.AwaitRoom(cost)
+	room := p.awaitRoom(cost, from)
 	all := Alarm{VirtualHost: vhost}
 	for over := p.Full(all); over != nil; over = p.Full(all) {
 		p.parcels.Release(room) // other virtual hosts need it meanwhile
-		waited := await(over)
-		if room = p.parcels.AwaitRoom(cost); !waited {
+		waited := parcel.ticket == AtOnce && from.AwaitAlarm(p, over)
+		if room = p.awaitRoom(cost, from); !waited {
 			parcel.data[parcel.start+marksAt] |= markAlarmed
 			break
 		}
 	}
-	p.parcels.SendIn(room, parcel.data, stream.Terms{Obsolete: obsolete}, finish)
+	data := parcel.data
 	parcel.data, parcel.previous = nil, nil
+	var overdraft int64
+	if room == 0 && !syncs.Closed(p.Closed()) {
+		overdraft = int64(cost)
+		if before := p.overdraft.Add(overdraft) - overdraft; before >= maxOverdraft {
+			p.overdraft.Add(-overdraft)
+			if done != nil {
+				done(nil, ErrNoRoom)
+			}
+			return false
+		}
+	}
+	p.parcels.SendIn(room, data, stream.Terms{Obsolete: obsolete}, p.finisher(overdraft, done))
+	return true
+}
+
+// awaitRoom returns room in the stream of messages; zero if the stream or the sender's connection has ended.
+func (p *Peer) awaitRoom(cost int, from Sender) stream.Room {
+	if room := p.parcels.TryRoom(cost); room != 0 || syncs.Closed(p.Closed()) {
+		return room
+	}
+	var room stream.Room
+	from.AwaitPeer(func(ended <-chan struct{}) { room = p.parcels.AwaitRoom(cost, ended) })
+	return room
+}
+
+// finisher returns the function that repays the overdraft of a parcel, and gives its outcome to done; nil if there is neither.
+func (p *Peer) finisher(overdraft int64, done func([]Refusal, error)) stream.Done {
+	if overdraft == 0 && done == nil {
+		return nil
+	}
+	return func(reply []byte, err error) {
+		if overdraft != 0 {
+			p.overdraft.Add(-overdraft)
+		}
+		switch {
+		case done == nil:
+			return
+		case errors.Is(err, stream.ErrPeerEnded):
+			err = nil
+		case errors.Is(err, stream.ErrVoid):
+			err = ErrLeaseLost
+		}
+		done(decodeRefusals(reply), err)
+	}
 }
 
 // Resolve has the home put the messages of a ticket into their queues, or drop them. It calls done, which must not block, when that has

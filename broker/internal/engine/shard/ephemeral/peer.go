@@ -21,6 +21,7 @@ type Peer struct {
 	complete         atomic.Bool   // its snapshot has been applied
 	ended            chan struct{} // closed when its proxies have ended
 	alarms           alarms
+	overdraft        atomic.Int64 // see maxOverdraft
 
 	presence presence
 

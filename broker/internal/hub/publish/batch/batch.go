@@ -33,7 +33,7 @@ type Batch struct {
 	Rerouter Rerouter
 	// Blockage gets the alarm for which Wait waits; it may be nil.
 	Blockage *counters.Blockage
-	// OnBlock is called before the batch waits for a backlog, the disk or the memory of another node, which may take long. It may be nil.
+	// OnBlock is called before the batch waits for a backlog, the disk or another node, which may take long. It may be nil.
 	OnBlock func()
 	// OnFull is for a front end that holds messages back by itself, and nil for others. It gets a channel of alarm.Backlog.Full, and the
 	// batch that has met the full backlog does not wait.

@@ -71,22 +71,15 @@ func (b *Batch) fenceUnlogged() {
 func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 	for _, h := range b.homes {
 		b.Claim.UseParcels()
-		await := func(over <-chan struct{}) bool {
-			if b.Ended == nil || syncs.Closed(b.Ended) || t != ephemeral.AtOnce {
-				return false
-			}
-			if b.OnBlock != nil {
-				b.OnBlock()
-			}
-			return b.awaitHome(h.home, over)
-		}
 		for items := h.items; len(items) > 0; {
 			n := b.pack(t, items)
 			done, obsolete := b.outcomeOf(f, items[:n]), b.remote.deposed
 			if b.Claim != nil && done != nil {
 				obsolete = b.Claim.IsOver
 			}
-			h.home.Send(b.host.Name(), &b.remote.parcel, obsolete, await, done)
+			if !h.home.Send(b.host.Name(), &b.remote.parcel, (*sender)(b), obsolete, done) {
+				b.host.Store().Stats().Refused.Add(uint64(n))
+			}
 			items = items[n:]
 		}
 		if !slices.Contains(b.remote.sentTo, h.home) {
@@ -95,6 +88,28 @@ func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 		h.items = h.items[:0]
 	}
 	b.homes = b.homes[:0]
+}
+
+// A sender is a batch as an ephemeral.Sender.
+type sender Batch
+
+func (s *sender) AwaitAlarm(p *ephemeral.Peer, over <-chan struct{}) bool {
+	if s.Ended == nil || syncs.Closed(s.Ended) {
+		return false
+	}
+	if s.OnBlock != nil {
+		s.OnBlock()
+	}
+	return (*Batch)(s).awaitHome(p, over)
+}
+
+func (s *sender) AwaitPeer(wait func(ended <-chan struct{})) {
+	if s.OnBlock != nil {
+		s.OnBlock()
+	}
+	s.Blockage.Set(counters.PeerLimit)
+	defer s.Blockage.Set(counters.NoLimit)
+	wait(s.Ended)
 }
 
 // pack fills the parcel with the first messages of some entries, and returns how many entries it has taken.
