@@ -139,6 +139,34 @@ func TestMemberWithASlowDiskStandsBack(t *testing.T) {
 	})
 }
 
+func TestVerdictOnADiskDoesNotFlap(t *testing.T) {
+	withSlowDisks(t, 128<<10, func(f *failover, slow func(time.Duration, ...int)) {
+		f.resizeInOrder(3, func() {})
+		f.awaitLeases()
+		isSlow := func() bool {
+			v := f.nodes[1].hub.Node().Members()
+			return v.HasSlowDisk(f.nodes[0].hub.Node().Member())
+		}
+		staysSlow := func(peers, during time.Duration) {
+			f.Helper()
+			slow(peers, 1, 2)
+			for end := time.Now().Add(during); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+				if !isSlow() {
+					f.Fatalf("the member serves again beside disks that take %v", peers)
+				}
+			}
+		}
+		slow(240*time.Millisecond, 0)
+		f.nodes[1].queue("noticed", object.QueueSpec{Durable: true})
+		eventually(f.T, "the disk counts as slow", isSlow)
+		staysSlow(80*time.Millisecond, 20*time.Second)
+		staysSlow(240*time.Millisecond, 5*time.Second)
+		staysSlow(0, 15*time.Second)
+		slow(240*time.Millisecond, 1, 2) // no client writes, so only probes can show that
+		eventually(f.T, "the member serves again", func() bool { return !isSlow() })
+	})
+}
+
 func TestLearnerVotesAmongLargeMessages(t *testing.T) {
 	withSlowDisks(t, 4<<20, func(f *failover, slow func(time.Duration, ...int)) {
 		n := f.nodes[0]

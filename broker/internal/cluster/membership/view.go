@@ -139,12 +139,17 @@ func (v *View) QuorumWithout(member uint64) bool {
 	return v.quorumOf(func(m uint64, _ *Replica) bool { return m != member })
 }
 
-// ServesWithout reports whether every group has a majority without one member, of members with a lease whose disks have a latency at most.
-func (v *View) ServesWithout(member uint64, latency time.Duration) bool {
-	return v.hasMajorities(func(r *Report) bool {
-		return r.Member != member && !r.Unleased && !r.Full && r.Latency > 0 && r.Latency <= latency
-	})
+// ServesWithout reports whether every group has a majority without one member, of members with a lease and with room on their disks.
+func (v *View) ServesWithout(member uint64) bool {
+	return v.hasMajorities(func(r *Report) bool { return r.standsInFor(member) })
 }
+
+// IsFastWithout is ServesWithout for the members whose disks have a latency at most.
+func (v *View) IsFastWithout(member uint64, latency time.Duration) bool {
+	return v.hasMajorities(func(r *Report) bool { return r.standsInFor(member) && r.Latency > 0 && r.Latency <= latency })
+}
+
+func (r *Report) standsInFor(member uint64) bool { return r.Member != member && !r.Unleased && !r.Full }
 
 // WaitsForWrites reports whether a group is held up only by disks that make progress: some of its replicas wait for such a disk, and
 // a majority waits for nothing else. A shard proposes nothing while its disk is far behind, so a busy disk counts without a stalled replica.

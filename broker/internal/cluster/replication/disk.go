@@ -17,11 +17,14 @@ const (
 	// slowLatency is from which latency on a disk may count as slow, and slowFactor how many times faster the other disks must be.
 	slowLatency = 100 * time.Millisecond
 	slowFactor  = 4
+	// staySlowFactor replaces slowFactor for a disk that counts as slow already. Each change of the verdict disconnects clients.
+	staySlowFactor = 2
 	// verdictTicks is for how long a disk must be slow, or fast again, before the member says so.
 	verdictTicks = 100
-	// neededTicks is after how long a member with a slow disk serves again when the others cannot do without it.
+	// neededTicks is after how long a member with a slow disk serves again when a peer that it relies on is silent, full or without a lease.
 	neededTicks = 10
-	// quietTicks is after how long without a commit a disk no longer counts as writing. A suspect disk then gets a write to measure.
+	// quietTicks is after how long without a commit a disk no longer counts as writing. While the disk of any member is suspect, the
+	// quiet disk then gets a write to measure, so that no verdict rests on an old latency.
 	quietTicks = 10
 	// busyBytes is how much must wait for a disk that counts as busy.
 	busyBytes = 1 << 20
@@ -34,6 +37,7 @@ type disk struct {
 	samples [5]time.Duration // the last latencies, newest first
 	slow    bool
 	doubts  int // ticks in a row that have contradicted slow
+	needed  int // ticks in a row in which the others could not do without a member whose disk is slow
 }
 
 func (d *disk) writing() bool { return d.commits > 0 && d.quiet < quietTicks }
@@ -57,8 +61,9 @@ func (n *Node) measureDisk() {
 		copy(d.samples[1:], d.samples[:])
 		d.samples[0] = max(latency, time.Microsecond)
 	}
-	suspect := max(d.samples[0], d.latency()) >= slowLatency
-	if suspect && d.quiet == quietTicks && len(n.peers) > 0 {
+	isSuspect := func(p *peer) bool { return p.silent < silentTicks && p.report.Latency >= slowLatency }
+	suspect := max(d.samples[0], d.latency()) >= slowLatency || slices.ContainsFunc(n.peers, isSuspect)
+	if suspect && d.quiet > 0 && d.quiet%quietTicks == 0 && len(n.peers) > 0 {
 		n.unsaved = max(n.unsaved, changedEnd) // the identity is written again
 	}
 }
@@ -67,16 +72,22 @@ func (n *Node) measureDisk() {
 func (n *Node) judgeDisk(v *membership.View) {
 	d := &n.disk
 	lags := d.latency() >= slowLatency*time.Duration(n.OwnSlowdown())
-	dispensable := (lags || d.slow) && v.ServesWithout(n.identity.Member, max(d.latency(), slowLatency)/slowFactor)
-	if (lags && dispensable) == d.slow {
-		d.doubts = 0
-		return
+	factor := time.Duration(slowFactor)
+	if d.slow {
+		factor = staySlowFactor
 	}
 	d.doubts++
-	if d.doubts < verdictTicks && (!d.slow || dispensable || d.doubts < neededTicks) {
+	if slow := lags && v.IsFastWithout(n.identity.Member, d.latency()/factor); slow == d.slow {
+		d.doubts = 0
+	}
+	d.needed++
+	if !d.slow || v.ServesWithout(n.identity.Member) {
+		d.needed = 0
+	}
+	if d.doubts < verdictTicks && d.needed < neededTicks {
 		return
 	}
-	d.slow, d.doubts = !d.slow, 0
+	d.slow, d.doubts, d.needed = !d.slow, 0, 0
 	switch {
 	case d.slow:
 		n.o.Logger.Warn("this node's disk is much slower than the other members' disks, so it hands over its leaderships and its clients: check the volume",
