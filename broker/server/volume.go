@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"time"
 
@@ -17,11 +19,13 @@ import (
 // dataShare is the part of the memory, in percent, that a data directory in memory may take.
 const dataShare = 40
 
-// A volume is the file system of the data directory. It limits the space of a directory in memory to dataShare.
+// A volume is the file system of the data directory. It limits the space to a stated size, and the space of a directory in
+// memory to dataShare.
 type volume struct {
 	*vfs.Bounded
 	dir    string
 	memory func() int64 // the limit of the control group, or the memory of the machine; 0 if neither is known
+	stated int64        // of variableVolumeBytes, without the margin; 0 for none
 
 	mu      sync.Mutex
 	counted time.Time // guarded by mu; when the files were last counted
@@ -35,8 +39,40 @@ func newVolume(dir string) *volume {
 	}
 }
 
+const (
+	// variableVolumeBytes states a size that the file system does not know, such as the limit of an emptyDir. It is no key of the
+	// configuration, because the operator also sets it for versions that refuse unknown keys.
+	variableVolumeBytes = "TURNSTONE_VOLUME_BYTES"
+	// marginFraction is the part of a stated size that is left to other files.
+	marginFraction = 32
+)
+
+// readStatedSize reads variableVolumeBytes, before the volume is in use.
+func (v *volume) readStatedSize() error {
+	text := os.Getenv(variableVolumeBytes)
+	if text == "" {
+		return nil
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n <= 0 {
+		return fmt.Errorf("%s is %q: set it to the size of the data directory's volume in bytes, or unset it", variableVolumeBytes, text)
+	}
+	v.stated = n - n/marginFraction
+	return nil
+}
+
 // Space implements vfs.SpaceFS.
 func (v *volume) Space(string) (vfs.Space, error) {
+	s, err := v.spaceOfFileSystem()
+	if err == nil && v.stated > 0 && v.stated < s.Size {
+		// The files are counted each time, because other programs change the file system's free space much faster.
+		s.Size, s.Free, s.Soft = v.stated, min(s.Free, v.stated-diskUse(v.dir)), !s.CopyOnWrite
+	}
+	return s, err
+}
+
+// spaceOfFileSystem is Space without a stated size.
+func (v *volume) spaceOfFileSystem() (vfs.Space, error) {
 	s, err := v.Bounded.Space(v.dir)
 	if err != nil || !s.InMemory {
 		return s, err
@@ -115,6 +151,9 @@ func (r room) fit(c config.Config) config.Config {
 // fitRoom adapts the configuration to the volume and the memory, now and at every reload. It refuses a new data directory in which the
 // broker could not work. An existing directory always opens, so that consumers can empty it.
 func (s *Server) fitRoom(context.Context) error {
+	if err := s.volume.readStatedSize(); err != nil {
+		return err
+	}
 	before, now := s.readMemory()
 	followDefault(&s.options.Config, before, now)
 	wanted := s.options.Config

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -48,5 +49,26 @@ func TestDirectoryInMemoryHasAShareOfTheLimit(t *testing.T) {
 	}
 	if s, err := v.Space(dir); err != nil || s.Size>>16 != 63 || s.Free>>16 != 47 || v.fileMemory() != s.Size {
 		t.Errorf("got %+v and %v, want nearly 4 MiB, of which 1 MiB is used", s, err)
+	}
+}
+
+func TestStatedSizeLimitsTheVolume(t *testing.T) {
+	c := config.Default()
+	c.DataDir = t.TempDir()
+	if err := os.WriteFile(filepath.Join(c.DataDir, "file"), make([]byte, 1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("TURNSTONE_VOLUME_BYTES", "32Mi")
+	if err := newServer(Options{Config: c, LogTo: io.Discard}).fitRoom(t.Context()); err == nil {
+		t.Error("a size that is no number is ignored")
+	}
+	t.Setenv("TURNSTONE_VOLUME_BYTES", "33554432")
+	s := newServer(Options{Config: c, LogTo: io.Discard})
+	if err := s.fitRoom(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	space, err := s.volume.Space(c.DataDir)
+	if segment := s.options.Config.Storage.SegmentBytes; err != nil || space.Size != 31<<20 || space.Free > 30<<20 || segment != 4<<20 {
+		t.Errorf("got %+v and %v, with segments of %d bytes", space, err, segment)
 	}
 }

@@ -231,8 +231,6 @@ func (s *scope) takeOver(ctx context.Context, wanted *appsv1.StatefulSet, others
 // keepOrphan keeps the pod of a deleted StatefulSet running while that is made again.
 func (s *scope) keepOrphan(wanted *appsv1.StatefulSet) {
 	if pod := s.pods[0]; pod != nil {
-		left := wanted.DeepCopy()
-		left.Spec.Template.Spec.TerminationGracePeriodSeconds = pod.Spec.TerminationGracePeriodSeconds
-		resource.KeepPods(wanted, left)
+		resource.KeepOrphan(wanted, pod)
 	}
 }

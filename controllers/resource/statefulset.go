@@ -32,6 +32,8 @@ const (
 	// maxDrainSeconds is the maximum of drainSeconds. Pods may take as long, so that it can change without a
 	// restart; a pod that has stopped ends at once.
 	maxDrainSeconds = 600
+	// variableVolumeBytes tells the broker the limit of an emptyDir, which the file system does not know.
+	variableVolumeBytes = "TURNSTONE_VOLUME_BYTES"
 )
 
 // gracePeriod returns how many seconds the broker needs for an orderly stop.
@@ -77,22 +79,26 @@ func StatefulSet(b *v1alpha1.MessageBroker, d Defaults, image string, c config.C
 }
 
 // KeepPods keeps settings of running pods that a later version of the operator would only improve, until another
-// change restarts them: their grace period, and the lack of the keys that version 0.1.0 drops from labels,
-// annotations and selectors.
+// change restarts them: their grace period, the lack of variableVolumeBytes, and the lack of the keys that version 0.1.0
+// drops from labels, annotations and selectors.
 func KeepPods(wanted, running *appsv1.StatefulSet) {
 	next := wanted.Spec.Template.DeepCopy()
-	if *next.Spec.TerminationGracePeriodSeconds != gracePeriod(maxDrainSeconds) { // spec.podTemplate sets it
+	lacksSize := dropVolumeBytes(&next.Spec, &running.Spec.Template.Spec)
+	// Otherwise spec.podTemplate sets the grace period, or the template is of a later version.
+	isFirstVersion := *next.Spec.TerminationGracePeriodSeconds == gracePeriod(maxDrainSeconds) && !Stops(running, maxDrainSeconds)
+	if !isFirstVersion && !lacksSize {
 		return
 	}
-	if Stops(running, maxDrainSeconds) { // the template is of this version
-		return
+	if isFirstVersion {
+		next.Spec.TerminationGracePeriodSeconds = running.Spec.Template.Spec.TerminationGracePeriodSeconds
 	}
-	next.Spec.TerminationGracePeriodSeconds = running.Spec.Template.Spec.TerminationGracePeriodSeconds
 	is, err := Declared(next)
 	if err != nil {
 		return
 	}
-	prune(is, func(key string, _ any) bool { return key == "status" || key == "creationTimestamp" })
+	if isFirstVersion {
+		prune(is, func(key string, _ any) bool { return key == "status" || key == "creationTimestamp" })
+	}
 	was, err := Declared(running.Spec.Template.DeepCopy())
 	if err != nil || !Covers(was, is) {
 		return
@@ -101,6 +107,27 @@ func KeepPods(wanted, running *appsv1.StatefulSet) {
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(is, &kept) == nil {
 		wanted.Spec.Template = kept
 	}
+}
+
+// KeepOrphan is KeepPods for a pod whose StatefulSet is deleted.
+func KeepOrphan(wanted *appsv1.StatefulSet, pod *corev1.Pod) {
+	left := wanted.DeepCopy()
+	left.Spec.Template.Spec.TerminationGracePeriodSeconds = pod.Spec.TerminationGracePeriodSeconds
+	dropVolumeBytes(&left.Spec.Template.Spec, &pod.Spec)
+	KeepPods(wanted, left)
+}
+
+// dropVolumeBytes removes variableVolumeBytes from a pod if the running pod lacks that variable, and reports whether it has.
+func dropVolumeBytes(p, running *corev1.PodSpec) bool {
+	isSize := func(v corev1.EnvVar) bool { return v.Name == variableVolumeBytes }
+	hasSize := func(c corev1.Container) bool { return c.Name == container && slices.ContainsFunc(c.Env, isSize) }
+	isEphemeral := slices.ContainsFunc(p.Volumes, func(v corev1.Volume) bool { return v.Name == claim && v.EmptyDir != nil })
+	i := slices.IndexFunc(p.Containers, hasSize)
+	if !isEphemeral || i < 0 || slices.ContainsFunc(running.Containers, hasSize) {
+		return false
+	}
+	p.Containers[i].Env = slices.DeleteFunc(p.Containers[i].Env, isSize)
+	return true
 }
 
 // Stops reports whether the grace period of a StatefulSet's pods is long enough for drainSeconds.
@@ -181,6 +208,7 @@ func pod(b *v1alpha1.MessageBroker, image string, c config.Config) corev1.PodSpe
 	if b.Spec.Storage.Ephemeral {
 		size := b.Spec.Storage.Size
 		p.Volumes = append(p.Volumes, corev1.Volume{Name: claim, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{SizeLimit: &size}}})
+		p.Containers[0].Env = append(p.Containers[0].Env, corev1.EnvVar{Name: variableVolumeBytes, Value: fmt.Sprint(size.Value())})
 	}
 	if b.Spec.Restore != nil {
 		restoreBackup(&p, b, image)

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"sigs.k8s.io/yaml"
 )
 
@@ -51,5 +53,34 @@ func TestUpgradeRestartsNoBroker(t *testing.T) {
 	}
 	if string(got) != string(want) {
 		t.Errorf("every broker would restart when the operator is upgraded. If there is no other way, say so in the notes of the release and run with -restart-every-broker. The template is now\n%s", got)
+	}
+}
+
+func TestEphemeralBrokerLearnsItsSizeWithItsNextRestart(t *testing.T) {
+	b := broker()
+	b.Spec.Storage.Ephemeral = true
+	c, err := Config(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	with := func(image string) *appsv1.StatefulSet {
+		set, err := StatefulSet(b, Defaults{}, image, c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return set
+	}
+	running, same, orphan, upgraded := with("old"), with("old"), with("old"), with("new")
+	running.Spec.Template.Spec.Containers[0].Env = nil
+	KeepPods(same, running)
+	KeepOrphan(orphan, &corev1.Pod{Spec: running.Spec.Template.Spec})
+	for _, kept := range []*appsv1.StatefulSet{same, orphan} {
+		if !equality.Semantic.DeepEqual(kept.Spec.Template, running.Spec.Template) {
+			t.Errorf("the pod restarts for the template %+v", kept.Spec.Template)
+		}
+	}
+	KeepPods(upgraded, running)
+	if env := upgraded.Spec.Template.Spec.Containers[0].Env; len(env) != 1 || env[0].Name != "TURNSTONE_VOLUME_BYTES" || env[0].Value != "10737418240" {
+		t.Errorf("a new pod has the variables %v", env)
 	}
 }

@@ -29,6 +29,20 @@ func (gs *gates[K]) enter(ctx context.Context, key K, room int, needless <-chan 
 	return gs.enterAs(ctx, key, room, needless, newcomer)
 }
 
+// enterNow enters the gate of a key if no other caller is inside, and reports whether it has.
+func (gs *gates[K]) enterNow(key K) bool {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	if gs.byKey[key] != nil {
+		return false
+	}
+	if gs.byKey == nil {
+		gs.byKey = make(map[K]*gate)
+	}
+	gs.byKey[key] = &gate{inside: 1}
+	return true
+}
+
 // A precedence is a waiter's place at a gate.
 type precedence bool
 

@@ -43,10 +43,11 @@ func (a *Authority) AskIssuer(ctx context.Context, source string, peer netip.Add
 	if _, err := a.throttle.await(ctx, from, a.config().Limits.AuthFailuresPerMin); err != nil {
 		return err
 	}
-	if !s.pageLogins.enter(ctx, asker) {
+	leave := s.pageLogins.enter(ctx, asker)
+	if leave == nil {
 		return errBusy(ctx)
 	}
-	defer s.pageLogins.leave(asker)
+	defer leave()
 	err := s.inTime(ctx, ask)
 	if errors.Is(err, ErrCredentials) {
 		a.throttle.failed(from, nil, Proof{}, time.Now())

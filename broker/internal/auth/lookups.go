@@ -48,27 +48,38 @@ const (
 	maxPause          = 8 * time.Second
 )
 
-// turns bound the questions that a server has at a time, and the share of each asker.
+// turns bound the questions that a server has at a time, and the share of each asker. The places beyond maxLookupsOfOne are only for askers
+// without another question, so a few askers cannot take all places together either.
 type turns struct {
-	askers gates[Source]
-	slots  gates[struct{}]
+	askers  gates[Source]
+	first   gates[Source]   // an asker's first question at a time
+	further gates[struct{}] // the other questions of all askers
+	slots   gates[struct{}]
 }
 
-// enter waits for an asker's turn until ctx ends, and reports whether it has come. The caller then calls leave.
-func (t *turns) enter(ctx context.Context, asker Source) bool {
+// enter waits for an asker's turn until ctx ends. It returns nil, or the function that ends the turn.
+func (t *turns) enter(ctx context.Context, asker Source) (leave func()) {
 	if !t.askers.enter(ctx, asker, maxLookupsOfOne, nil) {
-		return false
+		return nil
+	}
+	leaveRank := func() { t.first.leave(asker) }
+	if !t.first.enterNow(asker) {
+		if !t.further.enter(ctx, struct{}{}, maxLookupsOfOne-1, nil) {
+			t.askers.leave(asker)
+			return nil
+		}
+		leaveRank = func() { t.further.leave(struct{}{}) }
 	}
 	if !t.slots.enter(ctx, struct{}{}, MaxLookups, nil) {
+		leaveRank()
 		t.askers.leave(asker)
-		return false
+		return nil
 	}
-	return true
-}
-
-func (t *turns) leave(asker Source) {
-	t.slots.leave(struct{}{})
-	t.askers.leave(asker)
+	return func() {
+		t.slots.leave(struct{}{})
+		leaveRank()
+		t.askers.leave(asker)
+	}
 }
 
 // sign returns a key for a question, from which its password cannot be guessed.
@@ -94,10 +105,11 @@ func (l *lookups) askOnce(ctx context.Context, asker Source, key Proof, ask func
 
 // askAgain calls ask in the asker's turn, whatever the cache has, and caches the answer.
 func (l *lookups) askAgain(ctx context.Context, asker Source, key Proof, ask func() answer) answer {
-	if !l.turns.enter(ctx, asker) {
+	leave := l.turns.enter(ctx, asker)
+	if leave == nil {
 		return answer{err: errBusy(ctx)}
 	}
-	defer l.turns.leave(asker)
+	defer leave()
 
 	drops, err := l.begin(asker)
 	if err != nil {

@@ -345,3 +345,72 @@ func TestLargeBacklogIsReportedWithItsConsumerBeforeItIsFull(t *testing.T) {
 		}
 	})
 }
+
+// delay publishes messages with a delay until one is refused, and returns the others.
+func (b *bench) delay(exchange, key string, wait time.Duration, durable bool, bodies []string) (confirmed []string) {
+	p := b.publisher(message.AMQP091)
+	r, err := p.Route([]byte(exchange), []byte(key))
+	check(b.T, err)
+	for _, body := range bodies {
+		p.Delay(wait)
+		m := message.Message{Exchange: exchange, Key: key, Encoding: message.AMQP091, Durable: durable, QoS: 1, Payload: []byte(body)}
+		if _, err := p.Publish(r, &m, nil, 0); err != nil {
+			break
+		}
+		p.Submit()
+		time.Sleep(time.Millisecond)
+		confirmed = append(confirmed, body)
+	}
+	return confirmed
+}
+
+func TestDueMessagesWaitForAFullBacklog(t *testing.T) {
+	for _, durable := range []bool{true, false} {
+		t.Run(fmt.Sprint("durable ", durable), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				disk := vfs.NewMemory()
+				b := open(t, disk, limited())
+				q := b.queue("q", object.QueueSpec{Durable: true})
+				other := b.queue("other", object.QueueSpec{Durable: true})
+				b.delay("", "other", time.Minute, true, bulk(1))
+				var want []string
+				for some := range slices.Chunk(bulk(1000), 20) {
+					want = append(want, b.delay("", "q", time.Second, durable, some)...)
+					time.Sleep(2 * time.Second)
+				}
+				if n := q.Stats().Ready; n > 250 || len(want) > 400 || other.Stats().Ready != 1 {
+					t.Errorf("the queue has %d of %d confirmed messages, and the other queue has %d", n, len(want), other.Stats().Ready)
+				}
+				check(t, b.hub.Audit())
+				s := newSink()
+				b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+				time.Sleep(time.Minute)
+				expectBodies(t, s.all(), want)
+				if more := b.delay("", "q", time.Hour, true, bulk(80)); len(more) != 80 {
+					t.Errorf("only %d further messages are delayed", len(more))
+				}
+			})
+		})
+	}
+}
+
+func TestFloodedQueueGoesWithoutWills(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, s, want := open(t, vfs.NewMemory(), limited()), newSink(), bulk(500)
+		stalled := b.queue("stalled", object.QueueSpec{Durable: true})
+		b.queue("healthy", object.QueueSpec{Durable: true})
+		b.bind("amq.topic", "stalled", "w")
+		b.bind("amq.topic", "healthy", "w")
+		b.consume("healthy", s, hub.ConsumerOptions{NoAck: true})
+		for _, body := range want {
+			kept, err := b.host.KeepWill(b.access, lastWords(body, 0))
+			check(t, err)
+			check(t, errors.Join(kept.Publish(), kept.Release()))
+			time.Sleep(time.Millisecond)
+		}
+		if n := stalled.Stats().Ready; n < 250 || n > 350 {
+			t.Errorf("the stalled queue has %d wills", n)
+		}
+		expectBodies(t, s.all(), want)
+	})
+}

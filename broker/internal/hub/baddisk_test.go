@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -324,3 +325,32 @@ func TestAllNodesStopWithoutAQuorum(t *testing.T) {
 }
 
 const segmentSuffix = ".seg"
+
+// TestMessagesOnTheirWayWaitForFullDisks: the disks become full while more is on its way than the leader may put into the reserve.
+func TestMessagesOnTheirWayWaitForFullDisks(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		newTraffic(f).declare("q", false, nil)
+		for _, n := range f.nodes {
+			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
+		}
+		f.network.SetLatency(20 * time.Millisecond)
+		n, want := f.nodes[1], bulk(100)
+		p := n.publisher(message.AMQP091)
+		p.Publisher = n.host.NewPublisher(hub.PublisherOptions{
+			Access: n.access, Encoding: message.AMQP091, Confirmed: p.confirmed, Ended: f.Context().Done(), Blockage: new(counters.Blockage),
+		})
+		time.AfterFunc(20*time.Second, func() {
+			for _, n := range f.nodes {
+				n.faults.Clear()
+			}
+		})
+		for _, body := range want {
+			p.send("", "q", durable(body))
+			p.Flush()
+		}
+		if refused := p.await(); len(refused) > 0 {
+			f.Errorf("%d messages are refused: %v", len(refused), refused[0].Err)
+		}
+		expectBodies(f.T, n.bodies("q"), want)
+	})
+}

@@ -103,7 +103,7 @@ func (h *Hub) Founds() bool { return h.store.Founds() }
 // DedupEntries returns how many deduplication entries the node's shards have.
 func (h *Hub) DedupEntries() (n int) {
 	for _, s := range h.store.Shards() {
-		s.Ask(func(s *shard.Shard) { n += len(s.Replica.Dedup.Table) })
+		s.Ask(func(s *shard.Shard) { n += s.Replica.Dedup.Table.Len() })
 	}
 	return n
 }

@@ -11,6 +11,8 @@ type Space struct {
 	Free int64 // bytes that the process may still use; negative if the files exceed a limit
 	// InMemory means that the files take memory of the process's control group.
 	InMemory bool
+	// Soft means that the file system allocates files beyond Size, so the process must keep the limit by itself.
+	Soft bool
 	// CopyOnWrite means that a write may need new blocks, also in a part of a file that was preallocated or written before.
 	CopyOnWrite bool
 }

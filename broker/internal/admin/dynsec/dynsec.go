@@ -14,10 +14,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -43,12 +45,12 @@ type Service struct {
 
 	hub        *hub.Hub
 	disconnect Disconnect
-	turn       chan struct{} // a lock: a node runs one command at a time, which bounds their processor time and memory
+	turns      *turns
 }
 
 // New returns the service of a hub.
 func New(h *hub.Hub, disconnect Disconnect) *Service {
-	return &Service{hub: h, disconnect: disconnect, turn: make(chan struct{}, 1)}
+	return &Service{hub: h, disconnect: disconnect, turns: newTurns()}
 }
 
 // A failure is an error in Mosquitto's words, which programs compare.
@@ -78,6 +80,7 @@ type call struct {
 
 // Serve runs the commands of a request in their order, and responds. The caller has checked auth.Access.ManageSecurity.
 func (s *Service) Serve(r endpoint.Request) {
+	r.Actor.Delegated = !slices.Contains(r.Access.Tags(), catalog.TagAdministrator)
 	c := &call{Service: s, Request: r, responses: []response{}}
 	defer func() { r.Account.Add(-c.counted) }()
 	ctx := context.Background() // the hub bounds each wait
@@ -160,12 +163,11 @@ func (c *call) run(ctx context.Context, text json.RawMessage) (response, error) 
 		return r, fmt.Errorf("the command has not run, because the request's lists have gone through %d objects: send it again", c.listed)
 	}
 
-	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
-	case <-c.Ended:
+	leave := c.turns.enter(c.Access.User(), c.Ended)
+	if leave == nil {
 		return r, context.Canceled
 	}
+	defer leave()
 	before := c.counted
 	e, err := c.execute(ctx, command, &a)
 	if errcode.CodeOf(err) == errcode.Refused && c.Actor.Log.TakesRefusal(c.Actor.Peer()) {

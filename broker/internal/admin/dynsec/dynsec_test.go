@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
@@ -92,6 +94,36 @@ func TestManagerStaysInItsVirtualHost(t *testing.T) {
 	b.expect("deleteRole", `"rolename": "managers"`, "belongs to")
 	b.expect("createClient", `"username": "anonymous"`, "reserved")
 	b.expect("createRole", `"rolename": "group:g"`, "reserved")
+}
+
+func TestSlowCommandsOfOneUserDelayNoOtherUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, release := start(t), make(chan struct{})
+		b.disconnect = func(context.Context, audit.Actor, string, string) error {
+			<-release
+			return nil
+		}
+		b.put("", userKey("root"), `{"password": "pw", "tags": ["administrator"]}`)
+		b.put("", permissionKey("root"), `{"configure": ".*", "write": ".*", "read": ".*"}`)
+		other := *b
+		other.manager = must(b.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "root", Password: "pw", VirtualHost: "/"}))
+		const connections = 8
+		for i := range connections {
+			b.expect("createClient", fmt.Sprintf(`"username": "c%d"`, i), "")
+		}
+		var slow sync.WaitGroup
+		for i := range connections {
+			slow.Go(func() { b.expect("disableClient", fmt.Sprintf(`"username": "c%d"`, i), "") })
+		}
+		synctest.Wait()
+		began := time.Now()
+		time.AfterFunc(time.Minute, func() { close(release) })
+		other.expect("listRoles", `"offset": 0`, "managers")
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("the other user has waited for %v", waited)
+		}
+		slow.Wait()
+	})
 }
 
 func TestLackOfTheTagIsRecorded(t *testing.T) {

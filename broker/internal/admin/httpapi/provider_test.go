@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -81,7 +82,7 @@ func (a *api) redeem(from, code string) *httptest.ResponseRecorder {
 	return a.post(from, codePath, `{"code": "`+code+`", "verifier": "v"}`)
 }
 
-func TestOneAddressDoesNotBlockTheProvider(t *testing.T) {
+func TestFewAddressesDoNotBlockTheProvider(t *testing.T) {
 	withIssuer(t, func(t *testing.T, a *api) {
 		var strangers sync.WaitGroup
 		defer strangers.Wait()
@@ -97,6 +98,13 @@ func TestOneAddressDoesNotBlockTheProvider(t *testing.T) {
 			t.Errorf("a code beside a flood: %d after %v", w.Code, time.Since(began))
 		}
 		flood("192.0.2.2")
+		flood("192.0.2.3")
+		if w := a.redeem("192.0.2.9", "right"); w.Code != http.StatusOK || time.Since(began) > 0 {
+			t.Errorf("a code beside three floods: %d after %v", w.Code, time.Since(began))
+		}
+		for i := range auth.MaxLookups {
+			flood(fmt.Sprint("192.0.2.", 100+i))
+		}
 		if w := a.post("192.0.2.9", providerPath, `{}`); w.Code != http.StatusOK || time.Since(began) > 0 {
 			t.Errorf("a beginning with known endpoints: %d after %v", w.Code, time.Since(began))
 		}

@@ -88,6 +88,7 @@ func (c *Caller) From(origin auth.Credentials, actor audit.Actor) *Caller {
 	placed.from = auth.Credentials{Peer: origin.Peer, AdminAPI: true}
 	placed.actor = actor.As(c.access)
 	placed.actor.Ordinary = c.access != nil && !c.Has(Administrator)
+	placed.actor.Delegated = placed.actor.Ordinary
 	return &placed
 }
 

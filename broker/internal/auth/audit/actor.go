@@ -23,6 +23,8 @@ type Actor struct {
 	Listener string
 	// Ordinary is set for a caller of the admin API who is no administrator. It can do what clients can, and as often.
 	Ordinary bool
+	// Delegated is set for a user who is no administrator. Its records among the changes count in an allowance.
+	Delegated bool
 }
 
 // As returns the actor with the user and the source of an access, unless that is nil.
@@ -93,11 +95,14 @@ func (a Actor) AutomaticBan(name string, lasts time.Duration) {
 
 // Change records an administrative action. The action of an Ordinary actor belongs to the topology.
 func (a Actor) Change(event string, details ...any) {
-	category := config.AuditChanges
-	if a.Ordinary {
-		category = config.AuditTopology
+	switch {
+	case a.Ordinary:
+		a.Log.stream(config.AuditTopology).add(a, event, details...)
+	case a.Delegated:
+		a.Log.addDelegated(a, event, details...)
+	default:
+		a.Log.stream(config.AuditChanges).add(a, event, details...)
 	}
-	a.Log.stream(category).add(a, event, details...)
 }
 
 // Topology returns the recorder for a connection's changes of exchanges, queues and bindings; nil if that category is not written. Clients

@@ -36,9 +36,10 @@ type Options struct {
 
 // A Log is an open audit log. It is safe for concurrent use. A nil Log records nothing.
 type Log struct {
-	streams  map[string]*stream // by category; immutable
-	refusals quota
-	visits   visits
+	streams   map[string]*stream // by category, and the stream overflowName; immutable
+	refusals  quota
+	visits    visits
+	delegated allowance
 
 	closeOnce sync.Once
 	stop      chan struct{}
@@ -55,24 +56,43 @@ func Open(o Options) (*Log, error) {
 		if !c.Has(category) {
 			continue
 		}
-		s := newStream(category, o)
-		if c.Directory != "" {
-			f := &file{
-				path: filepath.Join(c.Directory, category+".jsonl"), maxBytes: cmp.Or(c.FileBytes, defaultFileBytes),
-				oldFiles: cmp.Or(c.OldFiles, defaultOldFiles), durable: category == config.AuditChanges,
-				onDiscard: func() { s.add(Actor{}, "oldest file deleted") },
-			}
+		s, f := newStreamTo(category, category, o)
+		if f != nil {
 			if err := f.open(); err != nil {
 				l.Close()
 				return nil, fmt.Errorf("open the audit log: %w: set audit.directory to a directory in which the broker may write", err)
 			}
-			s.out = f
 		}
-		l.streams[category] = s
 		s.add(Actor{}, "log opened")
-		crash.Go(func() { s.run(l.stop) }) // ends after Close, or with the process if its output hangs
+		l.start(category, s)
+	}
+	if c.Has(config.AuditChanges) {
+		l.delegated.maxBytes = int(min(cmp.Or(c.FileBytes, defaultFileBytes)/allowanceFraction, maxWaitingBytes/2))
+		s, _ := newStreamTo(overflowName, config.AuditChanges, o) // its first record creates the file
+		s.isOverflow = true
+		l.start(overflowName, s)
 	}
 	return l, nil
+}
+
+// newStreamTo returns a stream of a category with its file, which is not open yet; nil for standard output.
+func newStreamTo(name, category string, o Options) (*stream, *file) {
+	c, s := o.Config, newStream(category, o)
+	if c.Directory == "" {
+		return s, nil
+	}
+	f := &file{
+		path: filepath.Join(c.Directory, name+".jsonl"), maxBytes: cmp.Or(c.FileBytes, defaultFileBytes),
+		oldFiles: cmp.Or(c.OldFiles, defaultOldFiles), durable: category == config.AuditChanges,
+		onDiscard: func() { s.add(Actor{}, "oldest file deleted") },
+	}
+	s.out = f
+	return s, f
+}
+
+func (l *Log) start(name string, s *stream) {
+	l.streams[name] = s
+	crash.Go(func() { s.run(l.stop) }) // ends after Close, or with the process if its output hangs
 }
 
 // Close writes the waiting records, unless the output fails or hangs. It is idempotent.
@@ -116,8 +136,16 @@ func (l *Log) Counts() (all []Counts) {
 	if l == nil {
 		return nil
 	}
-	for _, s := range l.streams {
-		all = append(all, s.counts())
+	for name, s := range l.streams {
+		if name == overflowName {
+			continue
+		}
+		c := s.counts()
+		if overflow := l.streams[overflowName]; name == config.AuditChanges {
+			more := overflow.counts()
+			c.Written, c.Lost, c.Failures, c.WaitingBytes = c.Written+more.Written, c.Lost+more.Lost, c.Failures+more.Failures, c.WaitingBytes+more.WaitingBytes
+		}
+		all = append(all, c)
 	}
 	return all
 }

@@ -91,6 +91,32 @@ func TestFloodOnAHungOutput(t *testing.T) {
 	})
 }
 
+func TestPolicymakerDisplacesNoOtherChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		admin := open(t, config.Audit{Directory: dir, FileBytes: 64 << 10, Categories: []string{config.AuditChanges}}, nil)
+		flooder, other := admin, admin
+		flooder.User, flooder.Delegated, other.User, other.Delegated = "flooder", true, "other", true
+		admin.Change("first")
+		for range 1000 {
+			flooder.Change("flood", "name", filler)
+		}
+		other.Change("last")
+		admin.Log.Close()
+		read := func(name string) map[string]int {
+			text, _ := os.ReadFile(filepath.Join(dir, name)) // a missing file has no records
+			return tally(t, string(text))
+		}
+		changes, overflow := read("changes.jsonl"), read("changes-overflow.jsonl.1")
+		if changes["changes: first"] != 1 || changes["changes: last"] != 1 || changes["changes: flood"] == 0 || overflow["changes: flood"] == 0 {
+			t.Errorf("the changes have %v, and their overflow has %v", changes, overflow)
+		}
+		if c := admin.Log.Counts(); len(c) != 1 || c[0].Written < 1002 || c[0].Lost > 0 {
+			t.Errorf("the counts are %+v", c)
+		}
+	})
+}
+
 func TestQuotaCountsTheBytesOfAHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := new(disk)

@@ -36,6 +36,7 @@ func (borrowed) Close() error { return nil }
 // A stream carries the records of one category to their output.
 type stream struct {
 	category, node string
+	isOverflow     bool // it is the second stream of its category, and records neither its start nor its end
 	logger         *slog.Logger
 	wake           chan struct{} // has room for one: there are records
 	ended          chan struct{} // closed when run returns
@@ -113,7 +114,9 @@ func (s *stream) run(stop <-chan struct{}) {
 	}
 	s.flush()
 	s.stateLosses()
-	s.add(Actor{}, "log closed")
+	if !s.isOverflow {
+		s.add(Actor{}, "log closed")
+	}
 	s.flush()
 	if err := s.out.Close(); err != nil {
 		s.logger.Error("cannot close the audit log", "error", err)

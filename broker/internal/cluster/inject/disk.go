@@ -98,6 +98,9 @@ func (d *disk) change(steps ...func() error) error {
 	return nil
 }
 
+// Space implements vfs.SpaceFS.
+func (d *disk) Space(dir string) (vfs.Space, error) { return vfs.SpaceOf(d.FS, dir) }
+
 func (d *disk) Create(name string) (vfs.File, error) {
 	f := &file{disk: d}
 	err := d.change(func() (err error) {

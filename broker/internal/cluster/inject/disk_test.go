@@ -39,3 +39,14 @@ func TestPowerLossKeepsOnlySyncedWritesForCertain(t *testing.T) {
 		t.Errorf("power losses left %v, want the file with and without its last write", seen)
 	}
 }
+
+func TestDiskKnowsItsSpace(t *testing.T) {
+	root := t.TempDir()
+	d, err := openDisk(vfs.OS, root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s, err := vfs.SpaceOf(d, root); err != nil || s.Size == 0 {
+		t.Errorf("got %+v and %v", s, err)
+	}
+}

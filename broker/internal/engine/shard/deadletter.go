@@ -117,7 +117,7 @@ func (s *Shard) removeReceipts(queueID uint64, receipts []deadletter.Receipt) {
 // restoreReceipts gives a new leader's queues their receipts, and removes those whose dead letters are gone.
 func (s *Shard) restoreReceipts() {
 	void := make(map[uint64][]deadletter.Receipt)
-	for k := range s.Replica.Dedup.Table {
+	for k := range s.Replica.Dedup.Table.Keys() {
 		if !state.IsReceipt(k) {
 			continue
 		}

@@ -17,12 +17,11 @@ type repeatedMessage struct {
 // deduplicate returns the items to enqueue of a message that is published once, and writes its deduplication entry.
 func (a *enqueueAction) deduplicate(s *Shard, now int64, items []Enqueue) []Enqueue {
 	o := items[0].Dedup
-	was, known := s.Replica.Dedup.Table[o.DedupKey]
-	if known && o.Repeated {
+	if o.Repeated && s.Replica.Dedup.Table.Has(o.DedupKey) {
 		if p := items[0].Delay; p != nil {
 			p.Host.CountDelayed(-1) // the first copy waits already, or has waited
 		}
-		if !was.Written {
+		if !s.Replica.Dedup.Table.Get(o.DedupKey).Written {
 			a.repeated = append(a.repeated, repeatedMessage{o.DedupKey, items[0].Token})
 		}
 		// The publisher has left out the shared subscriptions that have the message.
@@ -69,7 +68,7 @@ func (a *enqueueAction) failDedup(s *Shard) {
 
 func (a *enqueueAction) refuseRepeated(s *Shard) {
 	for _, r := range a.repeated {
-		if !s.Replica.Dedup.Table[r.DedupKey].Written {
+		if !s.Replica.Dedup.Table.Get(r.DedupKey).Written {
 			a.reply.Refuse(nil, r.token, errcode.Errorf(errcode.Unavailable, "message could not be stored"))
 		}
 	}
@@ -79,7 +78,7 @@ func (a *enqueueAction) refuseRepeated(s *Shard) {
 // publishers that have ended: that end is in the log of another shard, and the removal here was still on its way.
 func (st *Store) restoreDedup(s *Shard) {
 	void := make(map[uint64][]record.MessageID)
-	for k := range s.Replica.Dedup.Table {
+	for k := range s.Replica.Dedup.Table.Keys() {
 		if c := st.client(k.Producer); c != nil {
 			c.Unfinished.Add(k.MessageID, s.Replica)
 		} else if !state.IsReceipt(k) {

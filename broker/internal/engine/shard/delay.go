@@ -26,6 +26,8 @@ type DueMessage struct {
 	Message   *message.Message
 	ExtraKeys []string
 	Lifetime  int64 // of a will, in milliseconds from now on; zero is for ever, or as the message says
+	IsWill    bool
+	IsNotice  bool // see notice.go
 
 	entry state.DelayedEntry // without a reference if the message waited in memory
 	host  *state.Host
@@ -77,6 +79,20 @@ func (s mover) announce() {
 // AwaitDue returns when the messages that are due have been published, or when ctx ends. It is safe for concurrent use.
 func (s *Shard) AwaitDue(ctx context.Context) { s.nextDue.Await(ctx) }
 
+// HoldDue keeps due messages in the shard until ResumeDue, instead of moving them. The caller has got them from Hooks.DeliverDue.
+func (s *Shard) HoldDue(due []DueMessage) {
+	s.Ask(func(*Shard) {
+		for i := range due {
+			s.Replica.Delays.Hold(due[i].entry.Value)
+		}
+	})
+}
+
+// ResumeDue has a virtual host's messages of HoldDue published again. It is safe for concurrent use.
+func (s *Shard) ResumeDue(h *state.Host) {
+	s.Later(func(*Shard, int64) { s.Replica.Delays.Resume(h) })
+}
+
 // maxDueBytes is the size after which a batch of due messages gets no more.
 const maxDueBytes = 1 << 20
 
@@ -100,7 +116,10 @@ func (s mover) take(now int64) (batch []DueMessage) {
 		if sess := s.Replica.Clients.Session(stored.SessionQueue); sess != nil && !HostOf(sess.Queue().Host).Hooks.MayPublishWill(sess, stored.Message) {
 			stored.Message = nil // it is discarded
 		}
-		batch = append(batch, DueMessage{entry: e, host: h, Message: stored.Message, ExtraKeys: stored.ExtraKeys, Lifetime: stored.Lifetime})
+		batch = append(batch, DueMessage{
+			entry: e, host: h, Message: stored.Message, ExtraKeys: stored.ExtraKeys, Lifetime: stored.Lifetime,
+			IsWill: stored.SessionQueue != 0, IsNotice: e.Due <= s.NoticeTime(),
+		})
 	}
 	s.announce()
 	return batch

@@ -4,12 +4,14 @@ import (
 	"errors"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -87,6 +89,9 @@ func (p *Publisher) publishDelayed(r *Route, m *message.Message, asks demands, t
 	if err == nil && !r.perMessage {
 		err = p.checkDemands(r, demands{deduplication: asks.deduplication})
 	}
+	if err == nil && slices.ContainsFunc(r.to, func(d destination) bool { return p.batch.Refuses(d.Queue) }) {
+		err = batch.ErrBacklogFull
+	}
 	if err == nil {
 		err = p.limit(r, m)
 	}
@@ -111,8 +116,12 @@ const retryInterval = 100 * time.Millisecond
 
 // DeliverDue publishes delayed messages whose time has come; see client.Hooks.
 func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
-	for {
-		err := h.tryDue(from, run)
+	for len(run) > 0 {
+		waits, err := h.tryDue(from, run)
+		if len(waits) > 0 {
+			run = h.holdDue(from, run, waits)
+			continue
+		}
 		if err == nil {
 			return
 		}
@@ -135,36 +144,68 @@ func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 	}
 }
 
-// tryDue is one attempt of DeliverDue.
-func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) error {
+// tryDue is one attempt of DeliverDue. It moves nothing if messages of a shard must wait, and returns their reasons by their indexes.
+func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) (waits map[int]fullQueue, err error) {
 	if err := h.AwaitLease(nil); err != nil {
-		return err
+		return nil, err
 	}
+	p, unrouted, waits := h.routeDue(from, run, nil)
+	if len(waits) > 0 && from != nil {
+		p.discard()
+		return waits, nil
+	}
+	if len(waits) > 0 {
+		p.discard()
+		p, unrouted, _ = h.routeDue(nil, run, waits)
+	}
+	if err := p.keepUnrouted(unrouted); err != nil {
+		return nil, err
+	}
+	if err := p.batch.Move(from, run); err != nil {
+		return nil, err
+	}
+	p.Submit()
+	return nil, nil
+}
+
+// routeDue returns a publisher whose batch has the due messages, and the reasons why some must wait. ToLog is nil, or the waits of an earlier
+// call for messages in memory. Those messages go to the log, where they are due at once, and all others pass.
+func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage, toLog map[int]fullQueue) (p *Publisher, unrouted []*shard.DueMessage, waits map[int]fullQueue) {
 	encoding := message.MQTT
 	for _, d := range run {
 		if d.Message != nil {
 			encoding = d.Message.Encoding
 		}
 	}
-	p := h.NewPublisher(Options{Access: internal, Encoding: encoding, Sequences: true})
+	p = h.NewPublisher(Options{Access: internal, Encoding: encoding, Sequences: true})
 	p.byClient, p.undelayed, p.flags = true, true, record.FlagDue
-	var unrouted []*shard.DueMessage
+	waits = make(map[int]fullQueue)
 	for i := range run {
+		d := &run[i]
+		if _, ok := toLog[i]; ok {
+			p.batch.DelayInLog(d.Message, h.Node.Now(), d.ExtraKeys)
+			continue
+		}
 		if from != nil {
-			p.batch.BeginMove(run[i].Key(from.Number()))
+			p.batch.BeginMove(d.Key(from.Number()))
 		}
-		if !p.publishDue(&run[i]) {
-			unrouted = append(unrouted, &run[i])
+		switch p.skip = nil; {
+		case d.IsWill:
+			p.SkipFloodedQueues()
+		case !d.IsNotice && toLog == nil: // a notice was admitted with its edit
+			p.skip = func(q *client.Queue) bool {
+				if full, ok := p.holdsDue(q, d.Message); ok {
+					waits[i] = full
+				}
+				return false
+			}
+		}
+		if !p.publishDue(d) {
+			unrouted = append(unrouted, d)
 		}
 	}
-	if err := p.keepUnrouted(unrouted); err != nil {
-		return err
-	}
-	if err := p.batch.Move(from, run); err != nil {
-		return err
-	}
-	p.Submit()
-	return nil
+	p.skip = nil
+	return p, unrouted, waits
 }
 
 // rerouteInterval is the time for which a message without a queue is delayed again if it cannot be set aside.

@@ -45,6 +45,7 @@ type Host struct {
 	Heeds func(q *client.Queue, argument string) bool
 
 	keepsDots atomic.Bool
+	holding   sync.Map // has each fullQueue for which due messages wait
 
 	newSending sync.Once
 	sending    *semaphore.Weighted // bytes of dead letters; see awaitTurn

@@ -1,6 +1,10 @@
 package publish
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+)
 
 // Estimates of memory, in bytes.
 const (
@@ -59,3 +63,6 @@ func (p *Publisher) AwaitBacklog(over <-chan struct{}) { p.batch.AwaitBacklog(ov
 
 // SetSource names a queue whose messages the publisher passes on. It does not wait for that queue's backlog, which only it can shrink.
 func (p *Publisher) SetSource(queue string) { p.batch.Source = queue }
+
+// SetFindSource sets batch.Batch.FindSource.
+func (p *Publisher) SetFindSource(find func() *client.Queue) { p.batch.FindSource = find }

@@ -56,6 +56,11 @@ func (p *Publisher) NewWill(r *Route, m *message.Message, delay, wait, lifetime 
 	if err := p.limit(r, m); err != nil {
 		return nil, err
 	}
+	if wait > 0 { // it stays in the log as a delayed message
+		if err := p.host.State.CheckDelayedBytes(); err != nil {
+			return nil, err
+		}
+	}
 	w := &record.Will{Message: m, Delay: delay.Milliseconds(), Wait: wait.Milliseconds()}
 	if m.Expiry > 0 {
 		w.Lifetime = max(m.Expiry-now, 1)

@@ -9,7 +9,7 @@ import (
 
 const (
 	// exchangeBytes estimates the memory of a message of QoS 2 that waits for PUBREL, in its session and in a shard.
-	exchangeBytes = 224
+	exchangeBytes = 272
 	// exchangeStep is how many of them are admitted at a time.
 	exchangeStep = 64
 )

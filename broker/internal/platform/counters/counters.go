@@ -94,6 +94,7 @@ const (
 	RateLimit
 	BacklogLimit // of a queue that the publisher feeds
 	PeerLimit    // of the messages that wait for another node, which is away or slow
+	RequestLimit // the connection's reader runs a request of its client
 )
 
 // A Blockage tells other goroutines why the publishers of a connection wait. It is written only around a wait.

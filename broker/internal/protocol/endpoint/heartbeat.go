@@ -101,7 +101,7 @@ func (c *Conn) isBlockedAndSilent() bool {
 	return limit != counters.NoLimit && limit != counters.RateLimit && !c.In.mayHaveInput()
 }
 
-// mayAwaitPong reports whether a client that is blocked for memory or disk may have sent a ping, and is due for an answer. Some clients
+// mayAwaitPong reports whether a client that waits for memory, disk or its request may have sent a ping, and is due for an answer. Some clients
 // wait only three seconds for the answer, and none longer than its keep-alive.
 func (c *Conn) mayAwaitPong() bool {
 	const shortTimeout = 3

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -40,7 +41,9 @@ func (in *incoming) handleSecurityRequest(request packet.Publish, empty message.
 	if err := in.answer(p, receivers, refused); err != nil || refused != nil || repeated {
 		return err
 	}
+	c.Blockage.Set(counters.RequestLimit) // its pings are answered meanwhile
 	c.endpoint.OnSecurityRequest(c.NewRequest(p.Payload, c.sendSecurityResponse))
+	c.Blockage.Set(counters.NoLimit)
 	c.flush()
 	return nil
 }

@@ -8,7 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
@@ -80,6 +82,23 @@ func TestStalledPacketsGiveWay(t *testing.T) {
 		go p.Write(whole) //nolint:errcheck // the test reads the answer
 		if pongs := p.expectAfterPongs("puback 1"); pongs == 0 || pongs > 2*budget.StallSeconds {
 			t.Errorf("the publisher has waited for about %d seconds", pongs)
+		}
+	})
+}
+
+func TestPingsAreAnsweredDuringASecurityRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.stop()
+		b.config.MQTT.DynamicSecurity = true
+		b.start()
+		b.endpoint.OnSecurityRequest = func(endpoint.Request) { time.Sleep(time.Minute) }
+		p := b.pipe("p")
+		p.send(&packet.Connect{Version: packet.V311, ClientID: "p", CleanStart: true, KeepAlive: 2, Username: []byte("guest"), Password: []byte("guest")})
+		p.next()
+		p.send(&packet.Publish{Topic: []byte(topic.SecurityRequests), QoS: 1, PacketID: 1, Payload: []byte("{}")})
+		if pongs := p.expectAfterPongs("puback 1"); pongs < 50 {
+			t.Errorf("%d pings were answered in a minute", pongs)
 		}
 	})
 }

@@ -195,6 +195,7 @@ func (c *connection) publishWill(w *will) {
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
 		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Peer: c, Confirmed: func(hub.Confirmation) { close(stored) },
 	})
+	in.publisher.SkipFloodedQueues()
 	route, m, err := c.composeWill(w)
 	if err == nil {
 		if w.expiry > 0 {

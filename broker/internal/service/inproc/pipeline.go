@@ -31,8 +31,13 @@ func (c *Client) NewPipeline(ctx context.Context, keys message.Encoding, onConfi
 func (c *Client) NewDrainingPipeline(ctx context.Context, source string, keys message.Encoding, onConfirm func(hub.Confirmation)) *Pipeline {
 	p := c.newPipeline(ctx, hub.PublisherOptions{Encoding: keys, Confirmed: onConfirm, Drains: true})
 	p.publisher.SetSource(source)
+	p.SetFindSource(func() *hub.Queue { return c.host.Queues.Lookup(source) })
 	return p
 }
+
+// SetFindSource is for a service that passes on the messages of a queue in this broker. Find returns that queue, or nil. Services that feed
+// each other's queues then do not wait for each other when their backlogs are full.
+func (p *Pipeline) SetFindSource(find func() *hub.Queue) { p.publisher.SetFindSource(find) }
 
 func (c *Client) newPipeline(ctx context.Context, o hub.PublisherOptions) *Pipeline {
 	o.Access, o.Ended, o.ReportsUnretained = c.access, ctx.Done(), true

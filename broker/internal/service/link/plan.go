@@ -152,8 +152,12 @@ func (r *run) newEnd(d object.LinkDirection) (end.End, error) {
 		retains := other.Speaks().IsMQTT() && !other.MQTT.NoRetain || other.Speaks() == object.LinkLocal && other.Queue+other.Exchange+other.RoutingKey == ""
 		settings := local.Options{Options: o, Hub: r.Hub, Access: access, Buffer: catalog.BufferOf(o.Link, &r.spec, d).Name, SendsRetained: retains && len(o.Filters) > 0}
 		settings.IsCurrent = r.isCurrent
-		if other.Speaks() == object.LinkLocal && cmp.Or(other.VirtualHost, r.object.VirtualHost) == access.VirtualHost() && len(r.spec.Topics) == 0 {
-			settings.SourceQueue = cmp.Or(other.Queue, catalog.BufferOf(o.Link, &r.spec, opposite(d)).Name)
+		if other.Speaks() == object.LinkLocal {
+			name := cmp.Or(other.Queue, catalog.BufferOf(o.Link, &r.spec, opposite(d)).Name)
+			settings.Source = object.Key{Kind: object.KindQueue, VirtualHost: cmp.Or(other.VirtualHost, r.object.VirtualHost), Name: name}
+		}
+		if settings.Source.VirtualHost == access.VirtualHost() && len(r.spec.Topics) == 0 {
+			settings.SourceQueue = settings.Source.Name
 		}
 		return local.New(settings), nil
 	case object.LinkAMQP091:

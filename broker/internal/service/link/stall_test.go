@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -38,12 +39,16 @@ type site struct {
 const siteBudget = 16 << 20
 
 func withSite(t *testing.T, test func(*site)) {
+	c := config.Default()
+	c.Limits.MemoryBudgetBytes = siteBudget
+	withSiteOf(t, c, test)
+}
+
+func withSiteOf(t *testing.T, c config.Config, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &site{T: t, web: &webService{conns: make(chan net.Conn), requests: make(map[string]int)}}
-		c := config.Default()
-		c.Limits.MemoryBudgetBytes = siteBudget
 		var err error
-		s.hub, err = hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal"})
+		s.hub, err = hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Formats: mapping.Formats{Logger: slog.Default()}})
 		s.check(err)
 		defer func() { s.check(s.hub.Close(context.Background())) }()
 		s.put(object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)

@@ -80,7 +80,7 @@ type Backlog struct {
 // A fullness is the state of a backlog while it is full.
 type fullness struct {
 	over    chan struct{} // closed at the end
-	ceiling int64         // guarded by Backlog.mu; see IsOverrun
+	least   int64         // guarded by Backlog.mu; the smallest size that the backlog has had
 	reviews int           // guarded by Backlog.mu; how often the monitor has found it full
 }
 
@@ -166,12 +166,11 @@ func (b *Backlog) judgeLocked() {
 		margin = resumeFraction
 	}
 	isFull := !b.closed && (exceeds(b.usage.Stored, b.host.memory.backlogs.diskShare(), margin) || b.exceedsMemoryLocked(margin))
-	ceiling := b.usage.total() + max(b.usage.total()/overrunFraction, minOverrun)
 	switch {
 	case isFull && f != nil:
-		f.ceiling = min(f.ceiling, ceiling)
+		f.least = min(f.least, b.usage.total())
 	case isFull:
-		b.full.Store(&fullness{over: make(chan struct{}), ceiling: ceiling})
+		b.full.Store(&fullness{over: make(chan struct{}), least: b.usage.total()})
 		b.host.full.Add(1)
 	case f != nil:
 		b.full.Store(nil)
@@ -192,14 +191,20 @@ func (b *Backlog) Full() <-chan struct{} {
 }
 
 // IsOverrun reports whether the backlog has grown much since it became full.
-func (b *Backlog) IsOverrun() bool {
+func (b *Backlog) IsOverrun() bool { return b.Growth() > 1 }
+
+// Growth returns how much the backlog has grown since it became full. It is 0 for a backlog with room, and above 1 for one that is overrun.
+func (b *Backlog) Growth() float64 {
 	if b.Full() == nil {
-		return false
+		return 0
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f := b.full.Load()
-	return f != nil && b.usage.total() > f.ceiling
+	if f == nil {
+		return 0
+	}
+	return float64(b.usage.total()-f.least) / float64(max(f.least/overrunFraction, minOverrun))
 }
 
 // Share returns how much memory a backlog of the virtual host may have now.
@@ -268,6 +273,12 @@ func (b *Backlog) Close() {
 	b.closed = true
 	b.setLocked(Usage{}, 0)
 }
+
+// DiskShare returns how many bytes a backlog may store now.
+func (h *Host) DiskShare() int64 { return h.memory.backlogs.diskShare() }
+
+// NoteGrowth records stored bytes that belong to no Backlog, so that the shares follow them soon.
+func (h *Host) NoteGrowth(bytes int64) { h.memory.backlogs.noteGrowth(bytes) }
 
 // HasFullBacklog reports whether any backlog of the virtual host is full.
 func (h *Host) HasFullBacklog() bool { return h.full.Load() > 0 }

@@ -249,6 +249,7 @@ type tail struct {
 	header  header
 	data    []byte
 	oldest  uint64 // segments before this one were released
+	durable int64  // the data before this offset are known to be on the disk
 }
 
 func (o *opener) readNewest() (t tail, err error) {
@@ -264,6 +265,9 @@ func (o *opener) readNewest() (t tail, err error) {
 		o.longest = max(o.longest, uint32(len(r.Data)))
 		o.j.writer.index.add(&r, p.Offset)
 		o.j.writer.carried.keep(&r)
+		if r.Type == Batch {
+			t.durable = int64(p.Offset)
+		}
 		return nil
 	})
 	if err != nil {
@@ -453,7 +457,7 @@ func (o *opener) cut(t tail) error {
 			return fmt.Errorf("cut segment %d: %w", o.j.newest, err)
 		}
 	}
-	if err := t.segment.file.Sync(); err != nil {
+	if err := o.j.writer.insist(func() error { return t.makeDurable(o.j.manual) }); err != nil {
 		return fmt.Errorf("sync segment %d: %w", o.j.newest, err)
 	}
 	o.j.writer.current, o.j.writer.end = t.segment, t.end
@@ -461,6 +465,15 @@ func (o *opener) cut(t tail) error {
 	o.j.recovered.Records += uint64(o.j.writer.index.count)
 	o.j.foundIn, o.j.found, o.j.foundRecords = o.j.newest, slices.Clone(o.j.writer.index.data), uint32(o.j.writer.index.count)
 	return nil
+}
+
+// makeDurable writes the last records again, unless the journal was closed cleanly. After a failed fsync has ended the process, the kernel
+// may still return data that it will never write.
+func (t *tail) makeDurable(manual bool) error {
+	if manual || t.durable == 0 || t.end-t.durable <= batchRecord {
+		return t.segment.file.Sync()
+	}
+	return t.segment.writeDurably(t.data[t.durable:t.end], t.durable)
 }
 
 // remains finds the rest of a commit that was cut short behind an offset: the end of the last whole record, and the

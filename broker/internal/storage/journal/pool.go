@@ -178,8 +178,8 @@ func (p *pool) name() string {
 }
 
 func (p *pool) create() (*segment, error) {
-	if p.replacing.Add(-p.size) < 0 && p.exceedsMemory(p.size) {
-		return nil, fmt.Errorf("the directory is in memory, and has used up its room: %w", syscall.ENOSPC)
+	if p.replacing.Add(-p.size) < 0 && p.exceedsRoom(p.size) {
+		return nil, fmt.Errorf("the directory has used up its room: %w", syscall.ENOSPC)
 	}
 	name := p.name()
 	f, err := p.fs.Create(name)
@@ -255,7 +255,7 @@ func (j *Journal) FreeSpare() (done func(), ok bool) {
 // recycle takes a released segment's file, unless that has another size or content that must not stay. Where a write needs new
 // blocks anyway, or memory is overdrawn, the space of the file is worth more than the file.
 func (p *pool) recycle(s *segment) {
-	useful, overdrawn := !p.ballast.needed.Load(), p.exceedsMemory(0)
+	useful, overdrawn := !p.ballast.needed.Load(), p.exceedsRoom(0)
 	p.mu.Lock()
 	useful = useful && (!overdrawn || len(p.files) < p.reserve)
 	keep := useful && !p.closed && s.size == p.size && (p.unwanted == 0 || s.sequence > p.unwanted)

@@ -176,11 +176,11 @@ func (p *pool) growBallast() error {
 	return err
 }
 
-// exceedsMemory reports whether a directory in memory would exceed its part of the memory limit with so many more bytes. The file system
-// would allow them, and the kernel would end the process.
-func (p *pool) exceedsMemory(bytes int64) bool {
+// exceedsRoom reports whether so many more bytes would exceed a limit that the file system does not enforce. The kernel or a
+// supervisor would then end the process.
+func (p *pool) exceedsRoom(bytes int64) bool {
 	s, err := vfs.SpaceOf(p.fs, p.dir)
-	return err == nil && s.InMemory && s.Size > 0 && s.Free < bytes
+	return err == nil && (s.InMemory || s.Soft) && s.Size > 0 && s.Free < bytes
 }
 
 // insist calls write again while it finds no space, until the journal is closed. A failed fsync may have dropped data from the

@@ -1,6 +1,7 @@
 package journal_test
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -179,6 +180,16 @@ func TestFullVolumeThatCopiesOnWrite(t *testing.T) {
 	})
 }
 
+func TestDirectoryStaysInASoftLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := newVolume(vfs.Space{Soft: true})
+		fillUp(t, openOn(t, disk))
+		if disk.free() < 0 {
+			t.Errorf("the files exceed their room by %d bytes", -disk.free())
+		}
+	})
+}
+
 func TestDirectoryInMemoryStaysInItsRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := newVolume(vfs.Space{InMemory: true})
@@ -234,4 +245,50 @@ func TestWriteWithoutSpaceIsRepeated(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A recorder keeps all that is written to the files that it has opened.
+type recorder struct {
+	vfs.FS
+	written []byte
+}
+
+type recordedFile struct {
+	vfs.File
+	to *recorder
+}
+
+func (r *recorder) Open(name string) (vfs.File, error) {
+	f, err := r.FS.Open(name)
+	if err != nil || filepath.Ext(name) != ".seg" {
+		return f, err
+	}
+	return recordedFile{f, r}, nil
+}
+
+func (f recordedFile) WriteAt(p []byte, at int64) (int, error) {
+	f.to.written = append(f.to.written, p...)
+	return f.File.WriteAt(p, at)
+}
+
+// After a failed fsync, the kernel may keep the data in its cache and never write them.
+func TestStartAfterAnFsyncWithoutSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, data := vfstest.NewFaulty(vfs.NewMemory()), []byte("confirmed before its fsync")
+		stopped := make(chan error, 1)
+		j, err := journal.Open(journal.Options{FS: disk, Dir: "j", SegmentBytes: spaceSegment, OnFatal: func(err error) { stopped <- err }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Name: ".seg", Err: syscall.ENOSPC, Times: 2}) // the second is at the start
+		j.AppendAs(journal.Interval, []journal.Record{{Type: journal.Entry, Data: data}}, func([]journal.Position, error) {})
+		<-stopped
+		j.Close() //nolint:errcheck // it has failed
+		files := &recorder{FS: disk}
+		if err := appendKiB(openOn(t, files)); err != nil || !bytes.Contains(files.written, data) {
+			t.Errorf("an append returns %v; the record was written again: %t", err, bytes.Contains(files.written, data))
+		}
+	})
 }

@@ -61,7 +61,7 @@ func (*cluster) Applying(s *shard.Shard, index uint64) { handleOf(s).applied.beg
 // Applied shows the applied entries to other goroutines.
 func (c *cluster) Applied(s *shard.Shard) {
 	if handle, index := handleOf(s), s.Group().Applied(); index != handle.AppliedIndex() {
-		handle.hasDedup.Store(len(s.Replica.Dedup.Table) > 0)
+		handle.hasDedup.Store(s.Replica.Dedup.Table.Len() > 0)
 		handle.applied.set(index)
 		c.barrier.Advance()
 	}

@@ -77,10 +77,8 @@ func (d Dedup) collect(ctx context.Context) error {
 	}
 	d.Clear()
 	collect := func(s *shard.Shard) {
-		for k, e := range s.Replica.Dedup.Table {
-			if k.Producer == d.Producer && e.Written {
-				d.Add(k.MessageID, s.Replica)
-			}
+		for id := range s.Replica.Dedup.Table.WrittenBy(d.Producer) {
+			d.Add(id, s.Replica)
 		}
 	}
 	for _, s := range st.shards {
@@ -98,6 +96,6 @@ func (s *Shard) HasShare(c *Claim, k record.DedupKey, share uint32) (has bool) {
 	} else {
 		<-s.Send(new(shard.RecordOp)) //nolint:errcheck // after a failure the table lacks the message
 	}
-	s.Ask(func(s *shard.Shard) { has = slices.Contains(s.Replica.Dedup.Table[k].Shares, share) })
+	s.Ask(func(s *shard.Shard) { has = slices.Contains(s.Replica.Dedup.Table.Get(k).Shares, share) })
 	return has
 }

@@ -26,6 +26,11 @@ type forwarded struct{}
 // that has last announced itself as the leader, until it has an outcome.
 // The leader's service admits it once, and calls agent.carryOut with it. The callback gets the outcome after the commit.
 func (forwarded) enqueue(s *Shard, c *Claim, items []shard.Enqueue, reply shard.Reply) {
+	s.forward(c, items, reply, nil)
+}
+
+// forward is forwarded.enqueue. Retries may be nil.
+func (s *Shard) forward(c *Claim, items []shard.Enqueue, reply shard.Reply, retries *Retries) {
 	if len(items) == 0 {
 		local{}.enqueue(s, c, items, reply)
 		return
@@ -41,12 +46,17 @@ func (forwarded) enqueue(s *Shard, c *Claim, items []shard.Enqueue, reply shard.
 		part := items[:entryLength(items)]
 		items = items[len(part):]
 		r := s.store.requestOf(part)
-		s.rpc.Publish(s.under(c, &r), func(refusals []sequence.Refusal, err error) {
+		done := func(refusals []sequence.Refusal, err error) {
 			s.finishEnqueue(part, reply, refusals, err)
 			if left.Add(-int64(len(part))) == 0 {
 				reply.Done()
 			}
-		})
+		}
+		if retries == nil {
+			s.rpc.Publish(s.under(c, &r), done)
+		} else {
+			retries.publish(&attempt{shard: s, claim: c, request: r, done: done})
+		}
 	}
 }
 

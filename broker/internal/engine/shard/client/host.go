@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
@@ -9,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -131,12 +133,20 @@ func (h *Host) errEnded() error {
 // CancelDelayed is the reverse of AdmitDelayed, for messages that were not handed over.
 func (h *Host) CancelDelayed(n int64) { h.CountDelayed(-n) }
 
-// AdmitDelayed counts n more delayed messages if the limit and the memory budget allow them.
+// CheckDelayedBytes returns an error if the virtual host's delayed messages have used up the share of a backlog.
+func (h *Host) CheckDelayedBytes() error {
+	if n := h.DelayedBytes(); n >= alarm.MinBacklog && n > h.Memory().DiskShare() {
+		return errcode.Errorf(errcode.TooMany, "the delayed messages of vhost '%s' have %d bytes, and have used up the share of a backlog: wait until some are delivered, or enlarge the disk or limits.backlogBytes", h.Name(), n)
+	}
+	return nil
+}
+
+// AdmitDelayed counts n more delayed messages if the limit, the disk and the memory budget allow them.
 func (h *Host) AdmitDelayed(n int64) error {
 	if n == 0 {
 		return nil
 	}
-	if err := h.CheckDelayedMemory(n); err != nil {
+	if err := cmp.Or(h.CheckDelayedMemory(n), h.CheckDelayedBytes()); err != nil {
 		return err
 	}
 	limit := int64(h.store.Limits().DelayedMessages)

@@ -85,7 +85,7 @@ func (p Producer) Tags(fn func(tag string, whole bool)) {
 		s.awaitRequests(p.Claim())
 		s.Ask(func(*shard.Shard) {
 			for _, id := range ids {
-				if t := replica.Dedup.Table[record.DedupKey{Producer: p.ID(), MessageID: id}]; t.Written {
+				if t := replica.Dedup.Table.Get(record.DedupKey{Producer: p.ID(), MessageID: id}); t.Written {
 					want[id.Tag] = max(want[id.Tag], t.Shards)
 					have[id.Tag]++
 				}

@@ -59,7 +59,7 @@ func (st *Store) dropLiving(ids map[uint64]bool) bool {
 func (s *Shard) eachLedDedup(fn func(record.DedupKey)) {
 	if s.hasDedup.Load() && s.IsLeader() {
 		s.Ask(func(s *shard.Shard) {
-			for k := range s.Replica.Dedup.Table {
+			for k := range s.Replica.Dedup.Table.Keys() {
 				fn(k)
 			}
 		})

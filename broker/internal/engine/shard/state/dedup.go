@@ -7,19 +7,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 )
 
 // Dedup has the shard's deduplication entries. The leader proposes entries in the table before the log has them.
 type Dedup struct {
 	Table dedup.Table
-	peak  int // see capacity.TrimMap
 }
-
-// keptDedup is for how many deduplication entries a shard keeps room, however few it has.
-const keptDedup = 1 << 13
-
-func newDedup() Dedup { return Dedup{Table: make(dedup.Table)} }
 
 // IsReceipt reports whether a deduplication entry is a deadletter.Receipt: declared queues publish nothing else.
 func IsReceipt(k record.DedupKey) bool { return !IsClientID(k.Producer) }
@@ -30,9 +23,8 @@ func (d *Dedup) apply(_ entry, rec record.Record) bool {
 		d.Table.Add(rec)
 	case *record.DedupShare:
 		d.Table.AddShare(rec)
-	case *record.Complete: // the budget no longer counts the entries, so the table must not keep their room
+	case *record.Complete:
 		d.Table.Complete(rec)
-		d.Table = capacity.TrimMap(d.Table, &d.peak, len(rec.Messages), keptDedup)
 	default:
 		return false
 	}
@@ -51,6 +43,6 @@ func (d *Dedup) restore(c *checkpoint.State) error {
 	return nil
 }
 
-func (d *Dedup) clear(*checkpoint.State)               { clear(d.Table) }
+func (d *Dedup) clear(*checkpoint.State)               { d.Table = dedup.Table{} }
 func (*Dedup) eachRef(uint64, uint64, func(queue.Ref)) {}
 func (*Dedup) dropHost(entry, *Host)                   {}

@@ -16,6 +16,7 @@ type Delays struct {
 	schedule schedule.Schedule[Delayed]
 	moving   map[Delayed]DelayedEntry // the leader has taken them out of schedule, but the log still has them
 	parked   []DelayedEntry           // of moving: the messages that cannot be moved yet
+	held     []Delayed                // of moving: the messages that wait for a full backlog
 }
 
 // Delayed is a message that waits in the log of a shard.
@@ -23,6 +24,14 @@ type Delayed struct {
 	Host *Host
 	Ref  queue.Ref
 }
+
+// count adds the message to the counts of its virtual host n times.
+func (d Delayed) count(n int64) {
+	d.Host.CountDelayed(n)
+	d.countBytes(n)
+}
+
+func (d Delayed) countBytes(n int64) { d.Host.waiting.Add(n * int64(d.Ref.Share)) }
 
 // A DelayedEntry is a delayed message with its time.
 type DelayedEntry = schedule.Entry[Delayed]
@@ -54,10 +63,10 @@ func (ds *Delays) IsMoving(d Delayed) bool {
 	return moves
 }
 
-// HasDue reports whether messages are due or moving.
+// HasDue reports whether messages are due or moving, apart from those of Hold.
 func (ds *Delays) HasDue(now int64) bool {
 	due, some := ds.Next()
-	return len(ds.moving) > 0 || some && due <= now
+	return len(ds.moving) > len(ds.held) || some && due <= now
 }
 
 // Park sets a message of Take aside until Unpark, or until the next start.
@@ -79,6 +88,28 @@ func (ds *Delays) Unpark(which func(Delayed) bool) {
 	ds.replica.owner.DelaysChanged()
 }
 
+// Hold sets a message of Take aside until Resume, or until the next start. It does nothing if the message is no longer moving.
+func (ds *Delays) Hold(d Delayed) {
+	if ds.IsMoving(d) {
+		ds.held = append(ds.held, d)
+	}
+}
+
+// Resume schedules a virtual host's messages of Hold again, with their former times.
+func (ds *Delays) Resume(h *Host) {
+	var kept []Delayed
+	for _, d := range ds.held {
+		if d.Host != h {
+			kept = append(kept, d)
+		} else if e, moves := ds.moving[d]; moves {
+			delete(ds.moving, d)
+			ds.schedule.Add(e.Due, d)
+		}
+	}
+	ds.held = kept
+	ds.replica.owner.DelaysChanged()
+}
+
 func (ds *Delays) add(entries ...DelayedEntry) {
 	for _, e := range entries {
 		ds.schedule.Add(e.Due, e.Value)
@@ -91,7 +122,7 @@ func (ds *Delays) add(entries ...DelayedEntry) {
 // forget uncounts a message that was moved or discarded.
 func (ds *Delays) forget(d Delayed) {
 	ds.replica.RemoveLive(d.Ref)
-	d.Host.CountDelayed(-1)
+	d.count(-1)
 }
 
 // Each calls fn for each message that counts as delayed in its virtual host.
@@ -132,6 +163,7 @@ func (ds *Delays) delay(e entry, rec *record.Delay) {
 	if !e.proposed { // otherwise it takes over the count of its publisher
 		d.Value.Host.CountDelayed(1)
 	}
+	d.Value.countBytes(1)
 	ds.replica.addLive(d.Value.Ref)
 	if part := ds.replica.Transactions.open; part != nil {
 		part.delays = append(part.delays, d)
@@ -188,16 +220,16 @@ func (ds *Delays) count(saved []checkpoint.Delayed) []DelayedEntry {
 	all := make([]DelayedEntry, len(saved))
 	for i, d := range saved {
 		h := ds.replica.hostOf(d.VirtualHost)
-		h.CountDelayed(1)
-		ds.replica.addLive(d.Ref)
 		all[i] = DelayedEntry{Due: d.Due, Value: Delayed{h, d.Ref}}
+		all[i].Value.count(1)
+		ds.replica.addLive(d.Ref)
 	}
 	return all
 }
 
 func (ds *Delays) clear(*checkpoint.State) {
-	ds.Each(func(d Delayed) { d.Host.CountDelayed(-1) })
-	ds.schedule, ds.parked = schedule.Schedule[Delayed]{}, nil
+	ds.Each(func(d Delayed) { d.count(-1) })
+	ds.schedule, ds.parked, ds.held = schedule.Schedule[Delayed]{}, nil, nil
 	clear(ds.moving)
 }
 
@@ -213,6 +245,7 @@ func (ds *Delays) dropHost(_ entry, h *Host) {
 	for _, p := range ds.replica.Transactions.Prepared {
 		p.delays, p.Due = slices.DeleteFunc(p.delays, drops), slices.DeleteFunc(p.Due, drops)
 	}
+	ds.held = slices.DeleteFunc(ds.held, func(d Delayed) bool { return d.Host == h })
 	maps.DeleteFunc(ds.moving, func(_ Delayed, e DelayedEntry) bool { return drops(e) })
 	for _, e := range ds.schedule.Drop(func(d Delayed) bool { return d.Host == h }) {
 		ds.replica.Wills.release(e.Value)

@@ -22,6 +22,7 @@ type Host struct {
 	deleted   atomic.Bool
 	announced atomic.Int64    // retained messages of the broker itself, which do not count against the limit
 	delayed   atomic.Int64    // messages that wait for their time
+	waiting   atomic.Int64    // their bytes in the logs
 	backlog   *budget.Account // counts their memory; may be nil
 	documents atomic.Int64
 	stored    atomic.Int64    // their bytes in the logs
@@ -68,6 +69,9 @@ func (h *Host) CountDelayed(n int64) int64 {
 	h.backlog.Add(n * delayedBytes)
 	return h.delayed.Add(n)
 }
+
+// DelayedBytes returns how many bytes the messages that wait for their time take in the logs.
+func (h *Host) DelayedBytes() int64 { return h.waiting.Load() }
 
 // CheckDelayedMemory returns an error if the memory budget has no room for n more delayed messages.
 func (h *Host) CheckDelayedMemory(n int64) error {

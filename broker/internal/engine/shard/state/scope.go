@@ -29,9 +29,9 @@ func (r *Replica) CaptureScope(scope *divergence.Scope) *checkpoint.State {
 	for name := range scope.Claims {
 		c.Claims = append(c.Claims, record.Claim{ClaimName: name, Holder: r.Members.Claims.Holder(name)})
 	}
-	named := newDedup()
+	var named Dedup
 	for key := range scope.Dedup {
-		named.Table[key] = r.Dedup.Table[key]
+		named.Table.Set(key, r.Dedup.Table.Get(key))
 	}
 	named.capture(c)
 	for t := range scope.Topics {

@@ -75,7 +75,7 @@ type Replica struct {
 func newReplica(set *Set, number int, o Owner) *Replica {
 	r := &Replica{number: number, set: set, owner: o, hosts: make(map[string]*Host)}
 	r.Members.init(r)
-	r.Clients, r.Dedup, r.Queues, r.Retained = newClients(r), newDedup(), newQueues(r), newRetained(r)
+	r.Clients, r.Queues, r.Retained = newClients(r), newQueues(r), newRetained(r)
 	r.Transactions, r.Delays, r.Wills, r.Documents = newTransactions(r), newDelays(r), newWills(r), newDocuments(r)
 	r.kinds = []kind{&r.Members, &r.Clients, &r.Dedup, &r.Queues, &r.Retained, &r.Transactions, &r.Delays, &r.Wills, &r.Documents}
 	return r

@@ -126,13 +126,13 @@ func (ws *Wills) resolve(s *Session, state record.WillState, due int64) {
 		if !w.reserved {
 			delays.Remove(w.due, w.Delayed)
 		}
-		w.Host.CountDelayed(-1)
+		w.count(-1)
 	}
 	w.due, w.reserved = due, false
 	if state == record.WillDiscarded {
 		ws.replica.RemoveLive(w.Ref)
 	} else {
-		w.Host.CountDelayed(1)
+		w.count(1)
 		delays.Add(due, w.Delayed)
 	}
 	if state == record.WillScheduled {
@@ -189,7 +189,7 @@ func (ws *Wills) restore(c *checkpoint.State) error {
 func (ws *Wills) clear(*checkpoint.State) {
 	for _, w := range ws.bySession {
 		if w.reserved {
-			w.Host.CountDelayed(-1)
+			w.count(-1)
 		}
 	}
 	clear(ws.bySession)

@@ -33,13 +33,13 @@ var ErrBacklogFull = errcode.Wrapf(errcode.Unavailable, budget.ErrExhausted, "a 
 
 // Feeds records that the batch has a message which goes to a queue, now or after its delay.
 func (b *Batch) Feeds(q *client.Queue) {
-	if b.fullUntil(q) != nil && !slices.Contains(b.full, q) {
+	if b.FullUntil(q) != nil && !slices.Contains(b.full, q) {
 		b.full = append(b.full, q)
 	}
 }
 
-// fullUntil returns a channel that is closed when a queue's backlog has room again; nil if it has room now.
-func (b *Batch) fullUntil(q *client.Queue) <-chan struct{} {
+// FullUntil returns a channel that is closed when a queue's backlog has room again; nil if it has room now.
+func (b *Batch) FullUntil(q *client.Queue) <-chan struct{} {
 	if home := q.Ephemeral().Home(); home != nil {
 		return home.Full(ephemeral.Alarm{VirtualHost: b.host.Name(), Object: q.Ephemeral().ID})
 	}
@@ -52,7 +52,7 @@ func (b *Batch) fullUntil(q *client.Queue) <-chan struct{} {
 
 // IsOverrun reports whether a queue must take no more messages. The home of a proxy reports only that its backlog is full.
 func (b *Batch) IsOverrun(q *client.Queue) bool {
-	return b.fullUntil(q) != nil && (q.IsProxy() || q.FullBacklog().IsOverrun())
+	return b.FullUntil(q) != nil && (q.IsProxy() || q.FullBacklog().IsOverrun())
 }
 
 // takeFull returns the full queues that the batch has messages for.
@@ -103,6 +103,9 @@ func (b *Batch) AwaitBacklogsToHold() error {
 
 // Discard drops the messages of the batch, and those that Hold has kept.
 func (b *Batch) Discard() {
+	for len(b.retain) > 0 {
+		b.unstage(b.retain[len(b.retain)-1].message)
+	}
 	b.Hold() //nolint:errcheck // it empties the batch, whatever it returns
 	b.Rollback()
 }
@@ -123,13 +126,13 @@ func (b *Batch) awaitFull() (refusing []*client.Queue) {
 
 // awaitQueue reports whether a full queue takes the batch's messages, now or after a wait.
 func (b *Batch) awaitQueue(q *client.Queue) bool {
-	over := b.fullUntil(q)
+	over := b.FullUntil(q)
 	if over == nil {
 		return true
 	}
 	overrun, isOwn := b.IsOverrun(q), b.consumes(q)
 	switch {
-	case isOwn && !overrun:
+	case isOwn && !overrun, b.keepsCycling(q):
 		return true
 	case b.OnFull != nil && (isOwn || !overrun):
 		b.OnFull(over)
@@ -144,7 +147,9 @@ func (b *Batch) awaitQueue(q *client.Queue) bool {
 	if b.OnBlock != nil {
 		b.OnBlock()
 	}
-	b.awaitRoomIn(q)
+	if b.awaitRoomOrCycle(q) {
+		return true
+	}
 	return !syncs.Closed(b.Ended) || !b.IsOverrun(q)
 }
 
@@ -157,7 +162,7 @@ func (b *Batch) awaitPassed() {
 }
 
 func (b *Batch) awaitRoomIn(q *client.Queue) {
-	over := b.fullUntil(q)
+	over := b.FullUntil(q)
 	if over == nil {
 		return
 	}
@@ -166,6 +171,17 @@ func (b *Batch) awaitRoomIn(q *client.Queue) {
 		homeEnded = home.Closed()
 	}
 	b.AwaitBacklog(over, homeEnded)
+}
+
+// Refuses reports whether a full queue refuses the messages of the publisher, which cannot wait for that queue.
+func (b *Batch) Refuses(q *client.Queue) bool {
+	switch {
+	case b.FullUntil(q) == nil:
+		return false
+	case b.Patience == Fails:
+		return true
+	}
+	return b.IsOverrun(q) && (syncs.Closed(b.Ended) || b.OnFull == nil && b.consumes(q))
 }
 
 // consumes reports whether the publisher's connection has a consumer of a queue's full backlog.

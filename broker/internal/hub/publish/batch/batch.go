@@ -42,6 +42,8 @@ type Batch struct {
 	Origin uint64
 	// Source is the queue that the publisher drains, and whose backlog it never waits for; empty for none.
 	Source string
+	// FindSource is for a link or a rule, and nil for others. It returns the queue that they consume, in any virtual host; see cycle.go.
+	FindSource func() *client.Queue
 	// Patience is what the publisher does at a full backlog.
 	Patience Patience
 	// Ended is closed when the connection ends: the batch then waits for nothing. Nil is never.
@@ -73,6 +75,8 @@ type Batch struct {
 	load      int                // see TakeLoad; in parts of which an entry has entryLoad
 
 	full, passed    []*client.Queue // see backlog.go
+	cycling         []cycling       // see cycle.go
+	retries         *client.Retries // see disk.go
 	retain          []retaining
 	retainsOnce     bool                   // one of them is published only once
 	transientDelays []shard.TransientDelay // messages that wait in memory for their time
@@ -326,7 +330,7 @@ func (b *Batch) Submit() {
 			s.shard.EnqueueArena(arena, b.catchStrays(p, s.items, arena.Items()))
 		} else {
 			items := b.keep(s.items)
-			s.shard.Enqueue(b.Claim, items, b.catchStrays(p, s.items, items))
+			b.enqueue(s.shard, items, b.catchStrays(p, s.items, items))
 		}
 		s.items = s.items[:0]
 	}

@@ -36,6 +36,17 @@ func (b *Batch) delay(m *message.Message, key string, due int64, extraKeys []str
 		b.transientDelays = append(b.transientDelays, shard.TransientDelay{Due: due, Value: d})
 		return
 	}
+	b.delayInLog(m, key, due, extraKeys, token)
+}
+
+// DelayInLog is DelayAgain for a message that must leave memory.
+func (b *Batch) DelayInLog(m *message.Message, due int64, extraKeys []string) {
+	b.host.State().CountDelayed(1)
+	b.delayInLog(m, m.Key, due, extraKeys, 0)
+}
+
+func (b *Batch) delayInLog(m *message.Message, key string, due int64, extraKeys []string, token uint64) {
+	b.host.Memory().NoteGrowth(int64(m.Size()))
 	*b.addTo(b.shardEntries(b.delayShard(key))) = entry{
 		message: b.Add(m), dedup: b.once.tag, token: token, delay: &shard.Delay{Host: b.host.State(), Due: due, ExtraKeys: slices.Clone(extraKeys)},
 	}

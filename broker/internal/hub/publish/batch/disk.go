@@ -1,6 +1,10 @@
 package batch
 
-import "github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+)
 
 // waitsForDisk reports whether the publisher belongs to a connection. The broker's own publishers are refused at a full disk, and try again.
 func (b *Batch) waitsForDisk() bool { return b.Blockage != nil && b.Ended != nil }
@@ -20,6 +24,21 @@ func (b *Batch) AwaitDisk() {
 		}
 	}
 	b.admitted += b.admitToLog(n)
+	if n > 0 && b.retries != nil {
+		b.retries.AwaitEnd(b.host.Store())
+	}
+}
+
+// enqueue hands items to a shard of a cluster. A connection's messages wait if the disks have become full since they were admitted.
+func (b *Batch) enqueue(s *client.Shard, items []shard.Enqueue, reply shard.Reply) {
+	if !b.waitsForDisk() {
+		s.Enqueue(b.Claim, items, reply)
+		return
+	}
+	if b.retries == nil {
+		b.retries = &client.Retries{Ended: b.Ended}
+	}
+	b.retries.Enqueue(s, b.Claim, items, reply)
 }
 
 // AwaitDiskForRetained waits before Stage while the disk is full, because new subscribers wait for staged messages.

@@ -31,6 +31,8 @@ type Options struct {
 	Buffer string
 	// SourceQueue is the queue in the end's virtual host from which the link takes the messages for this end; empty for none.
 	SourceQueue string
+	// Source is that queue in any virtual host of this broker; zero if the messages come from another broker.
+	Source object.Key
 	// SendsRetained means that a source of topics begins with their retained messages.
 	SendsRetained bool
 	// StartsSlowly means that a source takes only as many messages as are settled soon; see prefetch.
@@ -55,6 +57,18 @@ func New(o Options) *End { return &End{Options: o} }
 func (e *End) Close() {}
 
 func (e *End) queue() string { return cmp.Or(e.Buffer, e.End.Queue) }
+
+// findSource returns the queue of Options.Source; nil if there is none.
+func (e *End) findSource() *hub.Queue {
+	if e.Source.Name == "" {
+		return nil
+	}
+	v, err := e.Hub.VirtualHost(e.Source.VirtualHost)
+	if err != nil {
+		return nil
+	}
+	return v.Queues.Lookup(e.Source.Name)
+}
 
 // Declare implements end.Queue.
 func (e *End) Declare(ctx context.Context) error {

@@ -54,6 +54,7 @@ func (t *target) Send(ctx context.Context, messages []*message.Message) error {
 			keys = message.MQTT
 		}
 		t.pipeline = t.client.NewPipeline(ctx, keys, t.confirmed)
+		t.pipeline.SetFindSource(t.end.findSource)
 	}
 	defer t.pipeline.Flush()
 	for _, m := range messages {
