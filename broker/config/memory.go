@@ -12,19 +12,21 @@ import (
 // ProcessMemory returns how much memory the Go runtime should stay within here and now; 0 is any.
 func ProcessMemory() int64 {
 	impliedLimit() // before the caller sets the runtime's limit
-	return besideFiles(cgroup.MemoryLimit()) / 100 * processShare
+	return besideKernel(cgroup.MemoryLimit(), cgroup.CurrentSocketMemory()) / 100 * processShare
 }
 
-// besideFiles returns what a data directory in memory leaves of some memory. The margin beyond processShare stays as large
-// as without files.
-func besideFiles(memory int64) int64 {
+// besideKernel returns what a data directory in memory and the buffers of sockets leave of some memory. The margin beyond
+// processShare stays as large as without them.
+func besideKernel(memory, sockets int64) int64 {
 	const minFraction = 8
-	return max(memory-cgroup.FileMemory()/processShare*100, memory/minFraction)
+	return max(memory-(cgroup.FileMemory()+sockets)/processShare*100, memory/minFraction)
 }
 
 // memoryLimit returns the memory limit of the process: the limit of its control group, or else the limit that GOMEMLIMIT
 // implies. It is 0 if there is neither.
-func memoryLimit() int64 { return cmp.Or(besideFiles(cgroup.MemoryLimit()), impliedLimit()) }
+func memoryLimit() int64 {
+	return cmp.Or(besideKernel(cgroup.MemoryLimit(), cgroup.SocketMemory()), impliedLimit())
+}
 
 var impliedLimit = sync.OnceValue(func() int64 {
 	const ask = -1
@@ -38,7 +40,7 @@ var impliedLimit = sync.OnceValue(func() int64 {
 const unknownMachine = 4 << 30
 
 func defaultBudget() int64 {
-	return cmp.Or(memoryLimit(), besideFiles(cgroup.MachineMemory()), unknownMachine) / 100 * budgetShare
+	return cmp.Or(memoryLimit(), besideKernel(cgroup.MachineMemory(), 0), unknownMachine) / 100 * budgetShare
 }
 
 // MemoryBudget returns MemoryBudgetBytes, or its default here. The default lets one virtual host use all of MemoryBytes.

@@ -5,7 +5,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
 )
 
-// readMemory reads the memory limit again, and sets aside the part that a data directory in memory takes. It returns the
+// readMemory reads the memory limit again, and sets aside the part that sockets and a data directory in memory take. It returns the
 // default of limits.memoryBytes as it was before and as it is now.
 func (s *Server) readMemory() (before, now int64) {
 	before = config.DefaultHere().Limits.MemoryBytes
@@ -32,6 +32,7 @@ func (c *settings) followMemory() {
 	followDefault(c.file, before, now)
 	if budget := inForce.Limits.MemoryBudget(); before != now || budget != s.hub.Budget().Limit() {
 		s.hub.Reconfigure(inForce)
-		s.logger.Info("the available memory has changed", "limit", cgroup.MemoryLimit(), "limits.memoryBudgetBytes", budget, "limits.memoryBytes", inForce.Limits.MemoryBytes)
+		s.logger.Info("the available memory has changed", "limit", cgroup.MemoryLimit(), "sockets", cgroup.SocketMemory(),
+			"limits.memoryBudgetBytes", budget, "limits.memoryBytes", inForce.Limits.MemoryBytes)
 	}
 }

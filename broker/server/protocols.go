@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -43,6 +44,7 @@ func (s *Server) startFrontEnds(context.Context) error {
 	o := endpoint.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Audit: s.audit.Load(),
 		OnLeave: s.bans.CountDisconnect, OnSecurityRequest: s.security.Serve, LogInAtFleet: s.fleets.LogIn,
+		SocketExcess: cgroup.SocketExcess,
 	}
 	for _, p := range protocols {
 		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(o)})

@@ -108,6 +108,7 @@ type Hub struct {
 	authority      *auth.Authority
 	sharedAccess   *sas.Verifier
 	sealer         *sealing.Sealer
+	users          *budget.Account                // of users; it belongs to no virtual host
 	parameters     *budget.Account                // of global parameters and bans; it belongs to no virtual host
 	rightsChanged  chan struct{}                  // has room for one
 	largeBacklogs  atomic.Pointer[[]LargeBacklog] // see LargeBacklogs
@@ -247,7 +248,7 @@ func newHub(o Options) (*Hub, error) {
 	h.sharedAccess = sas.New(sas.Options{
 		Authority: h.authority, Config: h.Configuration, Logger: o.Logger, Sealer: h.sealer, Lookup: keyring{h}.lookUp, IsQueue: keyring{h}.isQueue,
 	})
-	h.parameters = h.Budget().Open(budget.Objects, "")
+	h.users, h.parameters = h.Budget().Open(budget.Objects, ""), h.Budget().Open(budget.Objects, "")
 	h.node = member.New(member.Options{AwaitReview: h.awaitReview, Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()

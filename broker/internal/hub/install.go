@@ -48,6 +48,7 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 	case object.KindVirtualHost:
 		return r.installHost(c)
 	case object.KindUser:
+		r.users.Add(storedSize(c.After) - storedSize(c.Before))
 		return nil // package auth reads it
 	case object.KindGlobalParameter, object.KindBan:
 		r.parameters.Add(storedSize(c.After) - storedSize(c.Before))

@@ -2,6 +2,7 @@ package hub
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
@@ -16,7 +17,7 @@ import (
 
 // The memory of declared objects is counted in VirtualHost.objects, by those who hold it: an object of the catalogue when it is
 // installed, a queue while it has its name, and exchanges and bindings by the router. Global parameters and bans are in Hub.parameters.
-// Users, and virtual hosts themselves, are not counted: only administrators make them. A client of dynamic security counts with its permission.
+// Users are in Hub.users. Virtual hosts themselves are not counted: only administrators make them.
 
 // The memory of the parts of objects, in bytes. TestObjectsCountAsMuchAsTheyHold compares them with the heap.
 const (
@@ -26,6 +27,8 @@ const (
 	// A rule that runs has goroutines, and the compiled form of its statement and templates.
 	ruleBytes      = 48 << 10
 	compiledFactor = 16
+	// A link that runs has goroutines, and the buffers of its target. The connection to its source counts as budget.Links.
+	linkBytes = 96 << 10
 
 	authorBytes = 64
 )
@@ -64,6 +67,8 @@ func storedSize(o *object.Object) int64 {
 		if plan, err := ruleplan.Compile(o.Name, new(catalog.Stored[object.RuleSpec](o))); err == nil { // the catalogue refuses any other
 			size += int64(plan.PatternBytes)
 		}
+	case object.KindLink:
+		size += linkBytes
 	case object.KindRole:
 		s := catalog.Stored[object.RoleSpec](o)
 		expressions = []string{s.Configure, s.Write, s.Read}
@@ -152,8 +157,11 @@ func (xs *Exchanges) admitBinding(b Binding, q *Queue) error {
 // Admission returns the check of the memory that the objects of one draft need together.
 func (r runtime) Admission() catalog.Admission {
 	return func(before, wanted *object.Object, planned int64) (int64, error) {
-		if wanted.Kind == object.KindUser || wanted.Kind == object.KindVirtualHost {
+		if wanted.Kind == object.KindVirtualHost {
 			return 0, nil
+		}
+		if wanted.Kind == object.KindUser && (before != nil || slices.Contains(catalog.Stored[object.UserSpec](wanted).Tags, "administrator")) {
+			return 0, nil // a full budget must not keep an administrator out, or keep a leaked password in force
 		}
 		if wanted.Kind == object.KindBan && !catalog.Stored[object.BanSpec](wanted).Automatic {
 			return 0, nil // its clients may be what has filled the budget
@@ -163,7 +171,9 @@ func (r runtime) Admission() catalog.Admission {
 			return 0, nil
 		}
 		var objects *budget.Account
-		if !wanted.Kind.InVirtualHost() {
+		if wanted.Kind == object.KindUser {
+			objects = r.users
+		} else if !wanted.Kind.InVirtualHost() {
 			objects = r.parameters
 		} else if v, err := r.VirtualHost(wanted.VirtualHost); err == nil {
 			objects = v.objects

@@ -28,7 +28,9 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 		wishes(n, object.KindBinding, "/", "", fmt.Sprintf(binding, "amq.topic", `"routingKey":"a.#.b.c"`)),
 		wishes(n, object.KindBinding, "/", "", fmt.Sprintf(binding, "amq.headers", `"arguments":{"x-match":"any","id":#,"t":[{"a":1},{"b":2}]}`)),
 		wishes(n, object.KindPolicy, "/", "policy-#", `{"pattern":"^tenant-#\\.(a|b)$","definition":{"max-length":1}}`),
+		wishes(n, object.KindUser, "", "user-#", `{"tags":["monitoring"]}`),
 	}
+	before := b.objectMemory()
 	for _, changes := range all {
 		heap, counted, written := liveHeap(), b.objectMemory(), b.hub.Storage().JournalStats().Bytes
 		b.outcomes(object.Created, changes...)
@@ -52,7 +54,7 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 		}
 		b.outcomes(object.Deleted, deletions...)
 	}
-	if left := b.objectMemory(); left != 0 {
+	if left := b.objectMemory() - before; left != 0 {
 		t.Errorf("%d bytes are left", left)
 	}
 }
@@ -129,4 +131,20 @@ func TestRefusedAtomicRequestLeavesItsMemoryToTheNext(t *testing.T) {
 	if r, err := d.Plan("", tooMany[990:]); err != nil || r[0].Outcome != object.Created {
 		t.Error(r[0], err)
 	}
+}
+
+func TestFullBudgetRefusesNewUsersExceptAdministrators(t *testing.T) {
+	c := small()
+	c.Limits.MemoryBudgetBytes = 512 << 10
+	b := open(t, vfs.NewMemory(), c)
+	b.outcomes(object.Created, wishes(30, object.KindUser, "", "user-#", `{}`)...)
+	full := b.hub.Budget().Open(budget.Transient, "/")
+	defer full.Close()
+	full.Add(c.Limits.MemoryBudgetBytes)
+	results, err := b.hub.Apply(t.Context(), "", []object.Change{wish(object.KindUser, "", "new", `{}`)}, hub.ApplyOptions{})
+	if err != nil || !strings.Contains(results[0].Message, "no memory") {
+		t.Errorf("a new user: %+v, %v", results, err)
+	}
+	b.outcomes(object.Created, wish(object.KindUser, "", "root", `{"tags":["administrator"]}`))
+	b.outcomes(object.Updated, wish(object.KindUser, "", "user-1", `{"tags":["monitoring"]}`))
 }

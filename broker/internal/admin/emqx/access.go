@@ -238,7 +238,7 @@ func (r *request) applyForAll(changes ...object.Change) error {
 	return r.subjectAll()
 }
 
-// loadRole returns a role to a caller who may read all roles. A missing role has no rules.
+// loadRole returns the role with a name, or an empty role if there is none. It fails unless the caller has the right to monitor.
 func (r *request) loadRole(name string) (entry[object.RoleSpec], error) {
 	role, _ := load[object.RoleSpec](r, object.KindRole, name) // it may be missing
 	return role, r.caller.Require(management.Monitoring)

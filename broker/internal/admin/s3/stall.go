@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"errors"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 	"net"
 	"net/http"
 	"sync"
@@ -33,7 +34,7 @@ func watch(t *http.Transport) *watchedTransport {
 		if err != nil {
 			return nil, err
 		}
-		limitUnsent(conn)
+		socket.LimitUnsent(conn, maxUnsent)
 		return &watchedConn{Conn: conn, onStall: sync.OnceFunc(func() { watched.stalls.Add(1) })}, nil
 	}
 	t.ResponseHeaderTimeout, t.IdleConnTimeout = 0, stallTimeout/2
@@ -78,3 +79,6 @@ func (c *watchedConn) within(transfer func([]byte) (int, error), b []byte) (int,
 	}
 	return n, err
 }
+
+// maxUnsent keeps the kernel from taking megabytes that a slow link sends only minutes later, when no write shows the progress.
+const maxUnsent = 128 << 10

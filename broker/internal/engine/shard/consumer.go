@@ -140,9 +140,9 @@ func (c *Consumer) Holdings() (all []queue.Holding) {
 	return all
 }
 
-// Get takes the next message.
-func (c *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
-	r := &get{consumer: c}
+// Get takes the next message; see queue.Consumer.Get.
+func (c *Consumer) Get(maxBytes uint32) (d queue.Delivery, remaining int, ok bool) {
+	r := &get{consumer: c, maxBytes: maxBytes}
 	c.queue.submit(task{consumer: c, request: r}, waitInOrder)
 	return r.delivery, r.remaining, r.ok
 }
@@ -155,16 +155,19 @@ type get struct {
 	consumer  *Consumer
 	delivery  queue.Delivery
 	remaining int
+	maxBytes  uint32
 	ok        bool
 }
 
-func (r *get) handle(_ *Queue, now int64) { r.delivery, r.remaining, r.ok = r.consumer.GetNow(now) }
+func (r *get) handle(_ *Queue, now int64) {
+	r.delivery, r.remaining, r.ok = r.consumer.GetNow(now, r.maxBytes)
+}
 
 // GetNow is Get for the queue's owner. It skips messages that cannot be read.
-func (c *Consumer) GetNow(now int64) (d queue.Delivery, remaining int, ok bool) {
+func (c *Consumer) GetNow(now int64, maxBytes uint32) (d queue.Delivery, remaining int, ok bool) {
 	q := c.queue
 	for q.expiry.Renew(); ; {
-		d, remaining, ok = c.state.Get(now)
+		d, remaining, ok = c.state.Get(now, maxBytes)
 		if !ok || d.Message != nil {
 			return d, remaining, ok
 		}

@@ -137,6 +137,7 @@ func (q limits) countMemory() {
 	} else if q.shard == nil { // the size of a message in memory includes its place
 		index = 0
 	}
+	index += q.log.Dead.ReceiptBytes()
 	q.setMemory(alarm.Usage{Stored: max(0, size-transient), Transient: transient, Index: index}, q.log.StateBytes())
 }
 

@@ -117,7 +117,7 @@ func (s *library) consume(n int) {
 	}
 	want := s.order()
 	for range n {
-		d, _, ok := s.taker.Get(0)
+		d, _, ok := s.taker.Get(0, AnySize)
 		if !ok {
 			if len(want) > 0 {
 				s.Errorf("the queue is empty, and must have %d items", len(want))

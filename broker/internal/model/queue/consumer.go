@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 )
 
@@ -102,6 +103,7 @@ func (c *Consumer) Remove(o Outcome) {
 	}
 	q.Consumers.remove(c)
 	c.gone = true
+	q.Effects.touched = capacity.Trim(q.Effects.touched, 2*int(q.Consumers.active)+1) // each consumer's charge covers its places
 	c.held.each(0, math.MaxUint64, func(it *Item) { q.back(c, it, o, nil) })
 	if c.tenure != nil {
 		q.endTenure(c.tenure, o)
@@ -198,13 +200,20 @@ const maxOffered = 256 << 10
 // deliveryBytes is about the size of a Delivery, which counts towards maxOffered.
 const deliveryBytes = 100
 
-// Get gives the consumer the next item, whatever its credit. Remaining is how many items wait behind it.
-func (c *Consumer) Get(now int64) (d Delivery, remaining int, ok bool) {
+// AnySize lets Get take an item of any size.
+const AnySize = 0
+
+// exceeds reports whether an item is too large for a Get.
+func (it *Item) exceeds(maxBytes uint32) bool { return maxBytes != AnySize && it.Size > maxBytes }
+
+// Get gives the consumer the next item, whatever its credit. Remaining is how many items wait behind it. An item of more than maxBytes
+// stays in the queue: ok is false then, and the delivery has only the item's size.
+func (c *Consumer) Get(now int64, maxBytes uint32) (d Delivery, remaining int, ok bool) {
 	q := c.queue
 	q.expire(now)
-	it, ok := c.takeFirst(now)
+	it, ok := c.takeFirst(now, maxBytes)
 	if !ok {
-		return Delivery{}, 0, false
+		return Delivery{Item: Item{Size: it.Size}}, 0, false
 	}
 	q.Totals.Delivered++
 	if q.groups != nil && it.Key != 0 {
@@ -236,19 +245,22 @@ func (d *Delivery) set(q *Queue, it *Item, tag uint64) {
 }
 
 // takeFirst removes and returns the next item for Get. There is none behind an expired item whose death is postponed.
-func (c *Consumer) takeFirst(now int64) (it Item, ok bool) {
+func (c *Consumer) takeFirst(now int64, maxBytes uint32) (it Item, ok bool) {
 	q := c.queue
 	switch {
 	case q.HasExclusiveGroups():
-		return c.takeFromGroup(now)
+		return c.takeFromGroup(now, maxBytes)
 	case q.ready == 0:
 		return Item{}, false
 	case q.groups != nil:
-		return q.groups.firstFree(now, c)
+		return q.groups.firstFree(now, c, maxBytes)
 	}
 	d := q.favoured.next(q.levels, &q.options)
 	if d.front().expired(now) {
 		return Item{}, false
+	}
+	if d.front().exceeds(maxBytes) {
+		return *d.front(), false
 	}
 	it = q.take(d)
 	q.favoured.count(q.options.level(it.Priority))

@@ -61,7 +61,7 @@ func TestDeathsAreBounded(t *testing.T) {
 				take()
 			}
 			now += r.Int64N(100)
-			if d, _, ok := getter.Get(now); ok {
+			if d, _, ok := getter.Get(now, AnySize); ok {
 				delivered++
 				if d.expired(now) {
 					t.Fatalf("round %d: an expired item was got", round)
@@ -135,7 +135,7 @@ func TestOverflowBehindBegunExchanges(t *testing.T) {
 	}
 	c = q.AddConsumer(ConsumerOptions{Passive: true})
 	for id := uint64(1); id <= begun; id++ {
-		if d, _, _ := c.Get(0); d.ID != id {
+		if d, _, _ := c.Get(0, AnySize); d.ID != id {
 			t.Fatalf("item %d in place of %d", d.ID, id)
 		}
 	}

@@ -317,7 +317,7 @@ func (c *Consumer) serveGroup(now int64) {
 }
 
 // takeFromGroup is takeFirst with exclusive groups.
-func (c *Consumer) takeFromGroup(now int64) (it Item, ok bool) {
+func (c *Consumer) takeFromGroup(now int64, maxBytes uint32) (it Item, ok bool) {
 	q := c.queue
 	q.serveGroups(now)
 	if key := q.FreeGroup(); c.tenure == nil && key != 0 {
@@ -330,6 +330,9 @@ func (c *Consumer) takeFromGroup(now int64) (it Item, ok bool) {
 	if !ok || e.expired(now) {
 		c.review()
 		return it, false
+	}
+	if e.exceeds(maxBytes) {
+		return Item{Size: e.Size}, false
 	}
 	return q.work.takeAside(e.ID), true
 }

@@ -214,16 +214,20 @@ func (g *groups) giveUp(c *Consumer, it *Item) {
 }
 
 // firstFree removes and returns the first item whose group is free or belongs to the consumer.
-func (g *groups) firstFree(now int64, c *Consumer) (it Item, ok bool) {
-	for i := len(c.queue.levels) - 1; i >= 0 && !ok; i-- {
+func (g *groups) firstFree(now int64, c *Consumer, maxBytes uint32) (it Item, ok bool) {
+	found := false
+	for i := len(c.queue.levels) - 1; i >= 0 && !found; i-- {
 		c.queue.levels[i].sift(0, func(at *Item) verdict {
 			switch {
-			case ok:
+			case found:
 				return stop
 			case at.expired(now) || !g.mayHave(c, at):
 				return leave
 			}
-			it, ok = *at, true
+			it, found, ok = *at, true, !at.exceeds(maxBytes)
+			if !ok {
+				return stop
+			}
 			return take
 		})
 	}

@@ -165,7 +165,7 @@ func TestRoomForLastValues(t *testing.T) {
 				q.Enqueue(0, &it)
 			}
 		case 3:
-			if d, _, ok := c.Get(0); ok {
+			if d, _, ok := c.Get(0, AnySize); ok {
 				held[d.Tag] = true
 			}
 			for tag := range held {

@@ -155,7 +155,7 @@ func TestSnapshotRestoresIntoOtherPriorities(t *testing.T) {
 	})
 	c := again.AddConsumer(ConsumerOptions{Passive: true})
 	var got []uint64
-	for d, _, ok := c.Get(0); ok; d, _, ok = c.Get(0) {
+	for d, _, ok := c.Get(0, AnySize); ok; d, _, ok = c.Get(0, AnySize) {
 		got = append(got, d.ID)
 	}
 	if want := []uint64{2, 5, 8, 1, 3, 4, 6, 7, 9}; !slices.Equal(got, want) {

@@ -87,3 +87,25 @@ func TestSettlingKeepsNothingWhenAllIsInTheLog(t *testing.T) {
 		t.Errorf("a queue whose settlements are in the log holds %d bytes for them", got)
 	}
 }
+
+func TestQueueKeepsNothingOfConsumersThatHaveLeft(t *testing.T) {
+	got := heapOf(func() *Queue {
+		q := New(Options{})
+		var all []*Consumer
+		for range 1000 {
+			all = append(all, q.AddConsumer(ConsumerOptions{NoAck: true}))
+		}
+		for range all {
+			q.Enqueue(0, &Item{})
+		}
+		q.Effects.Take(func(*Consumer, []Delivery) {})
+		q.Effects.Release()
+		for _, c := range all {
+			c.Remove(Requeue)
+		}
+		return q
+	})
+	if got > 2<<10 {
+		t.Errorf("a queue without consumers holds %d bytes", got)
+	}
+}

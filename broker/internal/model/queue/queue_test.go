@@ -131,7 +131,7 @@ func (s *stage) run(words []string) {
 		s.consumers[words[1]].SetLimit(n)
 		s.queue.Pump(s.now)
 	case "get":
-		d, remaining, ok := s.consumers[words[1]].Get(s.now)
+		d, remaining, ok := s.consumers[words[1]].Get(s.now, AnySize)
 		if ok {
 			fmt.Fprintf(&s.out, "%s remaining=%d\n", describe(d), remaining)
 		} else {

@@ -81,8 +81,15 @@ func (cs *Consumers) repeat() {
 	for c := range cs.with(repeating) {
 		for len(c.again) > 0 && c.open() {
 			tag := c.again[0]
+			c.held.visit(tag, tag, func(it *Item) {
+				if !c.starves(it.Size) {
+					c.offer(it, tag)
+				}
+			})
+			if c.starved {
+				break
+			}
 			c.again = c.again[1:]
-			c.held.visit(tag, tag, func(it *Item) { c.offer(it, tag) })
 			if len(c.again) == 0 {
 				c.again = nil
 			}
@@ -93,7 +100,7 @@ func (cs *Consumers) repeat() {
 
 // open reports whether the consumer accepts repeated deliveries.
 func (c *Consumer) open() bool {
-	return (!c.passive || c.onlyAgain) && !c.paused && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0)
+	return (!c.passive || c.onlyAgain) && !c.paused && !c.starved && !c.gone && c.offered < maxOffered && (!c.credit.counted || c.credit.left > 0)
 }
 
 // Holding is a delivery that a consumer has not settled.

@@ -26,6 +26,7 @@ type Account struct {
 	// See partial.go.
 	slowSeconds uint8  // for how long the partial messages have made too little progress
 	slowFrom    uint32 // the bytes that had been read before
+	probation   atomic.Uint32
 	partial     atomic.Int64
 }
 

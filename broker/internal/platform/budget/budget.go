@@ -92,6 +92,7 @@ type owner struct {
 	allowance int64        // of a source; it does not follow the limit, so that Budget.allowed gets back what it was given
 	accounts  int          // guarded by Budget.mu
 	line      line
+	keeping   sync.Mutex // held by TryTakeKept
 }
 
 // New returns a budget. The limit is in bytes, and may change.

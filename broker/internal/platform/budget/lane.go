@@ -1,7 +1,7 @@
 package budget
 
 // Links and rules hold messages for as long as their targets take. So they use neither their user's share nor the share in which their
-// virtual host stores messages. A virtual host has three lanes for them, and each lane is an owner with a small share.
+// virtual host stores messages. A virtual host has four lanes for them, and each lane is an owner with a small share.
 //
 // A lane admits a message of any size while the lane holds less than its share. So the largest message passes too, one at a time.
 
@@ -16,10 +16,12 @@ const (
 	Stalled
 	// Keeping is for links whose sources cannot take messages back without harm.
 	Keeping
+	// Connected is for the buffers of the connections by which links read from other brokers.
+	Connected
 )
 
 // laneFractions are the parts of the free memory that the lanes may hold: a quarter or an eighth of an empty budget.
-var laneFractions = [...]int64{Moving: 3, Stalled: 7, Keeping: 7}
+var laneFractions = [...]int64{Moving: 3, Stalled: 7, Keeping: 7, Connected: 3}
 
 // OpenLane returns an empty account of the kind Links. The caller closes it.
 func (b *Budget) OpenLane(lane Lane, vhost string) *Account {
@@ -34,6 +36,40 @@ func (o *owner) laneHasRoom(f factor) bool {
 	limit := o.budget.limit()
 	share := max((limit-o.budget.used.Load())/laneFractions[o.lane], limit/tinyFraction)
 	return o.used.Load() <= share*int64(f/usual)
+}
+
+// keptFraction is the part of the free memory up to which a lane admits large messages beyond its share.
+const keptFraction = 2
+
+// AwaitKept takes n bytes for a large message that a link is about to read from another broker. Such a link cannot give the message back.
+// So the lane may exceed its share by far before a stalled link delays others. AwaitKept returns false if a channel signals first.
+func (a *Account) AwaitKept(n int64, done, stop <-chan struct{}) bool {
+	for !a.TryTakeKept(n) {
+		if !a.owner.budget.Wait(func() bool { return a.mayKeep(n) }, done, stop) {
+			return false
+		}
+	}
+	return true
+}
+
+// TryTakeKept is AwaitKept without the wait.
+func (a *Account) TryTakeKept(n int64) bool {
+	if a == nil {
+		return true
+	}
+	a.owner.keeping.Lock()
+	defer a.owner.keeping.Unlock()
+	ok := a.mayKeep(n)
+	if ok {
+		a.Add(n)
+	}
+	return ok
+}
+
+func (a *Account) mayKeep(n int64) bool {
+	limit := a.owner.budget.limit()
+	free := limit - a.owner.budget.used.Load()
+	return a.owner.used.Load() <= free/keptFraction && min(n, limit/2) <= free
 }
 
 // IsCrowded reports whether the account's lane has used up its share, or has deliveries that wait for memory.

@@ -1,6 +1,9 @@
 package budget
 
-import "sync/atomic"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // A partial message is one of which the rest has yet to arrive. Its connection often needs more memory to finish it, so connections that
 // each hold a part could wait for each other for ever. Therefore one account at a time may overdraw, if only partial messages are in its
@@ -9,13 +12,18 @@ import "sync/atomic"
 // The partial messages of an owner have the share of one connection together. Their publishers may wait for as long as the disk is
 // full, and the owner's consumers need the rest to empty the disk.
 //
-// A client that stops in the middle of a message loses its connection while others wait; see Stalls.
+// A client that stops in the middle of a message loses its connection while others wait; see Stalls. The order in which waiting
+// messages get their memory is in partialwait.go.
 
 // partials are the partial messages of a budget.
 type partials struct {
 	bytes     atomic.Int64
 	overdrawn atomic.Pointer[Account]
-	overdraft int64 // owned by the reader of the overdrawn account
+	overdraft int64 // owned by the reader of the overdrawn account, or by the holder of mu while that reader waits
+
+	mu           sync.Mutex
+	waiting      []*partialWait // guarded by mu; the oldest first
+	oldestIsNext bool           // guarded by mu
 }
 
 // TryTakePartial is TryTake for a partial message. Only the reader of a connection takes and releases such memory.
@@ -49,37 +57,35 @@ func (a *Account) CountAsPartial(n int64) {
 	}
 }
 
-// AwaitPartial takes n bytes for a partial message, and waits for them until done is closed. It refuses at once what would not fit even
-// if all other accounts were empty. What names the bytes in the error, as in "a message".
-func (a *Account) AwaitPartial(n int64, what string, done <-chan struct{}) error {
-	f := factorOf(n)
-	for !a.sharesPartial(n) || !a.take(n, f) {
-		b, held := a.owner.budget, a.Used()+n
-		if !a.allows(held, held, b.limit()-held, f) {
-			return a.refuse(n, what)
-		}
-		if a.mayOverdraw(n, f) && (b.partials.overdrawn.Load() == a || b.partials.overdrawn.CompareAndSwap(nil, a)) {
-			a.used.Add(n)
-			b.partials.overdraft += n
-			break
-		}
-		if !b.Wait(func() bool { return a.sharesPartial(n) && a.fits(n, f) || a.mayOverdraw(n, f) }, done, nil) {
-			return a.refuse(n, what)
-		}
+// takePartial takes n bytes for a partial message if they fit, or if the account may overdraw.
+func (a *Account) takePartial(n int64) bool {
+	b, f := a.owner.budget, factorOf(n)
+	switch {
+	case a.sharesPartial(n) && a.take(n, f):
+	case a.mayOverdraw(n) && (b.partials.overdrawn.Load() == a || b.partials.overdrawn.CompareAndSwap(nil, a)):
+		a.used.Add(n)
+		b.partials.overdraft += n
+	default:
+		return false
 	}
 	a.CountAsPartial(n)
-	return nil
+	return true
 }
 
 // mayOverdraw reports whether the account overdraws already, or none does and n bytes would fit without the partial messages of others.
-func (a *Account) mayOverdraw(n int64, f factor) bool {
+func (a *Account) mayOverdraw(n int64) bool {
 	b := a.owner.budget
 	if overdrawn := b.partials.overdrawn.Load(); overdrawn != nil {
 		return overdrawn == a
 	}
-	own := a.partial.Load()
+	return a.fitsWithoutPartials(n, 0)
+}
+
+// fitsWithoutPartials reports whether n bytes would fit without the partial messages of others, and with some more free memory.
+func (a *Account) fitsWithoutPartials(n, moreFree int64) bool {
+	b, own := a.owner.budget, a.partial.Load()
 	ofOwner, ofAll := a.owner.partial.Load()-own, b.partials.bytes.Load()-own
-	return a.allows(a.Used()+n, a.owner.used.Load()-ofOwner+n, b.limit()-b.used.Load()+ofAll-n, f)
+	return a.allows(a.Used()+n, a.owner.used.Load()-ofOwner+n, b.limit()-b.used.Load()+ofAll+moreFree-n, factorOf(n))
 }
 
 // ReleasePartial releases bytes of a message that is no longer partial. They repay an overdraft first.
@@ -88,6 +94,7 @@ func (a *Account) ReleasePartial(n int64) {
 		return
 	}
 	a.CountAsPartial(-n)
+	a.probation.Store(0)
 	if b := a.owner.budget; b.partials.overdrawn.Load() == a {
 		repaid := min(n, b.partials.overdraft)
 		a.used.Add(-repaid)
@@ -119,6 +126,9 @@ func (a *Account) Stalls(read uint64) bool {
 	if held == 0 && a.slowSeconds == 0 {
 		return false
 	}
+	if held > 0 && a.failsProbation(uint32(read), held) && a.isInTheWay() {
+		return true
+	}
 	if held == 0 || a.slowSeconds == 0 || int64(uint32(read)-a.slowFrom) >= held/stallFraction {
 		a.slowFrom, a.slowSeconds = uint32(read), uint8(min(held, 1))
 		return false
@@ -127,6 +137,26 @@ func (a *Account) Stalls(read uint64) bool {
 		a.slowSeconds++
 		return false
 	}
+	return a.isInTheWay()
+}
+
+// A client that has waited long for its memory has had the time to fill its socket. So the first whole second decides whether it stalls.
+const (
+	probationDue     = 1 // AwaitPartial has returned after a long wait
+	probationRunning = 2 // Account.slowFrom has the bytes that had been read a second ago
+)
+
+// failsProbation reports whether the connection has brought too little in its first whole second after a long wait.
+func (a *Account) failsProbation(read uint32, held int64) bool {
+	if a.probation.CompareAndSwap(probationDue, probationRunning) {
+		a.slowSeconds = 0 // Stalls begins to count
+		return false
+	}
+	return a.probation.CompareAndSwap(probationRunning, 0) && int64(read-a.slowFrom) < held/(stallFraction*StallSeconds)
+}
+
+// isInTheWay reports whether others wait for memory that partial messages hold.
+func (a *Account) isInTheWay() bool {
 	b := a.owner.budget
 	return b.waiters.count.Load() > 0 && (b.partials.overdrawn.Load() == a || b.partials.bytes.Load() > b.limit()/crowdingFraction)
 }

@@ -1,8 +1,11 @@
 package budget
 
 import (
+	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // partialUsers returns connections of one user whose partial messages of 10 MiB fill its share.
@@ -82,5 +85,68 @@ func TestPartialMessagesLeaveRoomForDeliveries(t *testing.T) {
 	partialUsers(b)
 	if !b.Open(Connections, "ann").MayDeliver(20 * mebibyte) {
 		t.Errorf("partial messages of %d bytes leave no room for a delivery", b.Used())
+	}
+}
+
+func TestNewestAndOldestWaitTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget()
+		partialUsers(b)
+		holder := b.Open(Connections, "ann")
+		if err := holder.AwaitPartial(10*mebibyte, "a test", nil); err != nil {
+			t.Fatal(err)
+		}
+		var order []int
+		served := make(chan *Account)
+		for i := range 5 {
+			go func() {
+				a := b.Open(Connections, "ann")
+				if err := a.AwaitPartial(10*mebibyte, "a test", nil); err != nil {
+					t.Error(err)
+				}
+				order = append(order, i)
+				served <- a
+			}()
+			synctest.Wait()
+		}
+		for range 5 {
+			holder.Close()
+			holder = <-served
+		}
+		if !slices.Equal(order, []int{4, 0, 3, 1, 2}) {
+			t.Errorf("the order is %v", order)
+		}
+	})
+}
+
+func TestMessageThatIsTooLargeForTheRestIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind       Kind
+		held       int64
+		shrinks    int64 // in each roomTimeout
+		wantsError bool
+	}{
+		"retained messages":  {Retained, 70 * mebibyte, 0, true},
+		"an idle queue":      {Transient, 40 * mebibyte, 0, true},
+		"a shrinking queue":  {Transient, 45 * mebibyte, mebibyte, false},
+		"a full budget":      {Transient, 80 * mebibyte, 0, false},
+		"writes to the disk": {Writes, 40 * mebibyte, 0, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBudget()
+			other := b.Open(c.kind, "host")
+			other.Add(c.held)
+			result := make(chan error)
+			go func() { result <- b.Open(Connections, "ann").AwaitPartial(32*mebibyte, "a message", nil) }()
+			for range 5 {
+				time.Sleep(roomTimeout / 2) // of the bubble's clock
+				other.Add(-c.shrinks)
+				time.Sleep(roomTimeout / 2)
+			}
+			other.Close()
+			if err := <-result; errors.Is(err, ErrExhausted) != c.wantsError {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
 	}
 }

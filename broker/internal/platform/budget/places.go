@@ -47,3 +47,10 @@ func (p *Places) Release(vhost string) {
 		delete(p.held, vhost)
 	}
 }
+
+// Taken returns how many places all virtual hosts hold.
+func (p *Places) Taken() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.taken
+}

@@ -29,11 +29,13 @@ func MemoryLimit() int64 {
 	return limit.Load()
 }
 
-// Refresh reads the limit again, which may change while the process runs. A process without a free file descriptor keeps the limit that it knows.
+// Refresh reads the limit and the memory of sockets again, which may change while the process runs. A process without a free file
+// descriptor keeps the limit that it knows.
 func Refresh() {
 	root := &watchedFS{FS: os.DirFS("/")}
-	if n := memoryLimit(root); !root.exhausted {
+	if n, stat := memoryLimit(root); !root.exhausted {
 		limit.Store(n)
+		sockets.refresh(root, stat, n)
 	}
 }
 
@@ -57,8 +59,9 @@ func SetFileMemory(bytes int64) { fileMemory.Store(bytes) }
 func FileMemory() int64 { return fileMemory.Load() }
 
 // memoryLimit returns the lowest limit of the process's group and of its parents, as far as they are visible: in a
-// container those outside are not.
-func memoryLimit(root fs.FS) (lowest int64) {
+// container those outside are not. Stat is the file with the memory of the sockets in the process's group; empty if sockets count
+// towards no limit.
+func memoryLimit(root fs.FS) (lowest int64, stat string) {
 	groups := membership(root)
 	for _, m := range hierarchies(root) {
 		group, known := groups[m.controller]
@@ -72,7 +75,7 @@ func memoryLimit(root fs.FS) (lowest int64) {
 		for dir := m.folderOf(group); ; dir = path.Dir(dir) {
 			for _, file := range files {
 				if n := limitIn(root, path.Join(dir, file)); n > 0 && (lowest == 0 || n < lowest) {
-					lowest = n
+					lowest, stat = n, m.socketStat(group)
 				}
 			}
 			if len(dir) <= len(m.point) {
@@ -80,7 +83,7 @@ func memoryLimit(root fs.FS) (lowest int64) {
 			}
 		}
 	}
-	return lowest
+	return lowest, stat
 }
 
 // unlimited is the value of version 1, or a lower bound of it, for no limit: the highest number of whole pages.

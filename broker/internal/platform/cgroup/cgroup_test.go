@@ -52,7 +52,7 @@ func TestMemoryLimit(t *testing.T) {
 		for file, text := range c.files {
 			root[file] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := memoryLimit(root); got != c.want {
+		if got, _ := memoryLimit(root); got != c.want {
 			t.Errorf("%s: %d, not %d", name, got, c.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -30,6 +31,7 @@ type consumer struct {
 	// Owned by the reader.
 	settled  [outcomes][]hub.Range // since the last flush
 	settling bool                  // in channel.settling
+	lastSize uint32                // of the message of the last basic.get
 
 	unsettled int  // guarded by channel.mu
 	announced bool // guarded by channel.mu; the client knows of it
@@ -336,7 +338,11 @@ func (ch *channel) get(m *frame.BasicGet) error {
 	if err != nil {
 		return err
 	}
-	d, remaining, ok := s.hub.Get()
+	d, remaining, promised, ok := ch.fetch(s)
+	defer ch.conn.Account().Promise(-promised)
+	if !ok && d.Size > 0 { // the connection ends
+		return nil
+	}
 	if !ok || d.Message == nil {
 		if err := s.hub.GetError(); err != nil {
 			return err
@@ -355,6 +361,31 @@ func (ch *channel) get(m *frame.BasicGet) error {
 		return frame.AppendContent(dst, ch.number, p, mapping.Payload(d.Message), ch.conn.frameMax)
 	})
 	return nil
+}
+
+// smallGet is the size of a message that basic.get takes without asking the budget. An outbox that is not full has room for it.
+const smallGet = 8 << 10
+
+// fetch takes the next message of a getter. A large message stays in its queue until the connection has memory for it. The caller ends
+// the promise of that memory. If the connection ends during the wait, the delivery has only the message's size.
+func (ch *channel) fetch(s *consumer) (d queue.Delivery, remaining int, promised int64, ok bool) {
+	account := ch.conn.Account()
+	if expected := int64(s.lastSize) * 5 / 4; s.lastSize > smallGet && account.MayDeliver(expected) { // it spares a second request
+		account.Promise(expected)
+		promised = expected
+	}
+	for {
+		d, remaining, ok = s.hub.GetWithin(uint32(max(promised, smallGet)))
+		s.lastSize = d.Size
+		if ok || d.Size == 0 {
+			return d, remaining, promised, ok
+		}
+		account.Promise(-promised)
+		promised = int64(d.Size)
+		if !ch.conn.awaitPromise(promised) {
+			return d, 0, 0, false
+		}
+	}
 }
 
 // getter returns the consumer by which the channel gets messages of a queue. It is kept for the next basic.get as long as the
@@ -442,7 +473,7 @@ func (ch *channel) flushSettled() {
 		for o := range s.settled {
 			if len(s.settled[o]) > 0 {
 				s.hub.Settle(queue.Outcome(o), s.settled[o]...)
-				s.settled[o] = s.settled[o][:0]
+				s.settled[o] = capacity.Trim(s.settled[o][:0], keptRanges)
 			}
 		}
 	}

@@ -16,6 +16,8 @@ const (
 	settlementBytes = 24
 	// keptScratch is the largest buffer that a channel keeps for its next delivery.
 	keptScratch = 1 << 10
+	// keptRanges is for how many ranges of settlements a consumer keeps room. Its consumerBytes cover them.
+	keptRanges = 8
 )
 
 // takeMemory counts memory that the channel holds until it calls releaseMemory, or ends.
@@ -79,3 +81,13 @@ func (in *incoming) forgetMessage() {
 
 // Account returns the account in which deliveries are counted.
 func (s *consumer) Account() *budget.Account { return s.channel.conn.Account() }
+
+// awaitPromise promises the memory for a fetched delivery, and waits for room. It returns false if the connection ends first.
+func (c *connection) awaitPromise(n int64) bool {
+	if c.Account().MayDeliver(n) {
+		c.Account().Promise(n)
+		return true
+	}
+	c.flush() // acknowledgements and messages before it do not wait, and may free memory
+	return c.Account().AwaitPromise(n, c.End.Done())
+}

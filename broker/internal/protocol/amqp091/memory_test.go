@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -235,4 +236,27 @@ func TestLargeDeliveriesWaitForMemory(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestGetWaitsForMemory(t *testing.T) {
+	b := startSmall(t)
+	_, ch := b.client()
+	must(ch.QueueDeclare("q", true, false, false, false, nil))
+	check(t, ch.Confirm(false))
+	must(ch.PublishWithDeferredConfirm("", "q", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 900<<10)})).Wait()
+	other := b.hub.Budget().Open(budget.Objects, "other")
+	other.Add(smallBudget - b.hub.Budget().Used() - 512<<10)
+	got := make(chan error, 1)
+	go func() {
+		d, _, err := ch.Get("q", true)
+		if err == nil && (len(d.Body) != 900<<10 || d.Redelivered) {
+			err = fmt.Errorf("got %d bytes, redelivered: %v", len(d.Body), d.Redelivered)
+		}
+		got <- err
+	}()
+	for b.hub.Budget().Kinds()[budget.Connections].Refused == 0 && len(got) == 0 {
+		runtime.Gosched()
+	}
+	other.Close()
+	check(t, receive(t, "the message", got))
 }

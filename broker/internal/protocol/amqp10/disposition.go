@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/outcome"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
@@ -233,7 +234,7 @@ func (s *session) flushSettled() {
 		for o := range l.outcomes {
 			if len(l.outcomes[o]) > 0 {
 				l.hub.Settle(queue.Outcome(o), l.outcomes[o]...)
-				l.outcomes[o] = l.outcomes[o][:0]
+				l.outcomes[o] = capacity.Trim(l.outcomes[o][:0], keptRanges)
 			}
 		}
 	}

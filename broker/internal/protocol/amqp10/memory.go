@@ -113,3 +113,6 @@ func (w *undelivered) size() int64 { return int64(w.delivery.Message.Size()) + m
 
 // Account returns the account in which deliveries are counted.
 func (l *outgoing) Account() *budget.Account { return l.session.conn.Account() }
+
+// keptRanges is for how many ranges of settlements a link keeps room. The charge for the link covers them.
+const keptRanges = 8

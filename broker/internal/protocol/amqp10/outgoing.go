@@ -188,7 +188,7 @@ func (s *session) wait(w undelivered) {
 	w.delivery.Message = w.delivery.Message.Clone()
 	w.head = bytes.Clone(w.head) // it is the scratch
 	s.waiting = append(s.waiting, w)
-	if err := s.conn.Account().TakeUrgent(w.size(), "deliveries that wait for the incoming-window"); err != nil {
+	if err := s.conn.Account().TakeUnsent(w.size()); err != nil {
 		s.conn.Stop(err)
 		return
 	}

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"errors"
 	"io"
 	"net"
 	"sync"
@@ -187,7 +188,11 @@ func (c *Conn) Unlist() {
 func (c *Conn) AwaitClose() {
 	c.closing = true
 	c.Unlist()
-	c.In.conn.SetReadDeadline(time.Now().Add(closeTimeout)) //nolint:errcheck // a closed connection fails the next read
+	timeout := closeTimeout
+	if c.End.Begun() && errors.Is(c.End.Cause(), errStalled) { // others wait for the memory, and the peer would not answer
+		timeout = 0
+	}
+	c.In.conn.SetReadDeadline(time.Now().Add(timeout)) //nolint:errcheck // a closed connection fails the next read
 }
 
 // RemoveExclusive removes the connection's exclusive queues. It is idempotent.
@@ -241,13 +246,13 @@ func (c *Conn) serve() {
 	}
 	crash.Each(c,
 		func() { c.handler.Close(err) },
+		c.In.release, // others may wait for the memory of a large message
 		c.Leave,
 		c.leavePoller,
 		c.Unlist, // the peer may keep its side open for some time
 		func() { c.Out.Close(linger) },
 		c.spawned.Wait,
 	)
-	c.In.release()
 	c.In.account.Close()
 	c.endpoint.remove(c)
 	c.ended()

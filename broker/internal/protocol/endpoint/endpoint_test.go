@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -207,5 +208,35 @@ func TestBackpressure(t *testing.T) {
 		}
 		p.Stop(io.EOF)
 		<-p.done
+	})
+}
+
+func TestFullSocketsAreShedWhileSocketsExceedTheirMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var excess atomic.Int64
+		e := start(t)
+		e.SocketExcess = func() int64 { return excess.Swap(0) }
+		idle, deaf := connect(e, "open"), []*peer{connect(e, "open", "fill"), connect(e, "open", "fill"), connect(e, "open", "fill")}
+		ended := func() (n int) {
+			time.Sleep(5 * time.Second) // of the bubble's clock
+			synctest.Wait()
+			for _, p := range deaf {
+				if errors.Is(p.cause, errSocketMemory) {
+					n++
+				}
+			}
+			return n
+		}
+		if n := ended(); n != 0 {
+			t.Errorf("%d connections have ended without an excess", n)
+		}
+		excess.Store(2 * fullSocketBytes)
+		if n := ended(); n != 2 {
+			t.Errorf("%d connections have ended for the excess of two", n)
+		}
+		excess.Store(1 << 30)
+		if n := ended(); n != 3 || idle.cause != nil {
+			t.Errorf("%d connections have ended for a large excess, and the idle one with %v", n, idle.cause)
+		}
 	})
 }

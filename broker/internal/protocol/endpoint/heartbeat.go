@@ -64,6 +64,7 @@ func (e *Endpoint) tick(generation uint64) {
 		if e.wire.OnTick != nil {
 			e.wire.OnTick()
 		}
+		e.shedSockets()
 		now := time.Now()
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
 		e.stopBanned()
@@ -90,6 +91,9 @@ func (c *Conn) tick(revised bool, now time.Time) {
 		c.Out.Write(c.endpoint.wire.Pong)
 	case c.beatInterval == EverySecond, c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
 		c.Out.Write(c.endpoint.wire.Heartbeat)
+	}
+	if c.beatInterval <= 0 { // otherwise due keeps the count
+		c.traffic.written = uint32(c.Out.BytesWritten())
 	}
 	c.Access.Tick(now)
 	c.handler.Tick(revised)

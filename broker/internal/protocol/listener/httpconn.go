@@ -39,7 +39,7 @@ func (l *countedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if l.set.enter(l.scheme) {
+		if l.set.enter(l.scheme, conn) {
 			if conn = l.set.trusted.unwrap(conn, l.set.Config.Limits.ConnectTimeout()); l.isPaced() {
 				conn = &pacedConn{Conn: conn}
 			}

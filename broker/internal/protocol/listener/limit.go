@@ -1,6 +1,12 @@
 package listener
 
-import "time"
+import (
+	"net"
+	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
+)
 
 // SetLimit follows limits.connections. Connections take no file that the log may need.
 func (s *Set) SetLimit(connections int) {
@@ -11,21 +17,23 @@ func (s *Set) SetLimit(connections int) {
 // liveness probes fail, and lock out the administrator.
 const AdminReserve = 8
 
-// enter counts a connection of a listener; it returns false if the limit of connections is reached.
-func (s *Set) enter(scheme string) bool {
+// enter counts a connection of a listener, and bounds its buffers in the kernel. It returns false if the limit of connections is reached.
+func (s *Set) enter(scheme string, conn net.Conn) bool {
 	limit := s.limit.Load()
 	if Administrative(scheme) {
 		limit += AdminReserve
 	} else if scheme == MetricsScheme {
 		limit += AdminReserve / 2 // scrapers cannot take the administrator's last connections
 	}
-	if s.open.Add(1) > limit {
+	open := s.open.Add(1)
+	if open > limit {
 		s.open.Add(-1)
 		s.Refused.Add(1)
 		s.logRefused()
 		return false
 	}
 	s.Accepted.Add(1)
+	socket.LimitBuffers(conn, open, cgroup.MemoryLimit())
 	return true
 }
 

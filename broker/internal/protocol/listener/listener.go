@@ -210,7 +210,7 @@ func (p *port) accept(ctx context.Context, l net.Listener) bool {
 		const pause = 100 * time.Millisecond
 		<-time.After(pause)
 		return true
-	case !p.enter(p.scheme):
+	case !p.enter(p.scheme, conn):
 		conn.Close() //nolint:errcheck // refused
 		return true
 	}

@@ -75,13 +75,19 @@ func TestStalledPacketsGiveWay(t *testing.T) {
 		b := newSmallBroker(t)
 		whole := (&packet.Publish{Topic: []byte("t"), QoS: 1, PacketID: 1, Payload: make([]byte, 700<<10)}).Append(nil, packet.V311)
 		p := b.connectedByPipe("p", 2)
-		for i := range 2 { // one fills the share, and the other overdraws it
+		for i := range 30 { // one fills the share, one overdraws it, and the others wait
 			go b.connectedByPipe(fmt.Sprint("stalled", i), 0).Write(whole[:100<<10]) //nolint:errcheck // the broker ends the connection
 			synctest.Wait()
 		}
 		go p.Write(whole) //nolint:errcheck // the test reads the answer
-		if pongs := p.expectAfterPongs("puback 1"); pongs == 0 || pongs > 2*budget.StallSeconds {
+		if pongs := p.expectAfterPongs("puback 1"); pongs == 0 || pongs > budget.StallSeconds+3 {
 			t.Errorf("the publisher has waited for about %d seconds", pongs)
+		}
+		for range 3 { // the stalled clients that have waited lose their memory sooner
+			go p.Write(whole) //nolint:errcheck // the test reads the answer
+			if pongs := p.expectAfterPongs("puback 1"); pongs > 4 {
+				t.Errorf("a later message has waited for about %d seconds", pongs)
+			}
 		}
 	})
 }

@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 )
 
@@ -21,6 +21,9 @@ type selection struct {
 	subscriptions []selective               // in the order of their filters as they are written
 	known         map[selectionKey]selected // nil before the first delivery
 	spellings     map[viewed]string         // see spellingOf
+
+	account               *budget.Account // of the connection; it counts known and spellings
+	knownBytes, knownRoom int64           // what known holds, and what the account counts for it
 }
 
 // selective is a subscription with options that mark its deliveries.
@@ -58,7 +61,7 @@ func (o *outgoing) follow(subs []hub.Subscription, d dialect.Subscribing) {
 			continue
 		}
 		if o.selection == nil {
-			o.selection = new(selection)
+			o.selection = &selection{account: o.conn.Account()}
 		}
 		o.selection.dialect = d
 		o.selection.put(selective{whole: sub.Filter, filter: filter, shared: kind == topic.Shared, Options: sub.Options})
@@ -84,8 +87,12 @@ func (o *outgoing) unfollow(filter string) {
 	if !ok {
 		return
 	}
-	clear(s.known)
-	maps.DeleteFunc(s.spellings, func(v viewed, _ string) bool { return v.topic == filter })
+	s.forgetKnown()
+	for key := range s.spellings {
+		if key.topic == filter {
+			s.forgetSpelling(key)
+		}
+	}
 	if s.subscriptions = slices.Delete(s.subscriptions, at, at+1); len(s.subscriptions) == 0 {
 		o.selection = nil
 	}
@@ -96,7 +103,7 @@ func (s *selection) search(whole string) (at int, ok bool) {
 }
 
 func (s *selection) put(sub selective) {
-	clear(s.known)
+	s.forgetKnown()
 	if at, ok := s.search(sub.whole); ok {
 		s.subscriptions[at] = sub
 	} else {
@@ -123,12 +130,33 @@ func (s *selection) find(k selectionKey) selected {
 			found.ids = found.ids.AppendNumber(packet.SubscriptionID, sub.SubscriptionID)
 		}
 	}
+	s.remember(k, found)
+	return found
+}
+
+// remember keeps the options of a topic, if the connection has memory for them.
+func (s *selection) remember(k selectionKey, found selected) {
+	const entryBytes, stepBytes = 128, 512
+	if len(s.known) >= maxKnown {
+		clear(s.known)
+		s.knownBytes = 0
+	}
+	needed := s.knownBytes + int64(entryBytes+len(k.topic)+len(found.ids))
+	if needed > s.knownRoom {
+		more := max(needed-s.knownRoom, s.knownRoom/2, stepBytes) // few topics write the counters that all clients share
+		if !s.account.TryTake(more) {
+			return
+		}
+		s.knownRoom += more
+	}
 	if s.known == nil {
 		s.known = make(map[selectionKey]selected)
-	} else if len(s.known) >= maxKnown {
-		clear(s.known)
 	}
 	k.topic = strings.Clone(k.topic)
-	s.known[k] = found
-	return found
+	s.known[k], s.knownBytes = found, needed
+}
+
+func (s *selection) forgetKnown() {
+	s.account.Add(-s.knownRoom)
+	s.known, s.knownBytes, s.knownRoom = nil, 0, 0
 }

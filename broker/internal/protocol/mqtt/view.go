@@ -59,7 +59,8 @@ func (sub subscriber) translated(filter string) (dialect.Subscription, error) {
 // A client compares the topic of a message with its filter. So a filter without wildcards gets its view under the very text that the client
 // wrote, also if the dialect renders another. Only the connection knows that text.
 
-// maxSpellings bounds such texts of a connection, and maxSpellingBytes each of them. Further ones are rendered as usual.
+// maxSpellings bounds such texts of a connection, and maxSpellingBytes each of them. Further ones are rendered as usual, and so are texts
+// for which the connection has no memory.
 const maxSpellings, maxSpellingBytes = 128, 256
 
 // viewed is a canonical topic in one view.
@@ -92,12 +93,26 @@ func (o *outgoing) spell(granted []grantedSubscription) {
 	s := o.selection
 	for i := 0; s != nil && i < len(granted); i++ {
 		key, text := viewed{granted[i].Filter, granted[i].spelling.view}, granted[i].spelling.text
-		if delete(s.spellings, key); text != "" && len(s.spellings) < maxSpellings {
+		s.forgetSpelling(key)
+		if text != "" && len(s.spellings) < maxSpellings && s.account.TryTake(spellingSize(key, text)) {
 			if s.spellings == nil {
 				s.spellings = make(map[viewed]string)
 			}
 			s.spellings[key] = text
 		}
+	}
+}
+
+// spellingSize estimates the memory of a spelling in its map.
+func spellingSize(key viewed, text string) int64 {
+	const entryBytes = 96
+	return int64(entryBytes + len(key.topic) + len(text))
+}
+
+func (s *selection) forgetSpelling(key viewed) {
+	if text, ok := s.spellings[key]; ok {
+		delete(s.spellings, key)
+		s.account.Add(-spellingSize(key, text))
 	}
 }
 

@@ -74,11 +74,20 @@ type Service struct {
 
 // New returns a service, which runs nothing until Run.
 func New(o Options) *Service {
-	return &Service{
+	s := &Service{
 		options: o, wake: end.NewSignal(), turns: rule.NewTurns(),
 		waiting: make(map[object.Key]time.Time), retired: make(map[object.Key]retired), runs: make(map[object.Key]*run),
 		discards: make(map[object.Key]discardNote),
 	}
+	s.options.Network.Links = s.count
+	return s
+}
+
+// count returns how many links, rules and flows of federation run on this node.
+func (s *Service) count() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(len(s.runs) + s.federated.flows.Taken())
 }
 
 // A change is the cause for which a run ends when its link is changed or deleted.

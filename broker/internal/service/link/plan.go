@@ -115,7 +115,7 @@ func (r *run) identity(d object.LinkDirection) string {
 func (r *run) endOptions(e *object.LinkEnd, d object.LinkDirection) (o end.Options, err error) {
 	o = end.Options{
 		Link: r.object.Key, Spec: &r.spec, End: e, Identity: r.identity(d), Writes: catalog.Reads(&r.spec, opposite(d)),
-		MaxMessageBytes: r.maxBytes, Logger: r.Logger,
+		MaxMessageBytes: r.maxBytes, Budget: r.Hub.Budget(), Logger: r.Logger,
 	}
 	for _, t := range r.spec.Topics {
 		if prefix, _ := prefixesOf(t, d); t.Goes(d) {

@@ -32,7 +32,8 @@ import (
 type pump struct {
 	*flow
 	window
-	account *budget.Account
+	account *budget.Account // of the source's messages
+	buffers *budget.Account // of the source's connection; nil for a source in this broker
 
 	stopping <-chan struct{}
 	declared bool
@@ -273,6 +274,10 @@ func (p *pump) openSource(ctx context.Context) error {
 	if p.remaining > 0 {
 		limit = int(min(int64(limit), p.remaining))
 	}
+	buffers, err := p.takeBuffers()
+	if err != nil {
+		return err
+	}
 	account := p.openAccount()
 	if account.Lane() == budget.Stalled {
 		limit = 1
@@ -281,10 +286,11 @@ func (p *pump) openSource(ctx context.Context) error {
 	source, err := p.from.OpenSource(ctx, inbox)
 	if err != nil {
 		account.Close()
+		buffers.Close()
 		p.declared = false
 		return err
 	}
-	p.source, p.inbox, p.account = source, inbox, account
+	p.source, p.inbox, p.account, p.buffers = source, inbox, account, buffers
 	if p.opposite != nil && p.spec.DropWhileAway != "" {
 		p.opposite.peerIsBack.Store(true)
 		p.opposite.wake.Raise()
@@ -548,6 +554,7 @@ func (p *pump) closeSource() {
 	source := p.source
 	p.source, p.stopped, p.blocked, p.probing = nil, false, false, false
 	p.remove(len(p.entries))
+	defer p.buffers.Close()
 	defer p.account.Close()
 	if source.Close(); p.demand != nil {
 		p.demand.released()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 )
 
 // A flow stalls when it settles none of its messages for some time. It keeps them while its lane of the budget has room. Otherwise its
@@ -16,11 +17,11 @@ import (
 // The next pump takes one message at a time, in the lane budget.Stalled. So stalled flows take turns with each other, and delay no other
 // flow. With its first settlement the flow returns to the lane budget.Moving.
 //
-// A slow target looks like a stalled one. So the flow's patience doubles whenever it gives up, until the target has had time to answer.
+// A slow target looks like a stalled one. So the flow's stall timeout doubles whenever it gives up, until the target has had time to answer.
 
 const (
-	minPatience = time.Second
-	maxPatience = 2 * time.Hour // longer than any timeout of a request
+	minStallTimeout = time.Second
+	maxStallTimeout = 2 * time.Hour // longer than any timeout of a request
 	// keptBytes is what a stalled flow may hold in any case.
 	keptBytes = 1 << 10
 )
@@ -36,7 +37,7 @@ type stall struct {
 	account     *budget.Account // of the last source
 	stopPump    func()
 	since       time.Time // of the wait for a settlement; zero without messages
-	patience    time.Duration
+	timeout     time.Duration
 	isComputing bool // a rule waits for a processor or for memory, and not for its target
 	hasFailed   bool // the target has reported a failure during the wait
 	isStalled   bool
@@ -73,6 +74,20 @@ func (f *flow) openAccount() *budget.Account {
 	return s.account
 }
 
+// takeBuffers returns an account with the memory of the connection by which the flow reads from another broker; nil for a source in this
+// broker. A refusal bounds the number of such flows, and so the small batches that they keep beyond their share.
+func (f *flow) takeBuffers() (*budget.Account, error) {
+	if _, isLocal := f.from.(*local.End); isLocal {
+		return nil, nil
+	}
+	buffers := f.budget.OpenLane(budget.Connected, f.vhost)
+	if err := buffers.Take(stream.ReaderBytes, "the connection of a link"); err != nil {
+		buffers.Close()
+		return nil, err
+	}
+	return buffers, nil
+}
+
 // currentAccount returns the account of the open source.
 func (s *stall) currentAccount() *budget.Account {
 	s.mu.Lock()
@@ -89,12 +104,12 @@ func (s *stall) received() {
 	}
 }
 
-// settled records progress. The patience falls back to a few times what the target has needed.
+// settled records progress. The timeout falls back to a few times what the target has needed.
 func (s *stall) settled(hasMore bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	s.patience = min(s.patience, max(4*min(now.Sub(s.since), maxPatience), s.patience/2))
+	s.timeout = min(s.timeout, max(4*min(now.Sub(s.since), maxStallTimeout), s.timeout/2))
 	s.since, s.hasFailed, s.isStalled = time.Time{}, false, false
 	if hasMore {
 		s.since = now
@@ -135,18 +150,18 @@ func (s *stall) end() bool {
 func (s *stall) check() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	patience, isVain := max(s.patience, minPatience), s.hasFailed && !s.countsAttempts
+	timeout, isVain := max(s.timeout, minStallTimeout), s.hasFailed && !s.countsAttempts
 	if isVain {
-		patience = minPatience
+		timeout = minStallTimeout
 	}
-	if s.since.IsZero() || s.isComputing || time.Since(s.since) < patience {
+	if s.since.IsZero() || s.isComputing || time.Since(s.since) < timeout {
 		return nil
 	}
 	if s.account.Used() <= keptBytes || s.account.Lane() == budget.Keeping || !s.account.IsCrowded() {
 		return nil
 	}
 	if !isVain {
-		s.patience = min(2*patience, maxPatience)
+		s.timeout = min(2*timeout, maxStallTimeout)
 	}
 	s.since, s.isStalled = time.Time{}, true
 	s.stopPump()

@@ -3,6 +3,7 @@ package link
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -80,7 +81,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, "/stalled") {
 		answer = nil
 		if s.hasRecovered.Load() {
-			answer = time.After(3 * minPatience)
+			answer = time.After(3 * minStallTimeout)
 		}
 	}
 	select {
@@ -209,5 +210,17 @@ func TestEachVirtualHostHasPlacesForLinks(t *testing.T) {
 			t.Errorf("one virtual host has %d objects of the kind %s", len(all), kind)
 		}
 		s.put(kind, "other", "first", spec)
+	}
+}
+
+func TestConnectionsOfSourcesKeepToTheirShare(t *testing.T) {
+	b := budget.New(func() int64 { return siteBudget })
+	f := &flow{budget: b, vhost: "/"}
+	var err error
+	for n := 0; err == nil && n < 1000; n++ {
+		_, err = f.takeBuffers()
+	}
+	if !errors.Is(err, budget.ErrExhausted) || b.Used() > siteBudget/3 {
+		t.Errorf("the connections hold %d bytes, and the last one gets %v", b.Used(), err)
 	}
 }

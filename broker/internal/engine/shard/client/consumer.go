@@ -248,14 +248,21 @@ func (c *Consumer) Redeliver(tags []uint64, only bool) {
 // between the deliveries of either kind. That must not call the hub. It returns false if the queue is gone; then nothing ran.
 func (c *Consumer) Keep(keep bool, between func()) bool { return c.link().Keep(keep, between) }
 
-// Get takes the next message, for basic.get. The body is owned by the delivery.
+// Get takes the next message. The body is owned by the delivery.
 func (c *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
+	return c.GetWithin(queue.AnySize)
+}
+
+// GetWithin is Get for a caller with memory for maxBytes. A larger message stays in the queue: ok is false then, and the delivery has
+// only the message's size.
+func (c *Consumer) GetWithin(maxBytes uint32) (d queue.Delivery, remaining int, ok bool) {
 	if c.remote != nil {
 		_ = c.queue.Shard().awaitPassages(c.queue, keepPermits) // otherwise those messages are still on their way to a consumer
 	}
-	d, remaining, ok = c.link().Get()
+	d, remaining, ok = c.link().Get(maxBytes)
 	totals := &c.queue.totals().Messages
 	switch {
+	case !ok && d.Size > 0:
 	case !ok:
 		totals.GetEmpty.Add(1)
 	case d.Tag != 0:

@@ -50,7 +50,7 @@ type transport interface {
 type link interface {
 	Change(r queue.Request)
 	Keep(keep bool, between func()) (there bool)
-	Get() (d queue.Delivery, remaining int, ok bool)
+	Get(maxBytes uint32) (d queue.Delivery, remaining int, ok bool)
 	Err() error
 	Reattach(sink shardrpc.Sink, exclusive bool) (there bool, err error)
 	Holdings() []queue.Holding

@@ -82,15 +82,16 @@ type Backlog struct {
 }
 
 type letters struct {
-	sent      map[uint64]sentLetter      // on their way to the exchange, by item; those in their first attempt only if durable
-	pending   *queue.Queue               // a queue without consumers; nil until the first one. The priority of an item is the reason of its death
-	partly    map[uint64]partialDelivery // of pending ones
-	after     uint64                     // the item after which the next attempt begins
-	trying    int                        // how many pending ones are on their way
-	size      int64                      // of those
-	transient int                        // how many letters that no log has are on their way
-	timer     *time.Timer                // of the next attempt; nil before the first
-	reason    string                     // of the newest warning
+	sent        map[uint64]sentLetter      // on their way to the exchange, by item; those in their first attempt only if durable
+	pending     *queue.Queue               // a queue without consumers; nil until the first one. The priority of an item is the reason of its death
+	partly      map[uint64]partialDelivery // of pending ones
+	partlyBytes int64                      // see ReceiptBytes
+	after       uint64                     // the item after which the next attempt begins
+	trying      int                        // how many pending ones are on their way
+	size        int64                      // of those
+	transient   int                        // how many letters that no log has are on their way
+	timer       *time.Timer                // of the next attempt; nil before the first
+	reason      string                     // of the newest warning
 }
 
 // open makes room for letters.
@@ -178,7 +179,7 @@ func (b *Backlog) Restore(it queue.Item, why queue.DeathReason) {
 func (b *Backlog) Take(id uint64) (items []queue.Item) {
 	if b.Pending() != nil {
 		b.pending.Remove(id, id, func(it *queue.Item) { items = append(items, *it) })
-		delete(b.partly, id)
+		b.takePartly(id)
 	}
 	return items
 }
@@ -289,13 +290,6 @@ func (b *Backlog) keep(l *Letter, r *Result) {
 	}
 }
 
-func (b *Backlog) setPartly(item uint64, p partialDelivery) {
-	if b.partly == nil {
-		b.partly = make(map[uint64]partialDelivery)
-	}
-	b.partly[item] = p
-}
-
 // Retry returns the next pending dead letters, in turn: some of them may be deliverable while others are not.
 func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 	if !b.CanRetry() {
@@ -311,8 +305,7 @@ func (b *Backlog) Retry(n int, source *queue.Queue) []Letter {
 	b.after, b.trying = items[len(items)-1].ID, len(items)
 	list := make([]Letter, len(items))
 	for i, it := range items {
-		kept := b.partly[it.ID]
-		delete(b.partly, it.ID)
+		kept := b.takePartly(it.ID)
 		list[i] = Letter{Dead: queue.Dead{Item: it, Reason: queue.DeathReason(it.Priority), Annotations: kept.annotations}, epoch: b.epoch, again: true, logged: it.Durable}
 		list[i].had, list[i].Has = len(kept.has), kept.has
 		if it.Durable {

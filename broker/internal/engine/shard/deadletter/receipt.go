@@ -42,13 +42,58 @@ func (b *Backlog) TakeReceipts() (all []Receipt) {
 	for item, p := range b.partly {
 		all = appendReceipts(all, item, p.has)
 	}
-	b.partly = nil
+	b.partly, b.partlyBytes = nil, 0
 	return all
 }
 
 // Forget removes the receipts of a transient dead letter that is no longer pending.
 func (b *Backlog) Forget(id uint64) {
 	if b.letters != nil {
-		delete(b.partly, id)
+		b.takePartly(id)
 	}
+}
+
+// Estimates of memory, in bytes.
+const (
+	partialBytes = 128 // of a partialDelivery in its map
+	receiptBytes = 160 // of a receipt in that map and in the shard's table, without the queue's name
+)
+
+func (p partialDelivery) size() int64 {
+	n := partialBytes + len(p.annotations)
+	for _, name := range p.has {
+		n += receiptBytes + len(name)
+	}
+	return int64(n)
+}
+
+// ReceiptBytes estimates the memory of what the pending dead letters keep beside their items: receipts, and transient annotations.
+func (b *Backlog) ReceiptBytes() int64 {
+	if b.letters == nil {
+		return 0
+	}
+	return b.partlyBytes
+}
+
+func (b *Backlog) setPartly(item uint64, p partialDelivery) {
+	b.takePartly(item)
+	if b.partly == nil {
+		b.partly = make(map[uint64]partialDelivery)
+	}
+	b.partly[item] = p
+	b.partlyBytes += p.size()
+}
+
+// takePartly removes and returns the state of a pending dead letter.
+func (b *Backlog) takePartly(item uint64) partialDelivery {
+	p, ok := b.partly[item]
+	if !ok {
+		return p
+	}
+	delete(b.partly, item)
+	b.partlyBytes -= p.size()
+	if len(b.partly) == 0 { // a map keeps its capacity
+		b.partly = nil
+	}
+	return p
 }

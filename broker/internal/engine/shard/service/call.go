@@ -152,9 +152,11 @@ func (c *remoteCall) changeConsumer(q *shard.Queue, now int64) {
 	}
 	switch c.Operation {
 	case shardrpc.Get:
-		r.Delivery, r.Ready, r.OK = k.GetNow(now)
+		r.Delivery, r.Ready, r.OK = k.GetNow(now, uint32(c.Before))
 		if r.OK {
 			k.marks.Add(&r.Delivery.Item)
+		} else {
+			r.Before = uint64(r.Delivery.Size)
 		}
 	case shardrpc.Reattach:
 		if !k.State().Active() { // otherwise the call was repeated

@@ -385,7 +385,7 @@ func TestNonsenseOfALeaderIsIgnored(t *testing.T) {
 		s.emit(delivered(k, 1), &Event{Kind: Credited, Consumer: k.id}, &Event{Kind: Cancelled, Consumer: 99}, &Event{Kind: Answered, Call: 99, Result: &Result{}})
 		s.expectGot()
 		s.answer(func() {
-			if _, _, ok := k.Get(); ok {
+			if _, _, ok := k.Get(queue.AnySize); ok {
 				s.t.Error("Get has succeeded without a message")
 			}
 		}, Result{OK: true})

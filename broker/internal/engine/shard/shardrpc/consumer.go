@@ -237,8 +237,10 @@ func (k *Consumer) Withdraw(ranges []queue.Range) {
 }
 
 // Get takes the next message. Without one, Err says whether the leader has answered.
-func (k *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
-	r, err := k.client.call(k.newCall(Get), func(r *Result) {
+func (k *Consumer) Get(maxBytes uint32) (d queue.Delivery, remaining int, ok bool) {
+	get := k.newCall(Get)
+	get.Before = uint64(maxBytes)
+	r, err := k.client.call(get, func(r *Result) {
 		if r.OK = r.OK && r.Delivery.Message != nil; r.OK {
 			var u Update
 			k.take(&r.Delivery, &u)
@@ -246,6 +248,9 @@ func (k *Consumer) Get() (d queue.Delivery, remaining int, ok bool) {
 		}
 	})
 	k.update(func(*Update) { k.err = err })
+	if !r.OK {
+		r.Delivery.Size = uint32(r.Before)
+	}
 	return r.Delivery, r.Ready, r.OK
 }
 

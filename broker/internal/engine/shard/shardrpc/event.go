@@ -69,7 +69,7 @@ type Result struct {
 
 	Ready, Unacked, Consumers int    // Count; Get and Lock have Ready
 	Removed, Unreadable       int    // Purge; for Count, Removed is how many messages have overflowed
-	Before                    uint64 // Purge and Count: the items so far have lower IDs
+	Before                    uint64 // Purge and Count: the items so far have lower IDs; Get: the size of an item that is too large
 	Order                     uint64 // Join
 	Delivery                  queue.Delivery
 	Runs                      []queue.Run // Claim, CountLost: all that the consumer holds

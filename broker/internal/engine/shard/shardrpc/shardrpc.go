@@ -232,7 +232,7 @@ type Call struct {
 
 	Options          // Join; Reattach has Exclusive
 	Numbers []uint64 // Claim: item IDs; CountLost: tags
-	Before  uint64   // Purge; CountPassed: how many messages
+	Before  uint64   // Purge; CountPassed: how many messages; Get: the largest size, which older leaders ignore
 	Unused  bool     // Lock
 	Without uint8    // Lock
 	On      bool     // Lock: not only check; DiscardWhenEmpty

@@ -259,6 +259,9 @@ func (b *Outbox) count(n int) {
 	}
 }
 
+// IsWaiting reports whether any bytes wait to be written.
+func (b *Outbox) IsWaiting() bool { return b.waiting.Load() > 0 }
+
 // BytesWritten returns the count of bytes that reached the socket.
 func (b *Outbox) BytesWritten() uint64 { return b.written.Load() }
 

@@ -26,6 +26,8 @@ type handler interface {
 	handle(id frame.ID, f frame.Frame) (handled bool, err error)
 	// endRead follows the frames of one read.
 	endRead(*stream.Conn)
+	// isShort is stream.Protocol.IsShort.
+	isShort() bool
 	// fail gets the end of the connection or its channel.
 	fail(error)
 }
@@ -35,6 +37,7 @@ type callsOnly struct{}
 
 func (callsOnly) handle(frame.ID, frame.Frame) (bool, error) { return false, nil }
 func (callsOnly) endRead(*stream.Conn)                       {}
+func (callsOnly) isShort() bool                              { return false }
 func (callsOnly) fail(error)                                 {}
 
 // A conn is a connection with one channel.
@@ -77,7 +80,7 @@ func hasCode(err error, code frame.ReplyCode) bool {
 func (c *conn) start(h handler, heartbeat time.Duration) {
 	c.handler, c.answers = h, make(chan answer, 1)
 	c.Start(stream.Protocol{
-		Size: frameSize, OnFrame: c.handle, OnEnd: h.fail,
+		Size: frameSize, OnFrame: c.handle, OnEnd: h.fail, IsShort: h.isShort,
 		OnDrained: func() error {
 			h.endRead(c.Conn)
 			return nil

@@ -144,7 +144,7 @@ func (s *source) readBody(part []byte) error {
 	}
 	m := &s.message
 	switch s.missing -= uint64(len(part)); {
-	case s.unreadable != nil:
+	case s.unreadable != nil || s.discards:
 	case s.missing == 0 && m.Payload == nil:
 		m.Payload = part
 	default:
@@ -180,10 +180,22 @@ func (s *source) endRead(c *stream.Conn) {
 	if errors.Is(s.inbox.Err(), end.ErrLockEnded) {
 		s.discards = true
 		s.giveBack()
-	} else if !hasRoom {
-		c.Pause(func() { s.discards = !s.inbox.AwaitRoom(s.wanted.Done()) })
+	} else if !s.discards {
+		c.Pause(func() {
+			s.discards = !hasRoom && !s.inbox.AwaitRoom(s.wanted.Done()) || !s.inbox.Reserve(s.arriving(), s.wanted.Done())
+		})
 	}
 }
+
+// arriving returns the size of the body that is arriving; zero if there is none to keep.
+func (s *source) arriving() int64 {
+	if s.awaited != frame.TypeBody || s.unreadable != nil {
+		return 0
+	}
+	return int64(len(s.message.Payload)) + int64(s.missing)
+}
+
+func (s *source) isShort() bool { return s.inbox.IsShort() }
 
 // Settle implements end.Source.
 func (s *source) Settle(_ context.Context, tags []uint64, how end.Settlement) error {

@@ -60,6 +60,7 @@ func (t *target) fail(err error) {
 }
 
 func (t *target) endRead(*stream.Conn) {}
+func (t *target) isShort() bool        { return false }
 
 func (t *target) handle(id frame.ID, f frame.Frame) (handled bool, err error) {
 	if t.returns.awaited != 0 {

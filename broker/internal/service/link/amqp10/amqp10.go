@@ -75,7 +75,7 @@ func (c *client) connect(ctx context.Context, bind func(*connection) role) error
 		return err
 	}
 	conn.stream.Start(stream.Protocol{
-		Size: frameSize, OnFrame: conn.handle, OnDrained: conn.role.onDrained, OnEnd: conn.onEnd,
+		Size: frameSize, OnFrame: conn.handle, OnDrained: conn.role.onDrained, IsShort: conn.role.isShort, OnEnd: conn.onEnd,
 		Heartbeat: frame.AppendHeartbeat(nil), Interval: conn.interval, Timeout: 2 * c.End.Heartbeat(), // 2 §2.4.5
 	})
 	return nil

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
@@ -251,5 +253,25 @@ func TestRefusedAttachFailsTheOpen(t *testing.T) {
 		p.refuses = true
 		_, err := p.OpenTarget(p.Context(), end.NewOutcomes(end.NewSignal()))
 		p.require(err != nil && strings.Contains(err.Error(), "amqp:not-found"), err)
+	})
+}
+
+func TestLargeMessageWaitsForMemory(t *testing.T) {
+	scripted(t, func(p *peer) {
+		p.End.(*client).MaxMessageBytes = 1 << 20
+		b := budget.New(func() int64 { return 8 << 20 })
+		other := b.OpenLane(budget.Keeping, "")
+		other.Add(4 << 20)
+		inbox := end.NewInbox(2, b.OpenLane(budget.Keeping, ""), end.NewSignal())
+		defer must(p.OpenSource(p.Context(), inbox)).Close()
+		for part := range slices.Chunk(frame.AppendData(nil, make([]byte, 500<<10)), 32<<10) {
+			p.send(transfer(0, part, len(part) == 32<<10))
+		}
+		synctest.Wait()
+		p.require(len(must(inbox.Take(nil))) == 0)
+		other.Close()
+		synctest.Wait()
+		got := must(inbox.Take(nil))
+		p.require(len(got) == 1 && b.Used() == got[0].Size(), len(got), b.Used())
 	})
 }

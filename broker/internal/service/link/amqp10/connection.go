@@ -28,6 +28,7 @@ type role interface {
 	onTransfer(body []byte) error
 	onDisposition(body []byte) error
 	onDrained() error
+	isShort() bool
 	onFailure(cause error)
 }
 

@@ -185,10 +185,24 @@ func intern(last *string, name []byte, maxBytes int) string {
 	return *last
 }
 
-// onDrained hands the messages of a read over, and waits while the inbox is full.
+// onDrained hands the messages of a read over, and waits for the memory of a large message that is arriving. The peer does not announce
+// its size, so it counts as the largest message.
 func (s *source) onDrained() error {
+	s.put()
+	var arriving int64
+	if len(s.body) > end.SmallMessage {
+		arriving = s.client.MaxMessageBytes
+	}
+	s.stream.Pause(func() { s.inbox.Reserve(arriving, s.wanted.Done()) }) // a source that is stopped drops the message
+	return nil
+}
+
+func (s *source) isShort() bool { return s.inbox.IsShort() }
+
+// put hands the complete messages over, and waits while the inbox is full.
+func (s *source) put() {
 	if len(s.batch) == 0 {
-		return nil
+		return
 	}
 	s.mu.Lock()
 	hasRoom := s.stopped || s.inbox.Put(s.batch...)
@@ -198,12 +212,9 @@ func (s *source) onDrained() error {
 	s.keeper.Done()
 	if errors.Is(s.inbox.Err(), end.ErrLockEnded) {
 		s.giveBack()
-		return nil
-	}
-	if !hasRoom {
+	} else if !hasRoom {
 		s.stream.Pause(func() { s.inbox.AwaitRoom(s.wanted.Done()) })
 	}
-	return nil
 }
 
 // giveBack takes the credit back, releases the unsettled deliveries and detaches, without waiting. A release is no failed delivery, and

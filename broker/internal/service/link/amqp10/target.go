@@ -169,5 +169,6 @@ func passes(c frame.Condition) bool {
 }
 
 func (t *target) onTransfer([]byte) error { return unexpected(frame.CodeTransfer) }
+func (t *target) isShort() bool           { return false }
 func (t *target) onDrained() error        { return nil }
 func (t *target) onFailure(cause error)   { t.outcomes.Fail(cause) }

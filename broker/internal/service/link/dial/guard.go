@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/privatenet"
 )
@@ -92,6 +94,8 @@ func (r Rules) Check(address netip.Addr) error {
 type Guard struct {
 	// Rules returns the rules in force.
 	Rules func() Rules
+	// Links returns how many links share the memory for the buffers of sockets; nil leaves the buffers to the kernel.
+	Links func() int64
 	// Resolve, Connect and InterfaceAddrs are nil for the functions of package net.
 	InterfaceAddrs func() ([]net.Addr, error)
 	Resolve        func(ctx context.Context, host string) ([]netip.Addr, error)
@@ -155,7 +159,11 @@ func (g *Guard) connect(ctx context.Context, address netip.AddrPort) (net.Conn, 
 	if g.Connect != nil {
 		return g.Connect(ctx, address)
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", address.String())
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address.String())
+	if err == nil && g.Links != nil {
+		socket.LimitBuffers(conn, g.Links(), cgroup.MemoryLimit())
+	}
+	return conn, err
 }
 
 // ownAddresses returns each address of this machine as a network. Even a public one leads past the machine's firewall.

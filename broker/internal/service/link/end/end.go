@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -124,7 +125,9 @@ type Options struct {
 	Dialer *dial.Dialer
 	// MaxMessageBytes bounds the payload of a delivery. A larger message is Unreadable, and the source does not keep its bytes.
 	MaxMessageBytes int64
-	Logger          *slog.Logger
+	// Budget counts the messages that an end holds outside of its inbox; nil counts nothing.
+	Budget *budget.Budget
+	Logger *slog.Logger
 }
 
 // A Filter is a subscription at a source.

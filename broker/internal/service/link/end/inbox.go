@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -42,12 +43,14 @@ func TooLarge(maxBytes int64) error {
 func (d Delivery) Size() int64 { return int64(d.Message.Size() + message.Overhead) }
 
 // An Inbox carries the deliveries of one Source to the engine, and counts them until they are settled. Its methods are safe for
-// concurrent use, and only AwaitRoom blocks.
+// concurrent use, and only AwaitRoom and Reserve block.
 type Inbox struct {
 	limit   int
 	account *budget.Account
 	wake    Signal
 	room    Signal
+	// reserved is the memory of the large message that is arriving; see Reserve.
+	reserved atomic.Int64
 
 	mu        sync.Mutex // guards the rest
 	waiting   []Delivery
@@ -79,8 +82,9 @@ func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
 	for _, d := range deliveries {
 		bytes += d.Size()
 	}
-	fits := in.account.Fits(bytes)
-	in.account.Add(bytes)
+	more := bytes - in.reserved.Swap(0)
+	fits := in.account.Fits(more)
+	in.account.Add(more)
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.err == nil && slices.ContainsFunc(deliveries, in.repeatsOldestLocked) {
@@ -93,6 +97,30 @@ func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
 	in.wake.Raise()
 	return !in.full
 }
+
+// SmallMessage is the size up to which a source reads a message without Reserve.
+const SmallMessage = 64 << 10
+
+// Reserve waits for the memory of the message that is arriving, and counts it until the next Put. A source calls it after each read,
+// when it has put all earlier messages, with zero if no message is arriving. It returns false if done is closed first.
+func (in *Inbox) Reserve(bytes int64, done <-chan struct{}) bool {
+	if bytes <= SmallMessage {
+		in.account.Add(-in.reserved.Swap(0))
+		return true
+	}
+	if bytes <= in.reserved.Load() {
+		return true
+	}
+	in.account.Add(-in.reserved.Swap(0))
+	ok := in.account.AwaitKept(bytes, done, nil)
+	if ok {
+		in.reserved.Store(bytes)
+	}
+	return ok
+}
+
+// IsShort reports whether the inbox's share of the memory is used up.
+func (in *Inbox) IsShort() bool { return !in.account.Fits(0) }
 
 // ErrLockEnded ends a source whose locks are about to end, or that delivers a message again while the link still has it. Each such round
 // would count as a failed delivery.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
@@ -34,6 +35,8 @@ var errVersion = errors.New("the peer may not know this version of MQTT")
 type connection struct {
 	client *client
 	stream *stream.Conn
+	// account counts the backlog, and the large message that is arriving. It is open from start until close.
+	account *budget.Account
 
 	// Set by the handshake.
 	resumed        bool
@@ -88,10 +91,13 @@ func (c *connection) handshake(connect *packet.Connect) error {
 
 func (c *connection) start() {
 	c.mu.Lock()
+	if b := c.client.Budget; b != nil {
+		c.account = b.OpenLane(budget.Keeping, c.client.Link.VirtualHost)
+	}
 	c.reportStateLocked(stateUp)
 	c.mu.Unlock()
 	c.stream.Start(stream.Protocol{
-		Size: c.size, OnFrame: c.handle, OnDrained: c.deliver, OnEnd: c.fail,
+		Size: c.size, OnFrame: c.handle, OnDrained: c.deliver, IsShort: c.isShort, OnLarge: c.reserve, OnEnd: c.fail,
 		Heartbeat: new(packet.Pingreq).Append(nil, c.client.version), Interval: c.keepAlive / 2, Timeout: 3 * c.keepAlive / 2,
 	})
 	if len(c.client.Filters) > 0 {
@@ -170,9 +176,10 @@ func (c *connection) close() {
 		c.stream.Finish(new(packet.Disconnect).Append(nil, c.client.version))
 	}
 	c.closed = true
-	c.in.stop()
+	c.stopLocked()
 	c.mu.Unlock()
 	c.stream.Close()
+	c.account.Close()
 }
 
 // reasonTexts are the reasons for which a peer commonly refuses or ends something. [MQTT 5 §2.4]

@@ -134,7 +134,7 @@ func (c *client) unsubscribe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	conn.in.stop()
+	conn.in.stopped = true
 	conn.start()
 	defer conn.close()
 	if !conn.resumed {

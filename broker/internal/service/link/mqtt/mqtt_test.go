@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
@@ -350,4 +352,65 @@ func TestRefusedFilterIsReportedAndTriedAgain(t *testing.T) {
 			p.require(len(again) == 1 && len(again[0].Subscriptions) == 1 && p.inbox.TakeWarning() == nil, again)
 		})
 	}
+}
+
+func TestStalledSourcesKeepToTheBudget(t *testing.T) {
+	const limit, links = 8 << 20, 12
+	for _, bytes := range []int{1, 10 << 10, 900 << 10} {
+		scripted(t, packet.V5, object.LinkMQTT{}, func(first *peer) {
+			b := budget.New(func() int64 { return limit })
+			one := (&packet.Publish{Topic: []byte("a"), Payload: make([]byte, bytes)}).Append(nil, packet.V5)
+			flood := slices.Repeat(one, 6<<20/len(one))
+			var read atomic.Int64
+			var sources []end.Source
+			var last *peer
+			for range links {
+				p := &peer{T: t, version: packet.V5, got: make(chan packet.Packet, 1000)}
+				o := first.End.(*client).Options
+				o.Budget = b
+				o.Dialer = must(dial.New(o.End, &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }, Connect: p.accept}))
+				p.End, p.inbox = New(o), end.NewInbox(1000, b.OpenLane(budget.Keeping, ""), end.NewSignal())
+				sources, last = append(sources, must(p.OpenSource(p.Context(), p.inbox))), p
+				go func() {
+					for part := range slices.Chunk(flood, 32<<10) {
+						n, _ := p.conn.Write(part) // the end of the source ends the flood
+						read.Add(int64(n))
+					}
+				}()
+				synctest.Wait()
+			}
+			if used := b.Used(); used > limit*2/3 || read.Load() > used+links*stream.ReaderBytes {
+				t.Errorf("with messages of %d bytes, the links have read %d bytes and count %d", bytes, read.Load(), used)
+			}
+			for _, s := range sources[:links-1] {
+				s.Close()
+			}
+			if got, _ := last.deliveries(); len(got) == 0 && bytes < end.SmallMessage {
+				t.Errorf("beside stalled links, a link gets no message of %d bytes", bytes)
+			}
+			sources[links-1].Close()
+		})
+	}
+}
+
+func TestLargeMessageWithoutMemoryIsShedForTheOtherDirection(t *testing.T) {
+	scripted(t, packet.V5, object.LinkMQTT{}, func(p *peer) {
+		b := budget.New(func() int64 { return 8 << 20 })
+		p.End.(*client).Budget = b
+		other := b.OpenLane(budget.Keeping, "")
+		other.Add(4 << 20)
+		source, target := p.source(10), p.target()
+		defer source.Close()
+		defer target.Close()
+		p.publish(target, 1, "out")
+		sent := received[*packet.Publish](p)
+		large := &packet.Publish{Topic: []byte("a"), Payload: make([]byte, 500<<10)}
+		go p.send(large, &packet.Puback{PacketID: sent[0].PacketID}, large)
+		p.require(p.answers() == "")
+		time.Sleep(2 * stallTimeout)
+		p.require(p.answers() == "c")
+		other.Close()
+		got, err := p.deliveries()
+		p.require(err == nil && len(got) == 1 && len(got[0].Message.Payload) == 500<<10 && b.Used() == 0, len(got), err, b.Used())
+	})
 }

@@ -20,6 +20,8 @@ import (
 //  3. When it has waited for stallTimeout while the target waits for acknowledgements, it sheds messages: two brokers that are linked
 //     in both directions could otherwise wait for each other for ever. Those of QoS 0 are lost. The first other one opens a gap,
 //     behind which nothing is delivered. Once all before the gap is settled, the connection ends, and the peer sends the rest again.
+//
+// While the memory for links is short, the backlog is full with its first batch. A large message takes steps 2 and 3 before it is read.
 const (
 	maxBacklogBytes = 4 << 20
 	stallTimeout    = 2 * time.Second
@@ -37,6 +39,9 @@ type reading struct {
 	keeper  message.Keeper
 	count   uint64
 	batch   []end.Delivery // of the current read
+	// reserved is the memory of a large packet, until its message is handed over.
+	reserved int64
+	isWhole  bool // that packet has arrived
 }
 
 // incoming is the state of the source.
@@ -66,13 +71,79 @@ func newIncoming() incoming {
 	}
 }
 
-// stop hands the backlog over, and drops all further messages. The peer keeps those with QoS 1 and 2.
-func (in *incoming) stop() {
+// stopLocked hands the backlog over, and drops all further messages. The peer keeps those with QoS 1 and 2.
+func (c *connection) stopLocked() {
+	c.in.stopped = true
+	c.emptyBacklogLocked()
+}
+
+// emptyBacklogLocked moves the backlog into the inbox, or drops it if there is none.
+func (c *connection) emptyBacklogLocked() {
+	in := &c.in
 	if in.inbox != nil && len(in.backlog) > 0 {
 		in.inbox.Put(in.backlog...)
 	}
-	in.stopped, in.backlog, in.backlogBytes = true, nil, 0
+	c.account.Add(-in.backlogBytes)
+	in.backlog, in.backlogBytes = nil, 0
 	in.moved.Raise()
+}
+
+func (c *connection) isShort() bool { return !c.account.Fits(0) }
+
+func (c *connection) isBacklogFullLocked() bool {
+	return c.in.backlogBytes >= maxBacklogBytes || c.in.backlogBytes > 0 && c.isShort()
+}
+
+// reserve waits for the memory of a large packet. It returns false for a message that is shed.
+func (c *connection) reserve(head []byte, size int) (wanted bool) {
+	if packet.TypeOf(head) != packet.TypePublish {
+		return true
+	}
+	const qosBits = 0b110 // [MQTT 3.1.1 §3.3.1.2]
+	wanted = c.account.TryTakeKept(int64(size))
+	for stalled := false; !wanted && !c.shedsLarge(head[0]&qosBits != 0, stalled); stalled = true {
+		wait, cancel := context.WithTimeout(c.stream.Context(), stallTimeout)
+		c.stream.Pause(func() { wanted = c.account.AwaitKept(int64(size), wait.Done(), nil) })
+		cancel()
+	}
+	if wanted {
+		c.reading.reserved = int64(size)
+	}
+	return wanted
+}
+
+// shedsLarge reports whether a large message that has no memory is shed. The peer repeats a message that it keeps.
+func (c *connection) shedsLarge(peerKeeps, stalled bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	in := &c.in
+	if in.stopped || in.gap || c.stream.Err() != nil {
+		if peerKeeps {
+			in.declined.Raise()
+		}
+		return true
+	}
+	if in.inbox != nil {
+		in.opened.Raise() // the SUBACK is out of reach
+	}
+	if !stalled || c.out.inFlight() == 0 {
+		return false
+	}
+	c.warnOfShedding()
+	in.gap = peerKeeps
+	c.endAtGapLocked()
+	return true
+}
+
+func (c *connection) warnOfShedding() {
+	c.client.Logger.Warn("link has no room for the peer's messages, and skips them to read the acknowledgements of its other direction")
+}
+
+// endAtGapLocked ends the source when all messages before a gap are settled.
+func (c *connection) endAtGapLocked() {
+	if in := &c.in; in.gap && in.unsettled == 0 && !in.stopped && in.inbox != nil {
+		in.inbox.Fail(errGap)
+	}
 }
 
 // A delivery's tag has a count above its QoS and its packet identifier.
@@ -90,6 +161,7 @@ func (c *connection) attachSource(inbox *end.Inbox) bool {
 		return false
 	}
 	c.in.inbox = inbox
+	c.endAtGapLocked()
 	c.in.waiting.Raise()
 	return true
 }
@@ -101,6 +173,7 @@ func (c *connection) handlePublish(frame []byte) error {
 		return err
 	}
 	r.count++
+	r.isWhole = r.reserved > 0
 	tag := r.count<<tagCountShift | uint64(p.QoS)<<tagQoSShift | uint64(p.PacketID)
 	if len(c.client.Filters) == 0 { // the session has subscriptions from a time when the link read this end
 		return c.stream.Reply(func(dst []byte) []byte { return c.appendSettlement(dst, tag, packet.Success) })
@@ -145,9 +218,11 @@ func (c *connection) handlePubrel(frame []byte) error {
 func (c *connection) deliver() error {
 	r := &c.reading
 	if len(r.batch) == 0 {
+		c.endReservation()
 		return nil
 	}
 	full := c.enqueue(r.batch)
+	c.endReservation()
 	clear(r.batch)
 	r.batch = r.batch[:0]
 	r.keeper.Done()
@@ -155,6 +230,14 @@ func (c *connection) deliver() error {
 		c.stream.Pause(c.awaitBacklog)
 	}
 	return c.stream.Err()
+}
+
+// endReservation releases the memory of a large packet that has arrived. The backlog or the inbox counts its message now.
+func (c *connection) endReservation() {
+	if r := &c.reading; r.isWhole {
+		c.account.Add(-r.reserved)
+		r.reserved, r.isWhole = 0, false
+	}
 }
 
 func (c *connection) enqueue(batch []end.Delivery) (full bool) {
@@ -180,11 +263,14 @@ func (c *connection) enqueue(batch []end.Delivery) (full bool) {
 		return false
 	}
 	in.backlog = append(in.backlog, batch...)
+	var bytes int64
 	for _, d := range batch {
-		in.backlogBytes += d.Size()
+		bytes += d.Size()
 	}
+	in.backlogBytes += bytes
+	c.account.Add(bytes)
 	in.waiting.Raise()
-	return in.backlogBytes >= maxBacklogBytes
+	return c.isBacklogFullLocked()
 }
 
 // awaitBacklog waits until the backlog has room, or messages must be shed.
@@ -206,14 +292,14 @@ func (c *connection) awaitBacklog() {
 func (c *connection) mayRead(stalled bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.in.backlogBytes < maxBacklogBytes {
+	if !c.isBacklogFullLocked() {
 		return true
 	}
 	if c.in.inbox != nil && !c.in.inbox.HasRoom() {
 		c.in.opened.Raise() // the SUBACK is out of reach
 	}
 	if c.in.shedding = stalled && c.out.inFlight() > 0; c.in.shedding {
-		c.client.Logger.Warn("link has no room for the peer's messages, and skips them to read the acknowledgements of its other direction")
+		c.warnOfShedding()
 	}
 	return c.in.shedding
 }
@@ -242,9 +328,8 @@ func (c *connection) moveBacklog() {
 	if len(in.backlog) == 0 || in.inbox == nil {
 		return
 	}
-	in.inbox.Put(in.backlog...)
-	in.backlog, in.backlogBytes, in.shedding = nil, 0, false
-	in.moved.Raise()
+	c.emptyBacklogLocked()
+	in.shedding = false
 }
 
 // appendSettlement writes the PUBACK or the PUBREC of a delivery that needs one.
@@ -278,9 +363,8 @@ func (s source) Settle(_ context.Context, tags []uint64, how end.Settlement) err
 	s.stream.Flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.in.unsettled -= len(tags); s.in.gap && s.in.unsettled == 0 && !s.in.stopped {
-		s.in.inbox.Fail(errGap)
-	}
+	s.in.unsettled -= len(tags)
+	s.endAtGapLocked()
 	if err != nil {
 		return err
 	}
@@ -291,14 +375,14 @@ func (s source) Settle(_ context.Context, tags []uint64, how end.Settlement) err
 func (s source) Stop(context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.in.stop()
+	s.stopLocked()
 	return nil
 }
 
 func (s source) Close() {
 	s.mu.Lock()
 	s.in.inbox = nil
-	s.in.stop()
+	s.stopLocked()
 	s.mu.Unlock()
 	s.close()
 }

@@ -24,11 +24,16 @@ import (
 const (
 	// chunkBytes is the size of the read buffer, and of the largest write.
 	chunkBytes = 64 << 10
+	// shortFrames is how many frames make a batch while memory is short.
+	shortFrames = 64
 	// keptBytes is the largest buffer that outlives its content.
-	keptBytes = 2 * chunkBytes
+	keptBytes = 2*chunkBytes + chunkBytes/2
 	// maxReplyBytes bounds the replies that wait for a peer which asks and does not read.
 	maxReplyBytes = 1 << 20
 )
+
+// ReaderBytes estimates the memory of a connection that reads messages, with its goroutines and its read buffer.
+const ReaderBytes = keptBytes + 32<<10
 
 // ErrClosed is the cause of a connection that Close has ended.
 var ErrClosed = errors.New("the link has closed the connection")
@@ -41,6 +46,11 @@ type Protocol struct {
 	// OnFrame handles a frame, whose bytes are valid during the call. OnDrained follows the last frame of a read.
 	OnFrame   func([]byte) error
 	OnDrained func() error
+	// IsShort reports whether memory is short. OnDrained then also follows every shortFrames frames. It may be nil.
+	IsShort func() bool
+	// OnLarge precedes the reading of a frame that exceeds the read buffer, and gets its first bytes. It may wait for memory. If it
+	// returns false, the frame is skipped. It may be nil.
+	OnLarge func(head []byte, size int) (wanted bool)
 	// OnEnd is called once, after the last frame.
 	OnEnd func(cause error)
 	// Heartbeat is written at each Interval. A peer that is silent for Timeout is dead.
@@ -61,8 +71,10 @@ type Conn struct {
 	paused  atomic.Bool
 
 	// Owned by the reader. The unread bytes are in[read:].
-	in   []byte
-	read int
+	in      []byte
+	read    int
+	needed  int // bytes of the frame that has not arrived in full, as far as they are known
+	skipped int // bytes of a skipped frame that have yet to arrive
 
 	mu      sync.Mutex // guards the rest
 	out     []byte
@@ -101,25 +113,33 @@ func (c *Conn) cut(size func([]byte) (int, error)) ([]byte, error) {
 	unread := c.in[c.read:]
 	n, err := size(unread)
 	if err != nil || n > len(unread) {
+		c.needed = n
 		return nil, err
 	}
 	c.read += n
 	return unread[:n:n], nil
 }
 
+// trim drops the buffer of a large frame that is handled.
+func (c *Conn) trim() {
+	if unread := c.in[c.read:]; c.in == nil || cap(c.in) > keptBytes && c.read > 0 && len(unread) < chunkBytes {
+		c.in, c.read = append(make([]byte, 0, chunkBytes), unread...), 0
+	}
+}
+
 // fill reads once. The buffer grows with the bytes that have arrived, never with the size that a frame announces.
 func (c *Conn) fill() error {
-	switch unread := c.in[c.read:]; {
-	case c.in == nil, cap(c.in) > keptBytes && len(unread) < chunkBytes/2:
-		c.in = append(make([]byte, 0, chunkBytes), unread...)
+	c.trim()
+	switch {
 	case c.read > 0:
-		c.in = c.in[:copy(c.in, unread)]
-	case len(c.in) == cap(c.in):
-		c.in = slices.Grow(c.in, len(c.in))
+		c.in = c.in[:copy(c.in, c.in[c.read:])]
+	case len(c.in) == cap(c.in): // the room behind the frame shows the size of the next one
+		c.in = append(make([]byte, 0, min(2*len(c.in), c.needed+chunkBytes/2)), c.in...)
 	}
-	c.read = 0
 	n, err := c.conn.Read(c.in[len(c.in):cap(c.in)])
 	c.in = c.in[:len(c.in)+n]
+	c.read = min(c.skipped, n)
+	c.skipped -= c.read
 	switch {
 	case n > 0:
 		c.alive.Store(true)
@@ -149,13 +169,23 @@ func (c *Conn) Spawn(f func()) {
 }
 
 func (c *Conn) readFrames(p *Protocol) error {
-	for {
+	isAdmitted := false // OnLarge has had the frame that is arriving
+	for frames := 1; ; frames++ {
 		frame, err := c.cut(p.Size)
-		if frame != nil {
+		switch {
+		case err != nil:
+		case frame != nil:
+			isAdmitted = false
 			err = p.OnFrame(frame)
-		} else if err == nil {
-			if err = p.OnDrained(); err == nil {
-				c.Flush()
+			if err == nil && frames%shortFrames == 0 && p.IsShort != nil && p.IsShort() {
+				err = c.drain(p)
+			}
+		default:
+			err = c.drain(p)
+			if err == nil && !isAdmitted && c.needed > chunkBytes && p.OnLarge != nil {
+				isAdmitted = c.admit(p)
+			}
+			if err == nil {
 				err = c.fill()
 			}
 		}
@@ -163,6 +193,23 @@ func (c *Conn) readFrames(p *Protocol) error {
 			return err
 		}
 	}
+}
+
+// drain ends a batch of frames. The protocol may wait then, so a large buffer goes first.
+func (c *Conn) drain(p *Protocol) error {
+	c.trim()
+	defer c.Flush()
+	return p.OnDrained()
+}
+
+// admit asks for the large frame that is arriving, and reports whether the protocol wants it. Otherwise the frame is skipped.
+func (c *Conn) admit(p *Protocol) bool {
+	head := c.in[c.read:]
+	wanted := p.OnLarge(head, c.needed)
+	if !wanted {
+		c.read, c.skipped = len(c.in), c.needed-len(head)
+	}
+	return wanted
 }
 
 func (c *Conn) writeOutput() {

@@ -1,8 +1,0 @@
-//go:build !linux
-
-package s3
-
-import "net"
-
-// limitUnsent does nothing here.
-func limitUnsent(net.Conn) {}
