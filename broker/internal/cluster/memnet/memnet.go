@@ -96,7 +96,7 @@ func (t *Transport) Listen(receive func(replication.Message), _ func(address str
 
 // lend passes a message to its receiver. Like a real transport, it overwrites the data that a service has only borrowed.
 func lend(m replication.Message, receive func(replication.Message)) {
-	if p := m.PeerMessage; p != nil && p.Service.Borrows() {
+	if p := m.PeerMessage; p != nil && p.IsBorrowed() {
 		m.PeerMessage = &replication.PeerMessage{Service: p.Service, From: p.From, Data: bytes.Clone(p.Data)}
 		defer pool.Poison(m.PeerMessage.Data)
 	}

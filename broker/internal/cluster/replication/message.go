@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -19,6 +20,9 @@ type Message struct {
 	Refusal     *Refusal
 	PeerMessage *PeerMessage
 	Group       raftgroup.Message
+
+	// Memory is the account in which a transport counts the message until it is sent. It may be nil, and is not on the wire.
+	Memory *budget.Account
 }
 
 // A Heartbeat says who a process is, and how it is. That of a JoiningNode has only its address and level.

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 )
 
@@ -20,8 +21,9 @@ type peer struct {
 	missed   int  // those of them in which this node heard a majority
 	lost     bool // see Node.Lost
 	// ahead has the last differences between its clock and this node's, in milliseconds. The largest had the shortest delay.
-	ahead  [8]int64
-	offset *atomic.Int64 // see ClockAhead
+	ahead   [8]int64
+	offset  *atomic.Int64 // see ClockAhead
+	appends budget.Stage  // see route
 }
 
 // joiningNode is a process that has asked for a voter slot.
@@ -102,6 +104,7 @@ func (n *Node) accept(process uint64, h *Heartbeat) *peer {
 		return p
 	}
 	*p = peer{member: member, address: h.Address, process: process, report: h.Report, offset: new(atomic.Int64)}
+	p.appends = n.o.Store.Budget().NewStage(appendsFraction)
 	for k := range p.ahead {
 		p.ahead[k] = h.Clock - n.o.Now()
 	}
@@ -122,7 +125,7 @@ func (n *Node) dropPeers(drops func(*peer) bool) {
 func (n *Node) updateRoutes() {
 	routes := make(map[uint64]route, len(n.peers))
 	for _, p := range n.peers {
-		routes[p.member] = route{p.address, p.process, p.offset}
+		routes[p.member] = route{p.address, p.process, p.offset, p.appends}
 	}
 	n.routes.Store(&routes)
 }

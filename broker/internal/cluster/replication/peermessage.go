@@ -1,11 +1,13 @@
 package replication
 
+import "github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+
 // A PeerMessage is a message between the layers above the groups on two nodes. The messages of one service from one process to
 // another arrive in order, or not at all.
 type PeerMessage struct {
 	Service Service
 	From    uint64 // the sender's member number
-	Data    []byte // never changed after Send; the receiver may keep it, unless its service Borrows
+	Data    []byte // never changed after Send; the receiver may keep it, unless it IsBorrowed
 	Pooled  bool   // the sending transport may pass Data to pool.PutBytes when it has written it; not on the wire
 }
 
@@ -33,8 +35,10 @@ const (
 // Urgent reports whether the peer messages of the service are small, and go before the log and other data.
 func (s Service) Urgent() bool { return s == Leases || s == Barriers || s == Claims }
 
-// Borrows reports whether the data of the service's peer messages is valid only during the call of its Handler.
-func (s Service) Borrows() bool { return s == Requests || s == Events }
+// IsBorrowed reports whether the data of a peer message is valid only during the call of its Handler. Large data never is.
+func (p *PeerMessage) IsBorrowed() bool {
+	return (p.Service == Requests || p.Service == Events) && len(p.Data) < budget.Large
+}
 
 // A Process is one life of a member.
 type Process struct{ Member, ID uint64 }
@@ -51,18 +55,23 @@ func (n *Node) Handle(s Service, h Handler) { n.handlers[s].Store(&h) }
 
 // SendPeerMessage sends data to the accepted process of another member, and reports whether there is one. It does not block.
 func (n *Node) SendPeerMessage(member uint64, s Service, data []byte) bool {
-	return n.sendPeerMessage(member, &PeerMessage{Service: s, From: n.Member(), Data: data})
+	memory := n.unsent
+	if s.Urgent() {
+		memory = nil
+	}
+	return n.sendPeerMessage(member, &PeerMessage{Service: s, From: n.Member(), Data: data}, memory)
 }
 
 // SendPooled is SendPeerMessage for data that the caller does not use again, and whose memory goes back to package pool.
-func (n *Node) SendPooled(member uint64, s Service, data []byte) {
-	n.sendPeerMessage(member, &PeerMessage{Service: s, From: n.Member(), Data: data, Pooled: true})
+// The data counts in an account until it is sent.
+func (n *Node) SendPooled(member uint64, s Service, data []byte, memory *budget.Account) {
+	n.sendPeerMessage(member, &PeerMessage{Service: s, From: n.Member(), Data: data, Pooled: true}, memory)
 }
 
-func (n *Node) sendPeerMessage(member uint64, p *PeerMessage) bool {
+func (n *Node) sendPeerMessage(member uint64, p *PeerMessage, memory *budget.Account) bool {
 	r, ok := (*n.routes.Load())[member]
 	if ok {
-		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, PeerMessage: p})
+		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, PeerMessage: p, Memory: memory})
 	}
 	return ok
 }

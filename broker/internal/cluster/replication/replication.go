@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -71,6 +72,7 @@ type Node struct {
 	view     atomic.Pointer[membership.View] // as of the last tick; never changed
 	handlers [MaxService + 1]atomic.Pointer[Handler]
 	pace     pace
+	unsent   *budget.Account // the peer messages that wait in the connections
 	verified atomic.Bool
 	draining atomic.Bool
 	unleased atomic.Bool // see SetLeased
@@ -98,13 +100,18 @@ type route struct {
 	address string
 	process uint64
 	ahead   *atomic.Int64 // see ClockAhead
+	appends budget.Stage  // the new entries that wait in the connection
 }
+
+// appendsFraction is the part of the budget that route.appends may have.
+const appendsFraction = 4
 
 // New returns a node. Nothing may have been appended to its journal yet.
 func New(o Options) *Node {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.SteadyTicks = cmp.Or(o.SteadyTicks, defaultSteadyTicks)
 	n := &Node{o: o, startEnd: o.Journal.End(), identity: o.Identity, unsaved: changedProcess}
+	n.unsent = o.Store.Budget().NewTransit(1)
 	n.identity.Start++
 	n.progress.end = n.startEnd
 	n.routes.Store(new(map[uint64]route))
@@ -152,9 +159,22 @@ func (n *Node) Probe() {
 
 // Send is raftgroup.GroupOptions.Send.
 func (n *Node) Send(m raftgroup.Message) {
-	if r, ok := (*n.routes.Load())[m.To]; ok {
-		n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, Group: m})
+	r, ok := (*n.routes.Load())[m.To]
+	if !ok {
+		return
 	}
+	var memory *budget.Account
+	switch bytes := m.Bytes(); {
+	case bytes == 0:
+	case m.Cold:
+		memory = n.o.Store.ColdMemory()
+	default:
+		memory = r.appends.For(bytes)
+		if !memory.HasRoom() { // the peer lags behind, and gets the entries from the journal later
+			return
+		}
+	}
+	n.o.Send(r.address, Message{Process: n.o.Process, To: r.process, Group: m, Memory: memory})
 }
 
 // Receive handles a message of another node. It does not block.
@@ -172,7 +192,9 @@ func (n *Node) Receive(m Message) {
 	default:
 		if r, ok := (*n.routes.Load())[m.Group.From]; ok && r.process == m.Process && int(m.Group.Group) < len(*groups) {
 			step := m.Group
-			(*groups)[step.Group].do(func(g *raftgroup.Group) { g.Step(step) })
+			if n.o.Store.Admit(&step) {
+				(*groups)[step.Group].step(step)
+			}
 		}
 	}
 }

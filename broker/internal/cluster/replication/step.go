@@ -28,6 +28,9 @@ type groupState struct {
 	err       error
 }
 
+// step has the owner pass the message of a peer to the group.
+func (g *group) step(m raftgroup.Message) { g.do(func(own *raftgroup.Group) { own.Step(m) }) }
+
 // tick has the owner tick the group. Ticks do not pile up: after a pause they would end a leadership or begin an election at once.
 func (g *group) tick() {
 	if g.ticking.Swap(true) {

@@ -94,6 +94,9 @@ func (s *Sender[R]) SetLease(number uint64) {
 // Rewind has all requests without an outcome sent again. The caller uses it when its connection to the leader was broken.
 func (s *Sender[R]) Rewind() { s.sent, s.sentBytes = s.received, 0 }
 
+// Postpone has the wait for an outcome begin again. The caller uses it while requests still wait in its connection to the leader.
+func (s *Sender[R]) Postpone(now time.Duration) { s.resendAt = now + s.patience }
+
 // Next returns the next request to send to the leader of the header's term. The caller takes all after each other call, and on each tick.
 func (s *Sender[R]) Next(now time.Duration) (h Header, request R, ok bool) {
 	if s.sent > s.received && now >= s.resendAt {

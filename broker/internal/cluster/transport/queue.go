@@ -14,7 +14,7 @@ const maxQueued = 256 << 20
 
 var errOverflow = errors.New("the peer takes messages more slowly than this node sends them")
 
-// A queue has the messages that wait for the writer of a connection.
+// A queue has the messages that wait for the writer of a connection. Their senders limit them by the accounts in which they count.
 //
 // When wire.Log is full, its new messages are dropped: many groups that catch up at once can fill it on a sound connection, and raft repeats
 // them. A full wire.Direct drops too: QoS 0 may be lost, and streams repeat. When another class is full, the queue drops everything and the connection ends.
@@ -45,6 +45,7 @@ func (q *queue) push(m *replication.Message) {
 		b.messages = append(b.messages, *m)
 		b.weight += weight
 		q.weight[class] += weight
+		m.Memory.Add(weight)
 	case class != wire.Log && class != wire.Direct:
 		q.discardLocked()
 	}
@@ -84,4 +85,16 @@ func (q *queue) discard() {
 	q.discardLocked()
 }
 
-func (q *queue) discardLocked() { q.waiting, q.broken = [wire.Classes]batch{}, true }
+func (q *queue) discardLocked() {
+	for class := range q.waiting {
+		uncount(q.waiting[class].messages)
+	}
+	q.waiting, q.broken = [wire.Classes]batch{}, true
+}
+
+// uncount takes messages that will not be sent out of their accounts.
+func uncount(messages []replication.Message) {
+	for i := range messages {
+		messages[i].Memory.Add(-wire.Weight(&messages[i]))
+	}
+}

@@ -116,7 +116,7 @@ func startResolving(t testing.TB, o Options, dial dialer, lookup lookup) *testNo
 	check(t, err)
 	t.Cleanup(func() { check(t, n.Close()) })
 	n.stop = n.Listen(func(m replication.Message) {
-		if p := m.PeerMessage; p != nil && p.Service.Borrows() {
+		if p := m.PeerMessage; p != nil && p.IsBorrowed() {
 			p.Data = slices.Clip(bytes.Clone(p.Data))
 		}
 		n.inbox <- m

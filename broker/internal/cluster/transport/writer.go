@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -22,6 +23,8 @@ const (
 // A writer sends the messages of a connection's queue. The classes of data take turns, and Control has a turn before
 // each of them. Frames are collected into full TLS records, and records into one write for each quantum; the rest is written as soon
 // as the queue is empty.
+//
+// Large messages are not interleaved with each other, so that the peer never has memory for parts of several ones.
 type writer struct {
 	c       *connection
 	p       *peer
@@ -36,6 +39,39 @@ type lane struct {
 	next    int // index in the batch
 	encoder *wire.Encoder
 	pooled  *[]byte // the data of the encoder's message, if it goes back to the pool
+
+	memory *budget.Account // of the encoder's message
+	weight int64           // of the encoder's message; zero after its end
+	waits  bool            // its next message is large, and another lane has had the turn
+}
+
+// end frees the memory of the encoder's message.
+func (l *lane) end() {
+	if l.pooled != nil {
+		pool.PutBytes(l.pooled)
+	}
+	l.memory.Add(-l.weight)
+	l.pooled, l.memory, l.weight = nil, nil, 0
+}
+
+// abandon frees the memory of all messages that the writer has taken.
+func (w *writer) abandon() {
+	for class := range w.lanes {
+		l := &w.lanes[class]
+		l.end()
+		uncount(l.batch.messages[l.next:])
+	}
+}
+
+// yields reports whether a lane must wait with a large message: another lane is sending one, or has been waiting for longer.
+func (w *writer) yields(l *lane) bool {
+	yields := false
+	for class := range w.lanes {
+		other := &w.lanes[class]
+		yields = yields || other != l && (other.encoder.Busy() && other.weight >= budget.Large || other.waits && !l.waits)
+	}
+	l.waits = yields
+	return yields
 }
 
 func newWriter(c *connection, p *peer) *writer {
@@ -49,6 +85,7 @@ func newWriter(c *connection, p *peer) *writer {
 // run writes until the connection is closed. The ping timer and close wake it through the queue, because a select with a timer would
 // cost more than a small message.
 func (w *writer) run() error {
+	defer w.abandon()
 	var pingDue atomic.Bool
 	ping := crash.AfterFunc(pingInterval, func() {
 		pingDue.Store(true)
@@ -112,10 +149,7 @@ func (w *writer) turn(class wire.Class) (written int, err error) {
 // begin passes the next message of a class to its encoder, and reports whether there was one.
 func (w *writer) begin(class wire.Class) (ok bool, err error) {
 	for lane := &w.lanes[class]; ; {
-		if lane.pooled != nil {
-			pool.PutBytes(lane.pooled)
-			lane.pooled = nil
-		}
+		lane.end()
 		if lane.next == len(lane.batch.messages) {
 			lane.next = 0
 			if lane.batch, err = w.c.queue.exchange(class, lane.batch); len(lane.batch.messages) == 0 {
@@ -123,6 +157,11 @@ func (w *writer) begin(class wire.Class) (ok bool, err error) {
 			}
 		}
 		m := &lane.batch.messages[lane.next]
+		weight := wire.Weight(m)
+		if weight >= budget.Large && w.yields(lane) {
+			return false, nil
+		}
+		lane.memory, lane.weight = m.Memory, weight
 		tooLarge := lane.encoder.Begin(m)
 		if p := m.PeerMessage; p != nil && p.Pooled {
 			lane.pooled = &p.Data

@@ -95,7 +95,8 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups := raftgroup.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger}
+	n.budget = budget.New(n.budgetBytes.Load)
+	groups := raftgroup.Options{FS: o.FS, Dir: o.Dir, Journal: n.journal, Logger: n.logger, Budget: n.budget}
 	if o.Peers != nil {
 		groups.MaxLagBytes = o.Peers.MaxLagBytes
 	}
@@ -108,7 +109,6 @@ func Open(o Options) (*Node, error) {
 			DiskPace: n.journal.Pace,
 		})
 	}
-	n.budget = budget.New(n.budgetBytes.Load)
 	n.pressure = alarm.NewMonitor(alarm.Options{
 		Journal: n.journal, Scratch: n.scratch, Space: n.groups.CheckSpace, Budget: n.budget, Limits: n.Limits, Logger: n.logger,
 	})

@@ -59,6 +59,16 @@ type Part struct {
 	mayRepeat bool // its messages were in their queues before, and are no duplicates
 }
 
+// Bytes returns the size of the part's messages.
+func (p *Part) Bytes() (n int64) {
+	for _, list := range [...][]Enqueue{p.Items, p.Delays} {
+		for items := range byMessage(list) {
+			n += int64(items[0].Message.Size())
+		}
+	}
+	return n
+}
+
 // Add adds messages to Items or to Delays.
 func (p *Part) Add(items []Enqueue) {
 	for _, it := range items {

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -50,6 +51,7 @@ func (t Transaction) Commit() error {
 	case 0:
 		return nil
 	case 1:
+		defer t[0].Shard.Store().AwaitTurn(t.largestPart(), nil).End()
 		return <-t[0].Commit()
 	}
 	coordinator := t[0].Shard
@@ -61,8 +63,10 @@ type Decision func(id record.TransactionID, deadline time.Time) error
 
 // CommitBy is Commit in two phases with any shard as the coordinator.
 func (t Transaction) CommitBy(coordinator *client.Shard, decide Decision) error {
+	turn := coordinator.Store().AwaitTurn(t.largestPart(), nil)
 	id, deadline := coordinator.Store().NewTransactionID(), time.Now().Add(prepareTimeout)
 	err := t.prepare(id, coordinator)
+	turn.End()
 	if err == nil {
 		if err = decide(id, deadline); IsInDoubt(err) {
 			return err // only the log of the coordinator can tell; see Recover and RunResolver
@@ -84,11 +88,27 @@ func (t Transaction) CommitBy(coordinator *client.Shard, decide Decision) error 
 // prepare has all parts written. If they are forwarded, it fails when that took so long that an abort may be forgotten before the last part came.
 func (t Transaction) prepare(id record.TransactionID, coordinator *client.Shard) error {
 	began := time.Now()
-	err := t.waitFor(func(p *client.Part) <-chan error { return p.Prepare(id, coordinator) })
+	err := t.waitFor(func(p *client.Part) <-chan error {
+		done := p.Prepare(id, coordinator)
+		if p.Bytes() < budget.Large {
+			return done
+		}
+		written := make(chan error, 1)
+		written <- <-done // each part has its own copy of a message in memory, so large ones are written one after another
+		return written
+	})
 	if err == nil && coordinator.Store().Forwards() && time.Since(began) >= prepareTimeout {
 		return errcode.Errorf(errcode.Unavailable, "transaction took more than %v and was rolled back: try again", prepareTimeout)
 	}
 	return err
+}
+
+// largestPart returns the bytes of the messages in the largest part.
+func (t Transaction) largestPart() (bytes int64) {
+	for _, p := range t {
+		bytes = max(bytes, p.Bytes())
+	}
+	return bytes
 }
 
 // waitFor sends a request to the shard of every part and waits for all of them. It returns the first error.

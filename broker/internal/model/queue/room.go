@@ -52,6 +52,17 @@ func (c *Consumer) starves(size uint32) bool {
 	return true
 }
 
+// NextSize returns the size of the item that Get would return, or an estimate that is at least as high.
+func (q *Queue) NextSize() int64 {
+	switch {
+	case q.groups != nil || q.HasExclusiveGroups():
+		return q.Bytes()
+	case q.ready == 0:
+		return 0
+	}
+	return int64(q.favoured.next(q.levels, &q.options).front().Size)
+}
+
 // EndStarvation lets a consumer try again after Room.Await. It gets nothing before the next Pump.
 func (c *Consumer) EndStarvation() {
 	c.starved = false

@@ -49,7 +49,9 @@ func (a *Account) propagate(n int64) {
 		a.source.addToSource(n)
 	}
 	b.byKind[a.kind].Add(n)
-	b.used.Add(n)
+	if a.kind != Peers {
+		b.used.Add(n)
+	}
 	if n < 0 {
 		b.released(-n)
 	}

@@ -36,6 +36,7 @@ const (
 	Writes                  // messages on their way to the log
 	States                  // what queues keep beside messages: annotations, the states of groups, and the IDs in duplicate windows
 	Links                   // the messages that links and rules have in flight, and the outputs of rules; see lane.go
+	Peers                   // data on its way between nodes, which has no owner; see transit.go
 	Transient               // messages that only memory holds
 	Backlog                 // the positions of stored messages, also of delayed ones
 	Retained                // retained messages
@@ -45,7 +46,7 @@ const (
 	kinds
 )
 
-var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "states", "links", "transient", "backlog", "retained", "objects", "documents"}
+var kindNames = [kinds]string{"connections", "sessions", "requests", "writes", "states", "links", "peers", "transient", "backlog", "retained", "objects", "documents"}
 
 // String returns the kind's label in metrics.
 func (k Kind) String() string { return kindNames[k] }
@@ -68,7 +69,8 @@ type Budget struct {
 	byKind  [kinds]atomic.Int64
 	refused [kinds]atomic.Uint64
 	waiters waiters
-	lent    atomic.Bool // see Loan
+	lent    atomic.Bool  // see Loan
+	excused atomic.Int64 // the bytes of small loans beyond their shares
 
 	partials partials
 
@@ -90,6 +92,7 @@ type owner struct {
 	used      atomic.Int64
 	partial   atomic.Int64 // see partial.go
 	allowance int64        // of a source; it does not follow the limit, so that Budget.allowed gets back what it was given
+	fraction  int64        // of the budget, for an account of the kind Peers
 	accounts  int          // guarded by Budget.mu
 	line      line
 	keeping   sync.Mutex // held by TryTakeKept
@@ -130,7 +133,7 @@ func (b *Budget) forget(o *owner) {
 // Limit returns the size of the budget in bytes.
 func (b *Budget) Limit() int64 { return b.limit() }
 
-// Used returns how many bytes all accounts hold.
+// Used returns how many bytes all clients hold.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
 // A KindUsage is the state of all accounts of one kind.

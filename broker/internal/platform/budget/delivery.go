@@ -29,6 +29,9 @@ func (a *Account) MayDeliver(n int64) bool {
 	if a == nil {
 		return true
 	}
+	if a.kind == Peers {
+		return a.HasRoom()
+	}
 	if !a.owner.laneHasRoom(usual) {
 		return isClosed(a.used.Load())
 	}
@@ -75,7 +78,9 @@ func (a *Account) TakeUnsent(n int64) error {
 // WhenMayDeliver counts a refusal, and calls resume on another goroutine when MayDeliver(n) is true, after the earlier calls for
 // the same owner have returned. If the account is closed first, resume may never be called.
 func (a *Account) WhenMayDeliver(n int64, resume func()) {
-	a.owner.budget.refused[a.kind].Add(1)
+	if a.kind != Peers { // its waits are short, and no client's doing
+		a.owner.budget.refused[a.kind].Add(1)
+	}
 	a.Add(a.placeBytes())
 	if l := &a.owner.line; l.add(waitingDelivery{a, n, resume}) {
 		crash.Go(l.serve) // ends when none waits, so at the latest when the owner's accounts are closed
@@ -83,8 +88,9 @@ func (a *Account) WhenMayDeliver(n int64, resume func()) {
 }
 
 // placeBytes returns what a place in a line counts as. The places of links count as a part of their objects: they could fill their lane.
+// So could the places in a stage, which count as a part of their consumers.
 func (a *Account) placeBytes() int64 {
-	if a.kind == Links {
+	if a.kind == Links || a.kind == Peers {
 		return 0
 	}
 	return waitingBytes

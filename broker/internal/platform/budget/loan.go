@@ -6,15 +6,27 @@ type Loan struct {
 	account   *Account
 	bytes     int64
 	overdrawn bool
+	excused   bool // it is small, and exceeds its share
 }
+
+// Loans of up to smallLoan bytes do not wait for large ones. Beyond their shares, they may have an excusedFraction of the budget together.
+const (
+	smallLoan       = 64 << 10
+	excusedFraction = 64
+)
 
 // Borrow returns a loan of n bytes. It waits until they fit or no other loan exceeds its share, or one of the channels is closed.
 func (a *Account) Borrow(n int64, done, stop <-chan struct{}) Loan {
 	l := Loan{account: a, bytes: n}
-	for !a.TryTake(n) {
+	for !a.leavesTransit(n) || !a.TryTake(n) {
 		b := a.owner.budget
+		l.excused = b.excuse(n)
+		if l.excused {
+			a.Add(n)
+			break
+		}
 		l.overdrawn = b.lent.CompareAndSwap(false, true)
-		if l.overdrawn || !b.Wait(func() bool { return !b.lent.Load() || a.Fits(n) }, done, stop) {
+		if l.overdrawn || !b.Wait(func() bool { return !b.lent.Load() || a.leavesTransit(n) && a.Fits(n) }, done, stop) {
 			a.Add(n)
 			break
 		}
@@ -22,9 +34,32 @@ func (a *Account) Borrow(n int64, done, stop <-chan struct{}) Loan {
 	return l
 }
 
+// leavesTransit reports whether a loan is small, or fits beside the data in transit.
+func (a *Account) leavesTransit(n int64) bool {
+	if a == nil || n <= smallLoan || a.owner.budget.InTransit() == 0 {
+		return true
+	}
+	return a.allows(a.Used()+n, a.owner.used.Load()+n, a.owner.budget.spare()-n, usual)
+}
+
+// excuse reports whether a loan may exceed its share because it is small, and counts it if so.
+func (b *Budget) excuse(n int64) bool {
+	if n > smallLoan {
+		return false
+	}
+	if b.excused.Add(n) > b.limit()/excusedFraction {
+		b.excused.Add(-n)
+		return false
+	}
+	return true
+}
+
 // Repay ends the loan. It must be called once.
 func (l Loan) Repay() {
 	l.account.Add(-l.bytes)
+	if l.excused {
+		l.account.owner.budget.excused.Add(-l.bytes)
+	}
 	if l.overdrawn {
 		b := l.account.owner.budget
 		b.lent.Store(false)

@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -153,7 +154,11 @@ func (w *writer) encode(requests []request) {
 		w.carried.due = false
 	}
 	w.at, w.dirty = w.at[:0], true
-	w.buf = w.appendBatch(w.emptyBuffer(), bytes)
+	w.buf = w.emptyBuffer()
+	if bytes > maxBatch { // the padding must not need a second copy of a large commit
+		w.buf = slices.Grow(w.buf, batchRecord+bytes+recordHeader+vfs.BlockSize)
+	}
+	w.buf = w.appendBatch(w.buf, bytes)
 	for i := range carried {
 		w.put(&carried[i])
 	}

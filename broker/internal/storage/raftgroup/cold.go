@@ -1,7 +1,10 @@
 package raftgroup
 
+import "go.etcd.io/raft/v3/raftpb"
+
 // Entries that the journal wrote directly are cold: reading them waits for the disk. A peer that joins or returns may need a hundred
-// megabytes of them, while the leader must go on sending heartbeats. So the leader spreads these reads over its ticks.
+// megabytes of them, while the leader must go on sending heartbeats. So the leader spreads these reads over its ticks. It also
+// reads no more while much that it has read still waits in the connections.
 
 // maxColdReads is how many windows of the journal a group reads from the disk for its peers in a tick.
 const maxColdReads = 32
@@ -13,5 +16,32 @@ func (l *log) prefetch(index uint64) {
 	}
 }
 
-// isThrottled reports whether reads for peers must wait for the next tick.
-func (l *log) isThrottled() bool { return l.coldReads >= maxColdReads }
+// isThrottled reports whether reads for peers must wait.
+func (l *log) isThrottled() bool { return l.coldReads >= maxColdReads || !l.memory.read.HasRoom() }
+
+// fetch is entry for raft. It returns nil for an applied entry that is not in memory, while reads for peers must wait.
+func (l *log) fetch(index uint64) (*raftpb.Entry, error) {
+	if index > l.applied || l.isRecent(index) {
+		return l.entry(index)
+	}
+	if l.isThrottled() {
+		return nil, nil
+	}
+	l.prefetch(index) // other groups do not wait for this read of the disk
+	l.memory.reading.Lock()
+	defer l.memory.reading.Unlock()
+	if !l.memory.read.HasRoom() {
+		return nil, nil
+	}
+	e, err := l.entry(index)
+	if err == nil {
+		l.countRead(memoryOf(e))
+	}
+	return e, err
+}
+
+// countRead counts data that was read for a peer, until the end of the next Advance.
+func (l *log) countRead(bytes int) {
+	l.readBytes += int64(bytes)
+	l.memory.read.Add(int64(bytes))
+}

@@ -90,6 +90,7 @@ type Group struct {
 	verification verification
 	gauge        gauge
 	commits      recentCommits
+	memory       groupMemory
 }
 
 // Group makes a group from its records in the journal, or a new one. Before Start the owner calls Recover or passes it to Store.Replay.
@@ -112,7 +113,7 @@ func (s *Store) newGroup(o GroupOptions) *Group {
 	*g = Group{
 		Entries: Entries{g: g}, Checkpoints: Checkpoints{g: g}, Digests: Digests{g: g},
 		id: o.ID, store: s, machine: o.Machine, options: o,
-		log:      log{group: o.ID, journal: s.journal, shares: make(shares), hard: &raftpb.HardState{}},
+		log:      log{group: o.ID, journal: s.journal, memory: &s.memory, shares: make(shares), hard: &raftpb.HardState{}},
 		election: election{g: g, random: rand.New(rand.NewPCG(s.seed, uint64(o.ID)))},
 		writes:   writes{g: g, durability: journal.None},
 		resends:  resends{last: make(map[flow]sentPart)},
@@ -142,7 +143,9 @@ func (g *Group) Start() error {
 func (g *Group) newRaft() error {
 	raw, err := raft.NewRawNode(&raft.Config{
 		ID: g.options.Replica, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: &g.log, Applied: g.log.applied,
-		AsyncStorageWrites: true, MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: 4 << 20, MaxInflightMsgs: 256, MaxInflightBytes: 16 << 20,
+		AsyncStorageWrites: true, MaxSizePerMsg: 1 << 20, MaxCommittedSizePerReady: 4 << 20, MaxInflightMsgs: 256,
+		MaxInflightBytes: uint64(g.store.memory.share(inflightFraction, minInflight, maxInflight)),
+
 		CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true,
 		Logger: logger{g.store.logger.With("group", g.id)},
 	})
@@ -199,6 +202,7 @@ func (g *Group) Advance() {
 	}
 	g.reads.endCatchUps(nil)
 	g.publishProgress()
+	g.recount()
 }
 
 func (g *Group) handleReady(rd raft.Ready) {

@@ -17,6 +17,7 @@ import (
 type log struct {
 	group     uint32
 	journal   *journal.Journal
+	memory    *storeMemory
 	places    places
 	shares    shares
 	truncated truncatedRanges
@@ -35,7 +36,11 @@ type log struct {
 	recent      []*raftpb.Entry // the newest entries without a gap, up to last: those that are not applied, and more for peers
 	recentBytes int
 	idleTicks   int // since the last append
-	coldReads   int // in this tick; see cold.go
+
+	// See cold.go.
+	coldReads int   // in this tick
+	readBytes int64 // for peers, since the last Advance
+	postponed bool  // Entries has not read the first entry that it was asked for
 
 	wanted     uint64 // the index that a checkpoint must reach before a snapshot can be sent
 	damaged    uint64 // the newest applied entry that could not be read
@@ -76,14 +81,16 @@ func (l *log) term(i uint64) uint64 {
 
 // Snapshot describes the newest checkpoint; its data travel beside raft. It must have the entries that cannot be read.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
-	if l.damaged > l.checkpoint.Index || l.isThrottled() {
+	postponed := l.postponed
+	l.postponed = false
+	if l.damaged > l.checkpoint.Index || postponed || l.isThrottled() {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(l.checkpoint.Index), Term: new(l.checkpoint.Term), ConfState: l.savedConf}}, nil
 }
 
 // Entries returns entries. An applied one that cannot be read counts as compacted, so that peers get a snapshot in its place.
-// So does an entry that must wait for the next tick. Snapshot is unavailable until then, so raft sends nothing, and asks again later.
+// So does an entry that must wait (cold.go). Snapshot is then unavailable, so raft sends nothing, and asks again later.
 func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo < l.first || lo <= l.damaged {
 		return nil, raft.ErrCompacted
@@ -93,14 +100,15 @@ func (l *log) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	}
 	var all []*raftpb.Entry
 	size := uint64(0)
-	for i := lo; i < hi; i++ {
-		if l.isThrottled() && i <= l.applied && !l.isRecent(i) {
+	for i := lo; i < hi && (size < maxBytes || len(all) == 0); i++ {
+		e, err := l.fetch(i)
+		if e == nil && err == nil {
 			if len(all) == 0 {
+				l.postponed = true
 				return nil, raft.ErrCompacted
 			}
 			break
 		}
-		e, err := l.entry(i)
 		if err != nil && i <= l.applied {
 			l.markDamaged(i)
 			return nil, raft.ErrCompacted
@@ -200,12 +208,10 @@ func (l *log) locate(index uint64, p place) {
 	l.shares.add(index, p)
 }
 
-// maxRecent is how much memory entries may keep for peers that are slightly behind.
-const maxRecent = 4 << 20
-
 // trimRecent drops applied entries from memory.
 func (l *log) trimRecent(forPeers bool) {
-	for len(l.recent) > 0 && l.recent[0].GetIndex() <= l.applied && (!forPeers || l.recentBytes > maxRecent) {
+	limit := l.recentLimit()
+	for len(l.recent) > 0 && l.recent[0].GetIndex() <= l.applied && (!forPeers || l.recentBytes > limit) {
 		l.recentBytes -= memoryOf(l.recent[0])
 		l.recent[0] = nil
 		l.recent = l.recent[1:]

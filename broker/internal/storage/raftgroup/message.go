@@ -25,6 +25,10 @@ type Message struct {
 
 	Keep    uint64  // with a heartbeat: the oldest entry that the leader keeps for its peers
 	Applied EntryID // with a pre-vote and its response: the newest entry that the sender has applied
+
+	// Cold means that the sender has read the data from its journal; see Store.ColdMemory. It is not on the wire.
+	Cold     bool
+	admitted int64 // bytes; see Store.Admit
 }
 
 // An EntryID identifies an entry on all replicas.
@@ -35,6 +39,7 @@ func (g *Group) send(to uint64, m Message) {
 		return
 	}
 	m.Group, m.From, m.To = g.id, g.options.Replica, to
+	m.Cold = g.log.readBytes > 0
 	if g.resends.admit(&m) {
 		g.options.Send(m)
 	}
@@ -74,6 +79,9 @@ func (g *Group) deliver(messages []*raftpb.Message) {
 
 // Step handles a message of another replica; Advance must follow.
 func (g *Group) Step(m Message) {
+	if m.admitted > 0 {
+		g.memory.arrived = append(g.memory.arrived, m.admitted)
+	}
 	if g.failed != nil || m.To != g.options.Replica {
 		return
 	}

@@ -33,6 +33,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -44,6 +45,7 @@ type Options struct {
 	Dir     string // of the journal; checkpoints lie beside its segments
 	Journal *journal.Journal
 	Logger  *slog.Logger
+	Budget  *budget.Budget // counts and bounds the entries on their way between nodes; may be nil
 
 	// Seed differs for every start of every node; zero draws one. Election timeouts follow from it.
 	Seed uint64
@@ -76,6 +78,7 @@ type Store struct {
 	full     atomic.Pointer[[]uint64] // see SetFull
 	replaced replaced
 	backlog  backlog
+	memory   storeMemory
 	gauges   sync.Map // *gauge by group ID
 	suspects sync.Map // has the groups of TakeSuspect as its keys
 }
@@ -94,6 +97,7 @@ func Open(o Options) (*Store, error) {
 		fs: o.FS, dir: o.Dir, journal: o.Journal, logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), found: make(map[uint32][]found),
 		seed: cmp.Or(o.Seed, rand.Uint64()), maxLag: cmp.Or(o.MaxLagBytes, defaultMaxLag), snapshotRate: cmp.Or(o.SnapshotRate, defaultSnapshotRate),
 	}
+	s.memory.open(o.Budget)
 	for _, segment := range s.journal.Segments() {
 		err := s.journal.Index(segment.Sequence, func(x journal.Indexed) error {
 			if isEntry(x.Type) || x.Type == journal.Relocation || x.Type == journal.Received {

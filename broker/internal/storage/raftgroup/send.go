@@ -222,6 +222,7 @@ func (s *sender) serve(o *outgoing) {
 			return
 		}
 		o.budget -= int64(len(c.File))
+		s.g.log.countRead(len(c.File))
 	}
 	s.sendChunk(o, c)
 }
@@ -246,6 +247,7 @@ func (s *sender) addPieces(o *outgoing, c *Chunk, limit int) bool {
 			}
 			c.Pieces = append(c.Pieces, Piece{m.Index, data})
 			o.budget -= int64(len(data))
+			s.g.log.countRead(len(data))
 		}
 		if o.window == maxWindow { // the owner has other work
 			break

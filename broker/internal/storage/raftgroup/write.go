@@ -29,6 +29,7 @@ type Write struct {
 	commit  uint64                      // of its hard state; zero if it has none
 	onDone  func(at []journal.Position) // of a write without entries; may be nil
 	after   []*raftpb.Message           // to deliver after the write
+	counted int64                       // bytes; see countWrite
 	at      []journal.Position
 	err     error
 }
@@ -115,6 +116,7 @@ func (ws *writes) addHardState(w *Write, commit uint64) {
 func (ws *writes) write(w *Write, d journal.Durability) {
 	ws.flight = append(ws.flight, w)
 	ws.g.gauge.startTiming(w.entries)
+	ws.g.countWrite(w)
 	if bugs.ApplyEarly && len(w.entries) > 0 {
 		d = journal.None
 	}
@@ -129,6 +131,7 @@ func (g *Group) HandleWritten(w *Write) {
 	ws := &g.writes
 	ws.flight[0] = nil
 	ws.flight, ws.waited = ws.flight[1:], 0
+	g.store.memory.arrived.For(w.counted).Add(-w.counted)
 	if w.err != nil {
 		g.fail(w.err)
 	}

@@ -44,7 +44,7 @@ func NewDecoder(r io.Reader, maxMessage int64) *Decoder {
 	return &Decoder{r: bufio.NewReader(r), maxMessage: maxMessage}
 }
 
-// Next returns the next message. It belongs to the caller, but the data for a service that borrows is valid only until the next call.
+// Next returns the next message. It belongs to the caller, but borrowed data is valid only until the next call.
 // Next skips frames and messages that this version does not know. The decoder cannot be used after an error.
 func (d *Decoder) Next() (replication.Message, error) {
 	if d.lent != nil {
@@ -61,7 +61,7 @@ func (d *Decoder) Next() (replication.Message, error) {
 		}
 		m, known, err := d.coder.decode(a.part, a.bodies)
 		if p := m.PeerMessage; p != nil && a.pooled != nil {
-			if d.lent = a.pooled; !p.Service.Borrows() { // the head names the service only after the body
+			if d.lent = a.pooled; !p.IsBorrowed() { // the head names the service only after the body
 				p.Data = bytes.Clone(p.Data)
 			}
 		}

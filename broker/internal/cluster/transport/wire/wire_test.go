@@ -130,7 +130,7 @@ func decodeAll(stream ...[]byte) (all []replication.Message, err error) {
 		if err != nil {
 			return all, err
 		}
-		if p := m.PeerMessage; p != nil && p.Service.Borrows() {
+		if p := m.PeerMessage; p != nil && p.IsBorrowed() {
 			p.Data = bytes.Clone(p.Data)
 		}
 		all = append(all, m)

@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
 // A Store is the hub's handle of a node's shards.
@@ -34,6 +35,7 @@ type Shard struct {
 
 	// In a cluster.
 	rpc      *shardrpc.Client
+	unsent   *budget.Account // the requests of rpc that wait in a connection
 	applied  appliedIndex
 	hasDedup atomic.Bool   // the replica has deduplication entries; set before applied
 	hurried  atomic.Uint64 // the last entry for which the leader was asked to announce its commit index

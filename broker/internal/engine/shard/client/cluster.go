@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/service"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
@@ -29,8 +30,9 @@ type cluster struct {
 	retained    retainedWrites
 	subscribers subscribers
 	losses      losses
-	lease       atomic.Uint64 // the last valid one
-	probes      chan struct{} // see Store.ProbeForwarding
+	turns       *budget.Account // see Store.AwaitTurn
+	lease       atomic.Uint64   // the last valid one
+	probes      chan struct{}   // see Store.ProbeForwarding
 }
 
 // connect makes the node a member.
@@ -39,14 +41,16 @@ func (st *Store) connect() {
 	c := &cluster{node: n, barrier: st.newBarrier(n), losses: losses{byMember: make(map[uint64]loss)}, probes: make(chan struct{})}
 	c.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendPeerMessage(member, replication.Claims, data) }, st.Done())
 	n.Handle(replication.Claims, func(_ replication.Process, data []byte) { c.claims.Receive(data) })
+	c.turns = st.Budget().NewTransit(turnsFraction)
 	c.retained.newest.Store(new(make([]uint64, len(st.shards))))
 	c.ephemerals = st.newEphemerals(n)
 	c.subscribers.connect(n, c.ephemerals, &st.Stats().Dropped)
 	epoch := time.Now().Add(-time.Second) // the zero of the clients' clock
 	for _, s := range st.shards {
+		s.unsent = st.Budget().NewTransit(1)
 		s.rpc = shardrpc.NewClient(shardrpc.ClientOptions{
 			Shard: s.Number(), Origin: sequence.Origin{Member: n.Self().Member, Process: n.Self().ID}, Send: s.sendEnvelope, OnCounts: s.ReceiveCounts,
-			Now: func() time.Duration { return time.Since(epoch) },
+			Unsent: s.unsent, Now: func() time.Duration { return time.Since(epoch) },
 		})
 	}
 	c.Server = service.NewServer(st.Store, func(shard int, term uint64) *shardrpc.Outlet { return st.shards[shard].rpc.Outlet(term) })
@@ -85,7 +89,7 @@ func (s *Shard) sendEnvelope(member uint64, e shardrpc.Envelope) {
 	case c.node.Member():
 		c.Post(s.Shard, e)
 	default:
-		c.node.SendPooled(member, replication.Requests, e.Encode(s.Number()))
+		c.node.SendPooled(member, replication.Requests, e.Encode(s.Number()), s.unsent)
 	}
 }
 

@@ -15,9 +15,10 @@ import (
 // A remoteCall is a call of a client at the leader. It is dropped when its epoch ends before it is answered: the client repeats it.
 type remoteCall struct {
 	*shardrpc.Call
-	agent  *agent
-	result shardrpc.Result
-	made   bool // it waits for its records
+	agent   *agent
+	result  shardrpc.Result
+	made    bool // it waits for its records
+	hasTurn bool // it has waited for memory
 }
 
 func (c *remoteCall) void() bool { return c.agent.service.ended() || c.agent.outlet.Epoch() != c.Epoch }
@@ -56,6 +57,15 @@ func (c *remoteCall) Commit(s *shard.Shard, now int64, _ uint64) {
 	if c.Operation == shardrpc.OpenShortcut {
 		c.awaitShortcut(q)
 		return
+	}
+	if bytes := c.answerBytes(q); bytes > 0 {
+		memory := c.agent.events.For(bytes)
+		if !c.hasTurn && !memory.HasRoom() {
+			c.awaitRoom(s, memory)
+			return
+		}
+		memory.Add(bytes)
+		defer memory.Add(-bytes)
 	}
 	if c.Operation.IsWork() {
 		q.Work(now, c.Call, func(r *shardrpc.Result) {

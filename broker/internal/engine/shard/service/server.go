@@ -18,6 +18,7 @@ type Server struct {
 	node   *replication.Node
 	local  func(shard int, term uint64) *shardrpc.Outlet
 	shards []mailbox
+	memory memory
 
 	mu     sync.Mutex
 	leases visibility.Leases // guarded by mu; never changed
@@ -26,18 +27,15 @@ type Server struct {
 
 // A mailbox is the state of a shard's service that other goroutines see.
 type mailbox struct {
-	waits     atomic.Bool  // for registrations, or for the end of absences
-	hasCounts atomic.Bool  // to report
-	received  atomic.Int64 // bytes of requests from other nodes in the shard's inbox
+	waits     atomic.Bool // for registrations, or for the end of absences
+	hasCounts atomic.Bool // to report
+	newest    sync.Map    // of *newestRequest, by member
 }
-
-// maxReceived is how many bytes of requests from other nodes may wait for a shard. That is more than their windows, but they send
-// those again while the shard is stuck.
-const maxReceived = 32 << 20
 
 // NewServer begins to receive the requests of other nodes. Local returns the outlet to the node's own client of a shard.
 func NewServer(st *shard.Store, local func(shard int, term uint64) *shardrpc.Outlet) *Server {
 	srv := &Server{store: st, node: st.Replication(), local: local, shards: make([]mailbox, len(st.Shards()))}
+	srv.memory.open(st.Budget())
 	srv.node.Handle(replication.Requests, srv.receive)
 	return srv
 }
@@ -55,7 +53,7 @@ func (srv *Server) NewService(s *shard.Shard) shard.Service {
 // Post passes an envelope of the node's own client to a shard.
 func (srv *Server) Post(s *shard.Shard, e shardrpc.Envelope) {
 	if s.IsLeader() {
-		s.Post(&envelopeOp{Envelope: e, mailbox: &srv.shards[s.Number()]})
+		s.Post(&envelopeOp{Envelope: e})
 	}
 }
 
@@ -65,16 +63,20 @@ func (srv *Server) receive(from replication.Process, data []byte) {
 		return
 	}
 	s, box := srv.store.Shards()[i], &srv.shards[i]
-	if !s.IsLeader() || box.received.Load() > maxReceived {
+	if !s.IsLeader() {
 		return
 	}
-	o := &envelopeOp{mailbox: box, bytes: int64(len(data))}
+	o := &envelopeOp{bytes: int64(len(data)) + envelopeBytes}
+	o.memory = srv.memory.requests.For(o.bytes)
 	if err := o.Decode(data, srv.node.ClockAhead(from.Member)); err != nil {
 		srv.store.Logger().Error("cannot read a request of a peer", "member", from.Member, "shard", i, "error", err)
 		return
 	}
 	o.Origin = sequence.Origin{Member: from.Member, Process: from.ID}
-	box.received.Add(o.bytes)
+	if box.isRepeated(o.Header) && !o.memory.HasRoom() {
+		return
+	}
+	o.memory.Add(o.bytes)
 	s.Post(o)
 }
 

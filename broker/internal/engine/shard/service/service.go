@@ -7,6 +7,7 @@
 //	call.go            answers calls
 //	change.go          writes the changes of sessions and producers
 //	sink.go            sends deliveries to the nodes of their consumers
+//	memory.go          bounds the requests and events that wait
 //	shortcut.go        lets publishers send messages straight to a consumer
 //	reregistration.go  has a new leader wait for the consumers of all nodes
 //	absence.go         keeps the queues of a node that is silent for a while
@@ -24,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
@@ -41,6 +43,7 @@ type service struct {
 	admission *sequence.Admission
 	agents    []*agent           // at most one for each member
 	proposed  []*watermarkAction // of the entry that is being proposed
+	promises  []promise          // see consumer.Promise
 	joins     uint64             // counts the consumers that have joined
 
 	repeating int       // watermarks of a refused entry that are not written again yet; requests are dropped meanwhile
@@ -63,6 +66,7 @@ type service struct {
 type agent struct {
 	service   *service
 	outlet    *shardrpc.Outlet
+	events    budget.Stage         // the memory of the outlet
 	consumers map[uint64]*consumer // by the client's ids
 
 	watermark sequence.Watermark // of the requests in the entry that is being built
@@ -74,7 +78,11 @@ type agent struct {
 	dropped   bool               // a request came that the shard could not take yet
 }
 
-func (v *service) End()        { v.mailbox.waits.Store(false) }
+func (v *service) End() {
+	v.mailbox.waits.Store(false)
+	v.endPromises()
+}
+
 func (v *service) ended() bool { return v.shard.Service() != shard.Service(v) }
 
 func (v *service) newOutlet(member uint64) *shardrpc.Outlet {
@@ -83,7 +91,8 @@ func (v *service) newOutlet(member uint64) *shardrpc.Outlet {
 	if member == n.Member() {
 		return v.server.local(s.Number(), v.term)
 	}
-	return shardrpc.NewOutlet(s.Number(), v.term, func(data []byte) { n.SendPooled(member, replication.Events, data) })
+	events := v.server.eventsTo(member)
+	return shardrpc.NewOutlet(s.Number(), v.term, func(data []byte) { n.SendPooled(member, replication.Events, data, events.For(int64(len(data)))) })
 }
 
 // agentOf returns the agent of a process; nil if it has none.
@@ -101,7 +110,7 @@ func (v *service) addAgent(o sequence.Origin) *agent {
 	a := v.agentOf(o)
 	if a == nil {
 		a = &agent{
-			service: v, outlet: v.newOutlet(o.Member), consumers: make(map[uint64]*consumer),
+			service: v, outlet: v.newOutlet(o.Member), events: v.server.eventsTo(o.Member), consumers: make(map[uint64]*consumer),
 			watermark: sequence.Watermark{Origin: o}, done: v.shard.Replica.Members.Watermarks.Of(o).Last,
 		}
 		v.agents = append(slices.DeleteFunc(v.agents, func(old *agent) bool { return old.watermark.Member == o.Member }), a)
@@ -123,15 +132,15 @@ func (v *service) announce(o sequence.Origin) {
 // envelopeOp is a request of a client, or its probe. The window of the client bounds them, not the inbox.
 type envelopeOp struct {
 	shardrpc.Envelope
-	mailbox *mailbox
-	bytes   int64 // counted in mailbox.received
+	memory *budget.Account // nil for the node's own client
+	bytes  int64           // counted in memory
 }
 
 func (*envelopeOp) Size() int64 { return 0 }
-func (*envelopeOp) Abandon()    {}
+func (o *envelopeOp) Abandon()  { o.memory.Add(-o.bytes) }
 
 func (o *envelopeOp) Run(s *shard.Shard, now int64) {
-	o.mailbox.received.Add(-o.bytes)
+	o.memory.Add(-o.bytes)
 	v, _ := s.Service().(*service)
 	switch {
 	case v == nil:
@@ -352,4 +361,5 @@ func (v *service) Flush() {
 		}
 		a.outlet.Flush()
 	}
+	v.endPromises()
 }

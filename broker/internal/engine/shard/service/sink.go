@@ -20,6 +20,7 @@ type consumer struct {
 	sent, window uint64 // bytes in the round
 	marks        queue.Marks
 	asks         uint64 // grants that have asked for an answer
+	crowded      bool   // see pauseIfCrowded
 }
 
 // consumerOf returns the consumer with a state. For a consumer that joined before the node forwarded, it returns an empty one.
@@ -42,7 +43,7 @@ func (k *consumer) beginRound(round uint64, marks queue.Marks) {
 
 func (k *consumer) widen(window uint64) {
 	k.window = max(k.window, window)
-	k.State().Pause(k.sent >= k.window)
+	k.State().Pause(k.sent >= k.window || k.crowded)
 }
 
 // follow takes the window and the question of an update.
@@ -69,7 +70,8 @@ func (k *consumer) Deliver(ds []queue.Delivery) bool {
 		k.marks.Add(&ds[i].Item)
 	}
 	k.send(&shardrpc.Event{Kind: shardrpc.Delivered, Deliveries: ds})
-	return k.sent < k.window
+	k.pauseIfCrowded()
+	return k.sent < k.window && !k.crowded
 }
 
 func (k *consumer) Credit(s queue.Credit) {

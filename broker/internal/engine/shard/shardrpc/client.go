@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -33,6 +34,8 @@ type ClientOptions struct {
 	Origin sequence.Origin
 	// Send passes an envelope to the shard on a member, or on All. It must not block or call the client, and may lose the envelope.
 	Send func(member uint64, e Envelope)
+	// Unsent is the account of the envelopes that Send has not passed on yet; it may be nil. They are not repeated meanwhile.
+	Unsent *budget.Account
 	// OnCounts gets the counts of the leader, and may keep them; see Event. It must not block or call the client.
 	OnCounts func(counts []Counts, all bool)
 	// Now returns the time of a monotonic clock, which is above zero.
@@ -276,6 +279,9 @@ func (c *Client) Tick() {
 	switch {
 	case c.closed:
 	case !c.Idle():
+		if c.o.Unsent.Used() > 0 {
+			c.sender.Postpone(now)
+		}
 		c.flush(now)
 		c.probe(now, waitingProbeInterval)
 	case len(c.consumers) > 0:

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 )
@@ -15,13 +16,18 @@ type coder struct {
 	codec.Codec
 	// ahead is by how many milliseconds the writer's clock is ahead of the reader's.
 	ahead int64
+	owned int             // the size of the input, if messages may keep it; see replication.PeerMessage.IsBorrowed
 	last  message.Message // read last: the next message may share its strings
 
 	deliveries uint64 // of the runs so far
 }
 
 func reading(data []byte, ahead int64) coder {
-	return coder{Codec: codec.Reading(data, errMalformed), ahead: ahead}
+	c := coder{Codec: codec.Reading(data, errMalformed), ahead: ahead}
+	if len(data) >= budget.Large {
+		c.owned = len(data)
+	}
+	return c
 }
 
 // grow makes room for n more bytes of output, in pooled memory.
@@ -50,10 +56,11 @@ func list[T any](c *coder, v *[]T, element func(*coder, *T)) {
 	codec.List(&c.Codec, v, codec.Unlimited, func(e *T) { element(c, e) })
 }
 
-// message writes a message, or reads one into last. That aliases the input.
+// message writes a message, or reads one into last. That aliases the input, and owns it if it fills most of a large one.
 func (c *coder) message(m *message.Message) {
 	if c.Reads() {
 		c.last.ReadFromPeer(&c.In, c.ahead)
+		c.last.Owned = c.owned > 0 && 2*c.last.Size() > c.owned
 	} else {
 		c.Out = m.AppendForPeer(c.Out)
 	}

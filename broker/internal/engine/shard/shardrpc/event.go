@@ -136,7 +136,7 @@ func (o *Outlet) Send(e *Event) {
 	if !o.used {
 		o.stamp.Sequence++
 		o.used, o.coder = true, coder{}
-		o.coder.grow(max(e.sizeHint(), o.size/2))
+		o.coder.grow(requestOverhead + max(e.sizeHint(), o.size/2)) // with the stamp
 		o.coder.stamp(&o.shard, &o.stamp)
 	}
 	if e != nil {
@@ -161,6 +161,9 @@ func (e *Event) sizeHint() int {
 	n := requestOverhead
 	for i := 0; e != nil && i < len(e.Deliveries); i++ {
 		n += int(e.Deliveries[i].Size) + itemOverhead
+	}
+	if e != nil && e.Result != nil {
+		n += int(e.Result.Delivery.Size)
 	}
 	return n
 }

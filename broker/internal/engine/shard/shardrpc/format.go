@@ -84,7 +84,7 @@ func ShardOf(data []byte) int {
 	return -1
 }
 
-// Decode is the reverse of Encode. Ahead is by how many milliseconds the sender's clock is ahead. Nothing aliases the peer message.
+// Decode is the reverse of Encode. Ahead is by how many milliseconds the sender's clock is ahead. Only a large peer message is kept.
 func (e *Envelope) Decode(data []byte, ahead int64) error {
 	c := reading(data, ahead)
 	number(&c, new(int))

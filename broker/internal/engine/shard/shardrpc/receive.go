@@ -20,7 +20,7 @@ type scratch struct {
 }
 
 // ReceiveEvents handles a peer message of an Outlet on a member. Ahead is by how many milliseconds that member's clock is ahead.
-// The data is not used after the call.
+// Only large data is used after the call.
 func (c *Client) ReceiveEvents(member uint64, data []byte, ahead int64) error {
 	in := reading(data, ahead)
 	var s Stamp

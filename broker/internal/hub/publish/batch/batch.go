@@ -83,6 +83,7 @@ type Batch struct {
 	once            onceMessage            // state of the message that is being added; empty for most
 	held            heldMessages           // kept by Hold for Commit
 
+	large       int64 // the bytes of the large messages
 	admitted    int64 // bytes that AwaitDisk has counted for the next Submit
 	hadMessages bool  // the last Submit or Hold had messages
 	hadDurable  bool  // some of them went to a shard
@@ -193,6 +194,9 @@ func (b *Batch) Add(m *message.Message) int32 {
 	i := len(b.messages)
 	b.messages = slices.Grow(b.messages, 1)[:i+1]
 	b.messages[i] = *m // append would copy it twice
+	if size := int64(m.Size()); size >= budget.Large {
+		b.large += size
+	}
 	return int32(i)
 }
 
@@ -441,6 +445,7 @@ func (b *Batch) deliverNow(s state.Subscriber, items []entry) (rest []entry) {
 // reset begins a new batch. Refusals are kept.
 func (b *Batch) reset() {
 	b.keeper.Done()
+	b.large = 0
 	clear(b.messages)
 	clear(b.clones)
 	clear(b.transientDelays)

@@ -34,7 +34,9 @@ func (b *Batch) submitDirect(carrier *direct.Carrier) {
 		l.items = l.items[:0]
 	}
 	if out != nil {
+		turn := b.awaitTurn()
 		out.Send(b.messages)
+		turn.End()
 	}
 }
 

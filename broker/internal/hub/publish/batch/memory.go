@@ -36,16 +36,22 @@ func (b *Batch) cost(entries []entry) int64 {
 type part struct {
 	*submission
 	loan budget.Loan
+	turn *client.Turn
 }
 
 // newPart waits until the virtual host has memory for entries.
 func (b *Batch) newPart(s *submission, entries []entry) *part {
-	return &part{s, b.host.Memory().Borrow(b.cost(entries), b.host.Store().Done(), b.Ended)}
+	turn := b.awaitTurn()
+	return &part{s, b.host.Memory().Borrow(b.cost(entries), b.host.Store().Done(), b.Ended), turn}
 }
+
+// awaitTurn waits until the batch's large messages, if it has any, may leave the node.
+func (b *Batch) awaitTurn() *client.Turn { return b.host.Store().AwaitTurn(b.large, b.Ended) }
 
 // Done records that the shard has finished the part.
 func (p *part) Done() {
 	p.loan.Repay()
+	p.turn.End()
 	p.submission.Done()
 }
 

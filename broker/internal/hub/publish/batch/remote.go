@@ -71,6 +71,7 @@ func (b *Batch) fenceUnlogged() {
 func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 	for _, h := range b.homes {
 		b.Claim.UseParcels()
+		turn := b.awaitTurn()
 		for items := h.items; len(items) > 0; {
 			n := b.pack(t, items)
 			done, obsolete := b.outcomeOf(f, items[:n]), b.remote.deposed
@@ -82,6 +83,7 @@ func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 			}
 			items = items[n:]
 		}
+		turn.End()
 		if !slices.Contains(b.remote.sentTo, h.home) {
 			b.remote.sentTo = append(b.remote.sentTo, h.home)
 		}

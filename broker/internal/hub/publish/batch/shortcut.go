@@ -53,13 +53,19 @@ func (b *Batch) submitShortcuts() {
 		switch {
 		case c.mixed:
 			c.Close()
-		case len(c.messages) > 0 && c.Take(c.messages):
+		case len(c.messages) > 0 && b.takeShortcut(c):
 			b.removeEntries(c.Queue(), len(c.messages))
 		default:
 			continue
 		}
 		c.reset()
 	}
+}
+
+// takeShortcut reports whether the messages have taken their shortcut.
+func (b *Batch) takeShortcut(c *shortcutEntries) bool {
+	defer b.awaitTurn().End()
+	return c.Take(c.messages)
 }
 
 // removeEntries removes the n entries of a queue from its shard's part.
