@@ -41,8 +41,10 @@ type clientMQTT struct {
 	early    []*packet.Publish // messages that came before an awaited packet
 }
 
+const maxPacketBytes = 17 << 20
+
 func splitPackets(data []byte, _ bool) (int, []byte, error) {
-	size, err := packet.Next(data, bufio.MaxScanTokenSize)
+	size, err := packet.Next(data, maxPacketBytes)
 	if err != nil || size == 0 || size > len(data) {
 		return 0, nil, err
 	}
@@ -52,6 +54,7 @@ func splitPackets(data []byte, _ bool) (int, []byte, error) {
 func openMQTT(socket net.Conn, l login, connect packet.Connect) (*clientMQTT, error) {
 	c := &clientMQTT{socket: socket, packets: bufio.NewScanner(socket), version: connect.Version}
 	c.packets.Split(splitPackets)
+	c.packets.Buffer(nil, maxPacketBytes)
 	connect.Username, connect.Password = []byte(l.user), []byte(l.password)
 	ack, err := ask[*packet.Connack](c, &connect)
 	if err == nil && ack.Reason != packet.Success {

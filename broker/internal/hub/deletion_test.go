@@ -70,7 +70,6 @@ func TestDeletionsReportTheirLosses(t *testing.T) {
 	if r := b.apply(object.Change{Object: other}, true); answer(r) != "refused Inequivalent 2/1/1/0" || len(r.Differences) != 1 || r.Differences[0].Field != "durable" {
 		t.Errorf("to recreate it: %s %v", answer(r), r.Differences)
 	}
-	b.want(object.KindUser, "", "ann", object.UserSpec{Password: "pw"})
 	for _, c := range []struct {
 		kind object.Kind
 		name string
@@ -84,19 +83,17 @@ func TestDeletionsReportTheirLosses(t *testing.T) {
 		{object.KindOperatorPolicy, "o", object.DeleteIfUnused, "refused InUse 0/0/0/0"},
 		{object.KindVirtualHost, "/", object.DeleteIfEmpty, "refused NotEmpty 2/1/0/1"},
 		{object.KindVirtualHost, "/", object.DeleteIfUnused, "refused InUse 2/1/0/1"},
-		{object.KindUser, "ann", object.DeleteIfUnused, "deleted  0/0/0/0"},
 		{object.KindQueue, "q", object.DeleteAlways, "deleted  2/1/1/0"},
 		{object.KindVirtualHost, "/", object.DeleteAlways, "deleted  2/1/1/1"},
 	} {
 		vhost := "/"
-		if c.kind == object.KindVirtualHost || c.kind == object.KindUser {
+		if c.kind == object.KindVirtualHost {
 			vhost = ""
 		}
 		if r := b.apply(deletion(c.kind, vhost, c.name, c.how), true); answer(r) != c.want {
 			t.Errorf("delete %s %s %s: %s (%s), want %s", c.how, c.kind, c.name, answer(r), r.Message, c.want)
 		}
 	}
-	b.apply(deletion(object.KindUser, "", "ann", object.DeleteAlways), false) // with users there is no guest
 	// A dry run holds nothing still and takes nothing away.
 	p.send("", "q", durable("3"))
 	p.settle()
@@ -108,6 +105,11 @@ func TestDeletionsReportTheirLosses(t *testing.T) {
 		if want := map[string]object.Outcome{"p": object.Deleted, "x": object.Refused}[policy]; r.Outcome != want {
 			t.Errorf("policy %s: %+v", policy, r)
 		}
+	}
+	// The user comes last, because the first user cancels the guest's consumer.
+	b.want(object.KindUser, "", "ann", object.UserSpec{Password: "pw"})
+	if r := b.apply(deletion(object.KindUser, "", "ann", object.DeleteIfUnused), true); answer(r) != "deleted  0/0/0/0" {
+		t.Errorf("delete the user: %s", answer(r))
 	}
 }
 

@@ -127,6 +127,9 @@ func (r *Replica) apply(e entry, rec record.Record) {
 	panic(fmt.Sprintf("cannot apply %T", rec))
 }
 
+// maxAliased is the size of the largest entry that the reader of a replica keeps in memory after Replay.
+const maxAliased = 128 << 10
+
 // BeforeReplay is called with the bytes of each record that Replay applies. Only tests set it.
 var BeforeReplay func(record []byte)
 
@@ -152,6 +155,9 @@ func (r *Replica) Replay(e raftgroup.Entry) {
 		panic(raftgroup.Unreadable{Err: fmt.Errorf("shard %d: entry %d: %w", r.number, e.Index, err)})
 	}
 	r.markReplay(Position{})
+	if len(e.Data) > maxAliased {
+		r.reader = record.Reader{}
+	}
 }
 
 // Snapshot captures the state as it is. That costs little: packed items are shared, and finish, which sorts the delayed messages,
