@@ -39,7 +39,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects activemq-long image kills-long everything-long stalls soak-long exhaustion cluster-long cluster-random; }
+tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects activemq-long image kills-long everything-long stalls large-messages soak-long exhaustion cluster-long cluster-random; }
 tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -266,8 +266,11 @@ step_everything() { ## features at random, with an account of all messages: one 
 step_stalls() { ## a consumer of each kind stalls behind 2.5 GiB, in control groups of 256 MiB; needs root and 20 GiB of disk
   in_test -timeout 40m -run Stalled ./everything
 }
+step_large-messages() { ## large messages on each way between three nodes, in control groups of 256 MiB; needs root
+  in_test -run LargeMessages ./everything
+}
 step_everything-long() { ## the same for 20 seeds, and with three injected bugs
-  in_test -parallel 2 -skip Stalled ./everything -args -everything.seeds=20
+  in_test -parallel 2 -skip 'Stalled|LargeMessages' ./everything -args -everything.seeds=20
 }
 step_soak() { ## all durable features at once, with kills, for 30 seconds
   in_test ./soak -args -soak.for=30s

@@ -44,7 +44,7 @@ func (s *Server) startFrontEnds(context.Context) error {
 	o := endpoint.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Audit: s.audit.Load(),
 		OnLeave: s.bans.CountDisconnect, OnSecurityRequest: s.security.Serve, LogInAtFleet: s.fleets.LogIn,
-		SocketExcess: cgroup.SocketExcess,
+		Shedder: &endpoint.Shedder{Excess: cgroup.SocketExcess},
 	}
 	for _, p := range protocols {
 		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(o)})

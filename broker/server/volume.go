@@ -30,6 +30,8 @@ type volume struct {
 	mu      sync.Mutex
 	counted time.Time // guarded by mu; when the files were last counted
 	others  int64     // guarded by mu; the bytes that other files had on the volume then
+	walked  time.Time // guarded by mu; when recentUse last counted the files
+	used    int64     // guarded by mu; their bytes then
 }
 
 func newVolume(dir string) *volume {
@@ -65,10 +67,28 @@ func (v *volume) readStatedSize() error {
 func (v *volume) Space(string) (vfs.Space, error) {
 	s, err := v.spaceOfFileSystem()
 	if err == nil && v.stated > 0 && v.stated < s.Size {
-		// The files are counted each time, because other programs change the file system's free space much faster.
-		s.Size, s.Free, s.Soft = v.stated, min(s.Free, v.stated-diskUse(v.dir)), !s.CopyOnWrite
+		s.Size, s.Free, s.Soft = v.stated, min(s.Free, v.stated-v.recentUse()), !s.CopyOnWrite
 	}
 	return s, err
+}
+
+// recentUse returns how many bytes the data directory has. Other programs change the file system's free space, so it counts the files.
+func (v *volume) recentUse() int64 {
+	const walkInterval = 50 * time.Millisecond
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if time.Since(v.walked) >= walkInterval {
+		v.walked, v.used = time.Now(), diskUse(v.dir)
+	}
+	return v.used
+}
+
+// Create has the files counted again, because the journal asks for the space before each of several segments.
+func (v *volume) Create(name string) (vfs.File, error) {
+	v.mu.Lock()
+	v.walked = time.Time{}
+	v.mu.Unlock()
+	return v.Bounded.Create(name)
 }
 
 // spaceOfFileSystem is Space without a stated size.

@@ -2,6 +2,7 @@ package everything
 
 import (
 	"errors"
+	"math"
 	"net"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -27,6 +28,7 @@ func init() {
 type client091 struct {
 	channel    *amqp.Channel
 	deliveries <-chan amqp.Delivery
+	closed     <-chan *amqp.Error
 }
 
 func open091(socket net.Conn, l login) (*client091, error) {
@@ -35,7 +37,22 @@ func open091(socket net.Conn, l login) (*client091, error) {
 		return nil, err
 	}
 	channel, err := conn.Channel()
-	return &client091{channel: channel}, err
+	if err != nil {
+		return nil, err
+	}
+	return &client091{channel: channel, closed: channel.NotifyClose(make(chan *amqp.Error, 1))}, nil
+}
+
+// cause returns why the channel has ended; nil if that is not known.
+func (c *client091) cause() error {
+	select {
+	case err := <-c.closed:
+		if err != nil {
+			return err
+		}
+	default:
+	}
+	return nil
 }
 
 func (c *client091) commit() error   { return c.channel.TxCommit() }
@@ -45,13 +62,13 @@ func (c *client091) send(m message) error {
 	if m.exchange == "" && !m.toQueue {
 		m.exchange = "amq.topic"
 	}
-	p := amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: m.headers, MessageId: m.body, Body: []byte(m.body)}
+	p := amqp.Publishing{DeliveryMode: amqp.Persistent, Headers: m.headers, MessageId: m.body[:min(len(m.body), math.MaxUint8)], Body: []byte(m.body)}
 	if m.transient {
 		p.DeliveryMode = amqp.Transient
 	}
 	confirmation, err := c.channel.PublishWithDeferredConfirm(m.exchange, m.key, false, false, p)
 	if err == nil && confirmation != nil && !confirmation.Wait() { // a transaction has none
-		return errors.New("the message is not confirmed")
+		return errors.Join(errors.New("the message is not confirmed"), c.cause())
 	}
 	return err
 }
@@ -66,7 +83,7 @@ func (c *client091) subscribe(queue string) (err error) {
 func (c *client091) receive() (delivery, error) {
 	d, ok := <-c.deliveries
 	if !ok {
-		return delivery{}, errors.New("the consumer has ended")
+		return delivery{}, errors.Join(errors.New("the consumer has ended"), c.cause())
 	}
 	return delivery{string(d.Body), func() error { return d.Ack(false) }, func() error { return d.Reject(false) }}, nil
 }

@@ -1,6 +1,7 @@
 package everything
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,7 @@ var largeWays = map[string]func(*largeLoad){
 	"qos0":         (*largeLoad).atMostOnce,
 	"get":          (*largeLoad).fetch,
 	"dead-letters": (*largeLoad).asDeadLetters,
+	"delayed":      (*largeLoad).afterADelay,
 	"rules":        (*largeLoad).toRules,
 	"catch-up":     (*largeLoad).pastAStoppedNode,
 }
@@ -82,7 +84,7 @@ func (l *largeLoad) play(way func(*largeLoad)) {
 	way(l)
 	l.ended.Store(true)
 	small := l.queue("small", nil)
-	l.must("send a small message", l.with(l.ctx, []string{"amqp091"}, func(c client) error { return l.send(c, message{key: small, toQueue: true}) }))
+	l.must("send a small message", l.once(l.ctx, "amqp091", func(c client) error { return l.send(c, message{key: small, toQueue: true}) }))
 	l.enter(recovering)
 	l.drain(small)
 }
@@ -98,14 +100,26 @@ func (l *largeLoad) publish(protocol string, clients, messages, size int, keyOf 
 	})
 }
 
+// once uses one connection. It repeats a refused login, since the other clients of its user may hold all memory of that user.
+func (l *largeLoad) once(ctx context.Context, protocol string, use func(client) error) (err error) {
+	for isOpen := false; !isOpen && ctx.Err() == nil; l.pause(retryInterval) {
+		err = l.with(ctx, []string{protocol}, func(c client) error {
+			isOpen = true
+			return use(c)
+		})
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
 // together runs some clients to their ends.
 func (l *largeLoad) together(protocol string, clients int, use func(int, client) error) {
+	l.enter(loading)
 	var running sync.WaitGroup
 	errs := make([]error, clients)
 	ctx, cancel := context.WithTimeout(l.ctx, l.patience)
 	defer cancel()
 	for i := range clients {
-		running.Go(func() { errs[i] = l.with(ctx, []string{protocol}, func(c client) error { return use(i, c) }) })
+		running.Go(func() { errs[i] = l.once(ctx, protocol, func(c client) error { return use(i, c) }) })
 	}
 	running.Wait()
 	l.must("run the clients", errors.Join(errs...))
@@ -115,7 +129,7 @@ func (l *largeLoad) together(protocol string, clients int, use func(int, client)
 func (l *largeLoad) count(protocol string, size int, subscribe func(client) error) {
 	subscribed := make(chan struct{})
 	l.running.Go(func() { // ends with the run's context
-		err := l.with(l.ctx, []string{protocol}, func(c client) error {
+		err := l.once(l.ctx, protocol, func(c client) error {
 			if err := subscribe(c); err != nil {
 				return err
 			}
@@ -181,11 +195,18 @@ func (l *largeLoad) subscribeQueues(n, size int) {
 	}
 }
 
+// inTransactions repeats a transaction that is refused, because a transaction does not wait for memory.
 func (l *largeLoad) inTransactions() {
-	const queues, clients = 4, 6
-	l.subscribeQueues(queues, largestBody)
-	l.publish("amqp091-tx", clients, 1, largestBody, l.topic)
-	l.expect(queues * clients)
+	const queues, transactions = 4, 12
+	l.subscribeQueues(queues, largeBody)
+	m := message{key: l.topic(0), body: strings.Repeat("x", largeBody)}
+	l.enter(loading)
+	for range transactions {
+		l.await("commit", func(ctx context.Context) error {
+			return l.with(ctx, []string{"amqp091-tx"}, func(c client) error { return c.send(m) })
+		})
+	}
+	l.expect(queues * transactions)
 }
 
 func (l *largeLoad) fanOut() {
@@ -248,6 +269,23 @@ func (l *largeLoad) asDeadLetters() {
 	l.expect(clients)
 }
 
+// afterADelay lets messages in all shards fall due at one moment.
+func (l *largeLoad) afterADelay() {
+	const clients = 32
+	exchange := l.exchange("exchange", "x-delayed-message", object.Arguments{"x-delayed-type": "direct"})
+	queues := l.declare(clients, nil)
+	for _, queue := range queues {
+		l.bind(exchange, queue, queue, nil)
+		l.countIn(queue, largestBody)
+	}
+	l.enter(loading)
+	due, body := time.Now().Add(15*time.Second), strings.Repeat("x", largestBody)
+	l.together("amqp091", clients, func(i int, c client) error {
+		return c.send(message{exchange: exchange, key: queues[i], headers: map[string]any{"x-delay": time.Until(due).Milliseconds()}, body: body})
+	})
+	l.expect(clients)
+}
+
 func (l *largeLoad) toRules() {
 	const rules, clients = 90, 3
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -268,6 +306,8 @@ func (l *largeLoad) toRules() {
 func (l *largeLoad) pastAStoppedNode() {
 	const clients, messages = 24, 2
 	queues := l.declare(clients, nil)
+	l.enter(loading)
+	l.awaitCalm()
 	stopped := l.cluster.Nodes[2]
 	stopped.Kill()
 	l.publish("amqp091", clients, messages, largestBody, func(i int) string { return queues[i] })

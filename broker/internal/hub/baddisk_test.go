@@ -14,7 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
+	platformcounters "github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -337,7 +337,7 @@ func TestMessagesOnTheirWayWaitForFullDisks(t *testing.T) {
 		n, want := f.nodes[1], bulk(100)
 		p := n.publisher(message.AMQP091)
 		p.Publisher = n.host.NewPublisher(hub.PublisherOptions{
-			Access: n.access, Encoding: message.AMQP091, Confirmed: p.confirmed, Ended: f.Context().Done(), Blockage: new(counters.Blockage),
+			Access: n.access, Encoding: message.AMQP091, Confirmed: p.confirmed, Ended: f.Context().Done(), Blockage: new(platformcounters.Blockage),
 		})
 		time.AfterFunc(20*time.Second, func() {
 			for _, n := range f.nodes {

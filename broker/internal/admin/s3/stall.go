@@ -3,12 +3,13 @@ package s3
 import (
 	"context"
 	"errors"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 )
 
 // A transfer may be as slow as it likes, but not stand still.

@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -91,7 +92,7 @@ func New(leases Leases, send func(packet []byte)) *Stream {
 }
 
 // NewRecord returns an empty record with room for so many bytes, which the caller appends.
-func NewRecord(size int) []byte { return make([]byte, headerBytes, headerBytes+size) }
+func NewRecord(size int) []byte { return collector.Bytes(headerBytes + size)[:headerBytes] }
 
 // Send sends a record that NewRecord has begun, and keeps it. It does not block. Done may be nil.
 func (s *Stream) Send(record []byte, done Done) { s.sendRecord(sent{packet: record}, done) }

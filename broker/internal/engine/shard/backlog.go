@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scratch"
@@ -140,7 +141,7 @@ func (w *runWriter) addAlone(m *message.Message) queue.Ref {
 	if shared.byMessage == nil || len(shared.byMessage) >= maxShared {
 		shared.byMessage = make(map[weak.Pointer[message.Message]]*scratch.Run)
 	}
-	data := m.AppendForPeer(make([]byte, 0, ephemeral.MessageBytes(m)))
+	data := m.AppendForPeer(collector.Bytes(ephemeral.MessageBytes(m)))
 	shared.byMessage[key] = set.Add(id, data, 1)
 	w.room -= int64(len(data))
 	return queue.SpilledAt(id, 0)

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
@@ -31,6 +32,9 @@ type DueMessage struct {
 
 	entry state.DelayedEntry // without a reference if the message waited in memory
 	host  *state.Host
+
+	isBehindHeld bool   // the shard had messages of HoldDue when it took this message
+	resumed      uint64 // Shard.resumed at that time
 }
 
 // Key returns a name of a message that waited in a shard, which is the same for every leader of the shard.
@@ -90,15 +94,30 @@ func (s *Shard) HoldDue(due []DueMessage) {
 
 // ResumeDue has a virtual host's messages of HoldDue published again. It is safe for concurrent use.
 func (s *Shard) ResumeDue(h *state.Host) {
-	s.Later(func(*Shard, int64) { s.Replica.Delays.Resume(h) })
+	n := s.resumes.Add(1)
+	s.Later(func(*Shard, int64) {
+		s.Replica.Delays.Resume(h)
+		s.resumed = max(s.resumed, n)
+	})
+}
+
+// MayOvertake reports whether a due message was taken while earlier ones were held, and these may be published now. HasRoom reports
+// whether a queue has room for which ResumeDue may not have been called yet.
+func (s *Shard) MayOvertake(d *DueMessage, hasRoom func() bool) bool {
+	return d.isBehindHeld && (hasRoom() || s.resumes.Load() != d.resumed)
 }
 
 // maxDueBytes is the size after which a batch of due messages gets no more.
 const maxDueBytes = 1 << 20
 
 // take takes messages whose time has come. The replica keeps them until the transaction that moves them.
-func (s mover) take(now int64) (batch []DueMessage) {
+// Unless it takesLarge, it stops atLarge.
+func (s mover) take(now int64, takesLarge bool) (batch []DueMessage, atLarge bool) {
 	for size := 0; s.IsLeader() && len(batch) < delay.MaxBatch && size < maxDueBytes; {
+		atLarge = !takesLarge && s.Replica.Delays.DueBytes(now) >= budget.Large
+		if atLarge {
+			break
+		}
 		e, willOf, ok := s.Replica.Delays.Take(now)
 		if !ok {
 			break
@@ -118,11 +137,11 @@ func (s mover) take(now int64) (batch []DueMessage) {
 		}
 		batch = append(batch, DueMessage{
 			entry: e, host: h, Message: stored.Message, ExtraKeys: stored.ExtraKeys, Lifetime: stored.Lifetime,
-			IsWill: stored.SessionQueue != 0, IsNotice: e.Due <= s.NoticeTime(),
+			IsWill: stored.SessionQueue != 0, IsNotice: e.Due <= s.NoticeTime(), isBehindHeld: s.Replica.Delays.HasHeld(), resumed: s.resumed,
 		})
 	}
 	s.announce()
-	return batch
+	return batch, atLarge
 }
 
 // ErrNotMoving is the error of a move whose messages the caller no longer has: the leader of a shard has changed since it got them.
@@ -130,23 +149,55 @@ var ErrNotMoving = errcode.Errorf(errcode.Unavailable, "the messages to be moved
 
 // run moves due messages until none is left or the store stops.
 func (s mover) run() {
-	for {
-		var batch []DueMessage
-		var held bool
-		runs := s.Ask(func(*Shard) {
-			if held = s.holdsNotices(); !held {
-				batch = s.take(s.store.Now())
-			}
-		})
-		if held && syncs.Sleep(holdInterval, s.store.Done()) {
-			continue
+	for next := s.move(false); next != noneDue; {
+		if next == largeDue {
+			next = s.moveLarge()
+		} else {
+			next = s.move(false)
 		}
-		if !runs || len(batch) == 0 {
-			return
+	}
+}
+
+// A dueState says what a mover does next.
+type dueState uint8
+
+const (
+	noneDue  dueState = iota
+	moreDue           // messages may be due
+	largeDue          // the next due message is large
+)
+
+// moveLarge moves a batch that may have a large message. Only one shard of a node has such a batch in memory at a time.
+func (s mover) moveLarge() dueState {
+	select {
+	case s.store.movingLarge <- struct{}{}:
+	case <-s.store.Done():
+		return noneDue
+	}
+	defer func() { <-s.store.movingLarge }()
+	return s.move(true)
+}
+
+// move moves one batch of due messages.
+func (s mover) move(takesLarge bool) dueState {
+	var batch []DueMessage
+	var held, atLarge bool
+	runs := s.Ask(func(*Shard) {
+		if held = s.holdsNotices(); !held {
+			batch, atLarge = s.take(s.store.Now(), takesLarge)
 		}
+	})
+	switch {
+	case held && syncs.Sleep(holdInterval, s.store.Done()):
+		return moreDue
+	case runs && len(batch) > 0:
 		deliverDue(s.Shard, batch)
 		s.nextDue.Moved()
+		return moreDue
+	case runs && atLarge:
+		return largeDue
 	}
+	return noneDue
 }
 
 // deliverDue publishes due messages; neighbours with the same virtual host and encoding go together. From is the shard

@@ -90,7 +90,7 @@ func PrepareEnqueue(q *Queue, m *message.Message, id record.TransactionID) error
 func MoveDue(q *Queue, key string, at int64) error {
 	s, done := q.host.store.ShardFor(q.host.Name(), key), make(chan error, 1)
 	var batch []DueMessage
-	s.Ask(func(s *Shard) { batch = mover{s}.take(at) })
+	s.Ask(func(s *Shard) { batch, _ = mover{s}.take(at, true) })
 	part := &Part{IsMove: true, Items: []Enqueue{{Message: batch[0].Message, Queue: q, QoS: 1}}, Due: batch[:1]}
 	err := s.during(&PartOp{Part: part, Done: done})
 	return errors.Join(err, <-done)

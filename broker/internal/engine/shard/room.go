@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"time"
 )
 
 // A FarSink is a sink that passes its deliveries on to the node of their client, in memory that many consumers share.
@@ -41,12 +42,31 @@ func (r *room) Await(bytes int) {
 
 // WhenMayDeliver has the queue's owner call resume, and deliver, when an account has memory for so many bytes.
 func (c *Consumer) WhenMayDeliver(a *budget.Account, bytes int, resume func()) {
-	a.WhenMayDeliver(int64(bytes), func() {
-		c.queue.do(func(q *Queue, now int64) { // it waits, so that the next in line sees what this one has taken
-			resume()
-			if q.shard == nil || q.active() {
-				q.Items().Pump(now)
-			}
-		})
+	deliver := step(func(q *Queue, now int64) {
+		resume()
+		if q.shard == nil || q.active() {
+			q.Items().Pump(now)
+		}
 	})
+	a.WhenMayDeliver(int64(bytes), func() {
+		q := c.queue
+		if q.shard == nil {
+			q.do(deliver)
+			return
+		}
+		done := make(chan bool, 1)
+		q.shard.Post(&taskOp{queue: q, task: task{request: deliver}, done: done})
+		AwaitResumed(done)
+	})
+}
+
+// resumeTimeout is how long one shard may keep the consumers of other shards in their line for memory.
+const resumeTimeout = 20 * time.Millisecond
+
+// AwaitResumed waits until a shard has served the first in a line for memory, so that the next in line sees the memory that is left.
+func AwaitResumed(done <-chan bool) {
+	select {
+	case <-done:
+	case <-time.After(resumeTimeout):
+	}
 }

@@ -48,12 +48,14 @@ type Shard struct {
 	started   atomic.Bool   // the goroutine runs
 	following atomic.Bool   // see leadership.go; the pipeline's goroutine changes it
 	deposals  atomic.Uint64 // how often it has ceased to lead
+	resumes   atomic.Uint64 // counts the calls of ResumeDue
 	nextDue   *delay.Timer
 
 	// The goroutine that recovers the store owns the rest, and then the pipeline's goroutine.
 	Replica     *state.Replica
 	elected     bool      // the group leads
 	term        uint64    // counts the changes of elected
+	resumed     uint64    // the last of resumes that has had its effect
 	catchingUp  bool      // see leadership.awaitCatalogue
 	serving     bool      // see serveOp
 	early       []*taskOp // requests that came before serveOp

@@ -29,6 +29,7 @@ type Store struct {
 	replicas        *state.Set
 	clock           *delay.Clock
 	transientDelays *delay.Transient[*Host]
+	movingLarge     chan struct{} // has room for one; see mover.moveLarge
 	outlines        body.Allowance
 	sharedRuns      sharedRuns
 	sources         queue.Sources // of all queues
@@ -88,6 +89,7 @@ const outlineShare = 8
 // NewStore returns a store without shards.
 func NewStore(n *node.Node, o Options) *Store {
 	st := &Store{Node: n, Options: o, member: standalone{}, clock: delay.NewClock(n.Now), sources: queue.Sources{Now: n.Now, Secret: NewSecret}}
+	st.movingLarge = make(chan struct{}, 1)
 	st.sources.MaxHeldBytes = func() int64 { return n.Limits().UnackedLimit() }
 	st.outlines.Limit = func() int64 { return n.Budget().Limit() / outlineShare }
 	st.transientDelays = delay.NewTransient(st.clock, deliverTransient)

@@ -150,6 +150,9 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) (waits map[int
 		return nil, err
 	}
 	p, unrouted, waits := h.routeDue(from, run, nil)
+	if from != nil && from.MayOvertake(&run[0], h.hasRoomForHeld) {
+		waits = behindHeld(run)
+	}
 	if len(waits) > 0 && from != nil {
 		p.discard()
 		return waits, nil

@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Due messages and wills have no publisher that could wait for a full backlog.
@@ -23,7 +24,7 @@ const (
 	holdTimeout = 10 * time.Minute
 )
 
-// A fullQueue is the reason why a due message waits.
+// A fullQueue is the reason why a due message waits. With the zero value, the message waits only for earlier ones.
 type fullQueue struct {
 	over      <-chan struct{} // closed when the queue has room
 	homeEnded <-chan struct{} // nil for a backlog on this node
@@ -53,11 +54,35 @@ func (h *Host) holdDue(from *client.Shard, run []shard.DueMessage, waits map[int
 	}
 	from.HoldDue(held)
 	for _, full := range waits {
+		if full.over == nil {
+			from.ResumeDue(h.State.State())
+			break
+		}
 		if _, isAwaited := h.holding.LoadOrStore(full, struct{}{}); !isAwaited {
 			h.Running.Go(func() { h.resumeDue(full) }) // ends when the queue has room, or the hub stops
 		}
 	}
 	return rest
+}
+
+// behindHeld returns the waits by which due messages go back behind the held messages that are being resumed.
+func behindHeld(run []shard.DueMessage) map[int]fullQueue {
+	waits := make(map[int]fullQueue)
+	for i := range run {
+		if !run[i].IsWill && !run[i].IsNotice {
+			waits[i] = fullQueue{}
+		}
+	}
+	return waits
+}
+
+// hasRoomForHeld reports whether a queue for which messages are held has room again.
+func (h *Host) hasRoomForHeld() (hasRoom bool) {
+	h.holding.Range(func(key, _ any) bool {
+		hasRoom = syncs.Closed(key.(fullQueue).over)
+		return !hasRoom
+	})
+	return hasRoom
 }
 
 // resumeDue waits until a queue has room, and then has all held messages of the virtual host routed again.
@@ -69,7 +94,12 @@ func (h *Host) resumeDue(full fullQueue) {
 	case <-h.Closing:
 		return
 	}
+	h.resumeShards() // from now on, later messages see that they would overtake
 	h.holding.Delete(full)
+	h.resumeShards() // for the messages that were held meanwhile
+}
+
+func (h *Host) resumeShards() {
 	for _, s := range h.State.Store().Shards() {
 		s.ResumeDue(h.State.State())
 	}

@@ -51,7 +51,7 @@ func (t Transaction) Commit() error {
 	case 0:
 		return nil
 	case 1:
-		defer t[0].Shard.Store().AwaitTurn(t.largestPart(), nil).End()
+		defer t[0].Shard.Store().AwaitTurn(t.largestPart()).End()
 		return <-t[0].Commit()
 	}
 	coordinator := t[0].Shard
@@ -63,7 +63,7 @@ type Decision func(id record.TransactionID, deadline time.Time) error
 
 // CommitBy is Commit in two phases with any shard as the coordinator.
 func (t Transaction) CommitBy(coordinator *client.Shard, decide Decision) error {
-	turn := coordinator.Store().AwaitTurn(t.largestPart(), nil)
+	turn := coordinator.Store().AwaitTurn(t.largestPart())
 	id, deadline := coordinator.Store().NewTransactionID(), time.Now().Add(prepareTimeout)
 	err := t.prepare(id, coordinator)
 	turn.End()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 )
 
 // Encoding is the protocol in whose form Key and Properties are.
@@ -101,7 +102,7 @@ func (m *Message) Clone() *Message {
 	if m.Owned {
 		return &c
 	}
-	buf := make([]byte, 0, len(m.Properties)+len(m.Payload))
+	buf := collector.Bytes(len(m.Properties) + len(m.Payload))
 	buf = append(buf, m.Properties...)
 	c.Properties = buf[:len(buf):len(buf)]
 	buf = append(buf, m.Payload...)
@@ -140,6 +141,7 @@ func (k *Keeper) Clone(m *Message, more int) *Message {
 	n := len(m.Properties) + len(m.Payload)
 	buf, at := k.take(n, more), len(m.Properties)
 	if buf == nil {
+		collector.MakeRoom(n)
 		buf = bytes.Join([][]byte{m.Properties, m.Payload}, nil) // it does not clear the memory first
 	} else {
 		copy(buf[copy(buf, m.Properties):], m.Payload)
@@ -182,6 +184,7 @@ const sequencingShift = 6
 //
 // where each of the last five is a uvarint length and its bytes.
 func (m *Message) Append(dst []byte) []byte {
+	collector.MakeRoom(len(m.Payload) - cap(dst))
 	flags := byte(m.Sequencing) << sequencingShift
 	if m.Durable {
 		flags |= flagDurable

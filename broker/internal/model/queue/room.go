@@ -52,11 +52,11 @@ func (c *Consumer) starves(size uint32) bool {
 	return true
 }
 
-// NextSize returns the size of the item that Get would return, or an estimate that is at least as high.
+// NextSize returns the size of the item that Get would return, or the mean size in a queue with groups.
 func (q *Queue) NextSize() int64 {
 	switch {
 	case q.groups != nil || q.HasExclusiveGroups():
-		return q.Bytes()
+		return q.Bytes() / int64(max(1, q.Ready()))
 	case q.ready == 0:
 		return 0
 	}

@@ -34,7 +34,7 @@ func TestRepeatedDeliveriesWaitForRoom(t *testing.T) {
 }
 
 func TestGetLeavesAnItemThatIsTooLarge(t *testing.T) {
-	for name, o := range map[string]Options{"plain": {}, "groups": GROUPS, "exclusive groups": EXCL} {
+	for name, o := range map[string]Options{"plain": {}, "groups": {GroupBuckets: 8}, "exclusive groups": {Work: &WorkOptions{ExclusiveGroups: true}}} {
 		q := New(o)
 		c := q.AddConsumer(ConsumerOptions{Passive: true})
 		q.Enqueue(0, &Item{Size: 100, Key: 1})

@@ -51,6 +51,8 @@ func (a *Account) propagate(n int64) {
 	b.byKind[a.kind].Add(n)
 	if a.kind != Peers {
 		b.used.Add(n)
+	} else if n > 0 && a.owner.isOrigin {
+		a.owner.yielding.Store(nil)
 	}
 	if n < 0 {
 		b.released(-n)
@@ -128,10 +130,17 @@ func (a *Account) Check(n int64, what string) error {
 
 // CheckStored is Check for something that stays. However small it is, it leaves the room of small requests to them.
 func (a *Account) CheckStored(n int64, what string) error {
-	if a.Fits(n) {
+	if a.Fits(n) || n <= smallRequest && a.fitsBesideLasting(n) {
 		return nil
 	}
 	return a.refuse(n, what)
+}
+
+// fitsBesideLasting reports whether n bytes would fit without partial messages and writes, whose memory soon comes back.
+func (a *Account) fitsBesideLasting(n int64) bool {
+	b, held := a.owner.budget, a.Used()+n
+	heldByOwner := max(held, a.owner.used.Load()+n-b.byKind[Writes].Load())
+	return a.allows(held, heldByOwner, b.limit()-b.lasting()-n, usual)
 }
 
 // Fits reports whether TryTake would succeed.

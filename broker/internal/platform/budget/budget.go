@@ -23,6 +23,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // A Kind is what an account holds memory for.
@@ -63,14 +64,15 @@ const Unauthenticated = "\x00"
 
 // A Budget is the memory that all clients of one node may cause. Its methods are safe for concurrent use.
 type Budget struct {
-	limit   func() int64
-	used    atomic.Int64
-	allowed atomic.Int64 // what all sources hold within their allowances; see arrival.go
-	byKind  [kinds]atomic.Int64
-	refused [kinds]atomic.Uint64
-	waiters waiters
-	lent    atomic.Bool  // see Loan
-	excused atomic.Int64 // the bytes of small loans beyond their shares
+	limit      func() int64
+	used       atomic.Int64
+	allowed    atomic.Int64 // what all sources hold within their allowances; see arrival.go
+	byKind     [kinds]atomic.Int64
+	refused    [kinds]atomic.Uint64
+	waiters    waiters
+	lent       atomic.Bool  // see Loan
+	hasOrigins atomic.Bool  // see NewOrigin
+	excused    atomic.Int64 // the bytes of small loans beyond their shares
 
 	partials partials
 
@@ -90,10 +92,12 @@ type owner struct {
 	ownerKey
 	budget    *Budget
 	used      atomic.Int64
-	partial   atomic.Int64 // see partial.go
-	allowance int64        // of a source; it does not follow the limit, so that Budget.allowed gets back what it was given
-	fraction  int64        // of the budget, for an account of the kind Peers
-	accounts  int          // guarded by Budget.mu
+	partial   atomic.Int64              // see partial.go
+	allowance int64                     // of a source; it does not follow the limit, so that Budget.allowed gets back what it was given
+	fraction  int64                     // of the budget, for an account of the kind Peers
+	isOrigin  bool                      // see NewOrigin
+	yielding  atomic.Pointer[time.Time] // since when the origin has been waiting; nil if it has not
+	accounts  int                       // guarded by Budget.mu
 	line      line
 	keeping   sync.Mutex // held by TryTakeKept
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/capacity"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
@@ -53,6 +54,7 @@ func (a *Account) Promise(n int64) {
 	default:
 		a.promised.Add(int32(n))
 		a.Add(n)
+		collector.MakeRoom(int(n))
 	}
 }
 

@@ -41,6 +41,9 @@ func (o *owner) laneHasRoom(f factor) bool {
 // keptFraction is the part of the free memory up to which a lane admits large messages beyond its share.
 const keptFraction = 2
 
+// ModestMessage is the size up to which a link without other messages need not wait for stalled links.
+const ModestMessage = 512 << 10
+
 // AwaitKept takes n bytes for a large message that a link is about to read from another broker. Such a link cannot give the message back.
 // So the lane may exceed its share by far before a stalled link delays others. AwaitKept returns false if a channel signals first.
 func (a *Account) AwaitKept(n int64, done, stop <-chan struct{}) bool {
@@ -69,7 +72,8 @@ func (a *Account) TryTakeKept(n int64) bool {
 func (a *Account) mayKeep(n int64) bool {
 	limit := a.owner.budget.limit()
 	free := limit - a.owner.budget.used.Load()
-	return a.owner.used.Load() <= free/keptFraction && min(n, limit/2) <= free
+	isModest := a.Used() == 0 && n <= ModestMessage
+	return (isModest || a.owner.used.Load() <= free/keptFraction) && min(n, limit/2) <= free
 }
 
 // IsCrowded reports whether the account's lane has used up its share, or has deliveries that wait for memory.

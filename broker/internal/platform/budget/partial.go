@@ -42,7 +42,7 @@ func (a *Account) sharesPartial(n int64) bool {
 	}
 	b := a.owner.budget
 	held := a.owner.partial.Load() + n
-	return held <= b.limit()/tinyFraction || held <= b.spare()-n
+	return held <= b.limit()/tinyFraction || held <= b.spareForPartials()-n
 }
 
 // HasPartial reports whether the account holds the memory of a large message that has not been passed on.

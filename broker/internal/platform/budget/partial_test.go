@@ -150,3 +150,16 @@ func TestMessageThatIsTooLargeForTheRestIsRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestPassingMessagesRefuseNothingSmallThatStays(t *testing.T) {
+	b := newBudget()
+	delayed := b.Open(Backlog, "/")
+	b.Open(Writes, "/").Add(100 * mebibyte)
+	if small, large := delayed.CheckStored(100, "a test"), delayed.CheckStored(mebibyte, "a test"); small != nil || large == nil {
+		t.Errorf("beside writes, 100 bytes get %v, and a mebibyte gets %v", small, large)
+	}
+	delayed.Add(90 * mebibyte)
+	if delayed.CheckStored(100, "a test") == nil {
+		t.Error("a full share takes more")
+	}
+}

@@ -1,5 +1,7 @@
 package budget
 
+import "time"
+
 // Data on its way between nodes is in transit. Its memory comes back without a client's help, and no client of this node may have caused
 // it. So it refuses no client, and does not count in the shares of users and virtual hosts. It delays only what can wait: large
 // messages that are arriving, and large loans.
@@ -39,11 +41,21 @@ func (b *Budget) NewTransit(fraction int64) *Account {
 	return &Account{owner: &owner{budget: b, fraction: fraction}, kind: Peers}
 }
 
-// HasRoom reports whether an account of the kind Peers holds less than its share.
+// NewOrigin is NewTransit for a stage in which large data begins its way. All nodes hold copies of such data, so an origin also waits
+// while transit has used up the spare memory. From now on, partial messages leave room for the data of other nodes.
+func (b *Budget) NewOrigin(fraction int64) *Account {
+	a := b.NewTransit(fraction)
+	a.owner.isOrigin = true
+	b.hasOrigins.Store(true)
+	return a
+}
+
+// HasRoom reports whether an account of the kind Peers holds less than its share, and need not wait as an origin.
 func (a *Account) HasRoom() bool {
-	if a == nil {
-		return true
-	}
+	return a == nil || a.isWithinShare() && !a.owner.yields()
+}
+
+func (a *Account) isWithinShare() bool {
 	held := a.used.Load()
 	if held < minTransit {
 		return true
@@ -51,6 +63,38 @@ func (a *Account) HasRoom() bool {
 	b := a.owner.budget
 	limit := b.limit()
 	return held < max(limit/minTransitFraction, min(limit/a.owner.fraction, limit-b.used.Load()))
+}
+
+const (
+	// transitReserve is the spare memory that partial messages and origins leave to the data of other nodes, or half of a small budget.
+	transitReserve = 64 << 20
+	// yieldTimeout is how long an origin waits for other data in transit, before it admits data once.
+	yieldTimeout = 2 * time.Second
+)
+
+// yields reports whether the owner is an origin that waits for other data in transit.
+func (o *owner) yields() bool {
+	if !o.isOrigin {
+		return false
+	}
+	b := o.budget
+	if b.InTransit() < minTransit || b.spare() >= b.reserve()/2 {
+		o.yielding.Store(nil)
+		return false
+	}
+	since := o.yielding.Load()
+	if since == nil {
+		o.yielding.Store(new(time.Now()))
+		return true
+	}
+	return time.Since(*since) < yieldTimeout
+}
+
+func (b *Budget) reserve() int64 {
+	if !b.hasOrigins.Load() {
+		return 0
+	}
+	return min(b.limit()/2, transitReserve)
 }
 
 // AwaitTurn counts n bytes in an account of the kind Peers, when the account has room and earlier callers have had their turn. It counts
@@ -78,3 +122,6 @@ func (b *Budget) InTransit() int64 { return b.byKind[Peers].Load() }
 
 // spare returns how many bytes are free for a caller that can wait.
 func (b *Budget) spare() int64 { return b.limit() - b.used.Load() - b.InTransit() }
+
+// spareForPartials is spare for large messages that are arriving. They keep their memory for long, so they leave the reserve.
+func (b *Budget) spareForPartials() int64 { return min(b.spare(), b.limit()-b.used.Load()-b.reserve()) }

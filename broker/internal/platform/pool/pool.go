@@ -7,6 +7,8 @@ package pool
 import (
 	"math/bits"
 	"sync"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 )
 
 // maxPooled is the largest capacity that is pooled. Longer slices are left to the garbage collector.
@@ -49,7 +51,10 @@ func classOf(n int) (class, room int) {
 var bytes Slices[byte]
 
 // GetBytes is Get of a pool that all users of byte slices share.
-func GetBytes(n int) *[]byte { return bytes.Get(n) }
+func GetBytes(n int) *[]byte {
+	collector.MakeRoom(n)
+	return bytes.Get(n)
+}
 
 // PutBytes takes back a slice of GetBytes.
 func PutBytes(b *[]byte) {

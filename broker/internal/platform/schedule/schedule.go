@@ -57,6 +57,14 @@ func (s *Schedule[T]) Add(due int64, v T) {
 	s.next++
 }
 
+// Restore adds an entry of Take again, at its former place among the values with the same time.
+func (s *Schedule[T]) Restore(e Entry[T]) {
+	if s.index != nil {
+		s.index[e.place()] = struct{}{}
+	}
+	heap.Push(&s.heap, e)
+}
+
 // Has reports whether a value is scheduled for a time. The first call makes an index, which takes more memory than
 // the values do, and stays until DropIndex.
 func (s *Schedule[T]) Has(due int64, v T) bool {
@@ -100,6 +108,14 @@ func (s *Schedule[T]) Next() (due int64, ok bool) {
 		s.pop()
 	}
 	return 0, false
+}
+
+// Peek returns the value that Take would remove.
+func (s *Schedule[T]) Peek(now int64) (v T, ok bool) {
+	if due, some := s.Next(); !some || due > now {
+		return v, false
+	}
+	return s.heap[0].Value, true
 }
 
 // Take removes and returns the earliest value if it is due.

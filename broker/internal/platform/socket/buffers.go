@@ -25,18 +25,24 @@ func LimitBuffers(c net.Conn, open, memory int64) {
 		return
 	}
 	share := int(min(max(memory/firstFraction/max(open, 1), minShare), maxShare))
-	tcp.SetReadBuffer(share / 2) //nolint:errcheck // only a closed connection fails; Linux doubles the size
+	limitUnread(tcp, share)
 	LimitUnsent(tcp, share/unsentFraction)
 }
 
 // Discard has Close drop the unsent data of a connection, which the kernel would keep for minutes. The connection may be wrapped.
 func Discard(c net.Conn) {
-	switch c := c.(type) {
-	case *net.TCPConn:
-		c.SetLinger(0) //nolint:errcheck // only a closed connection fails
-	case interface{ NetConn() net.Conn }:
-		Discard(c.NetConn())
-	case interface{ Raw() net.Conn }:
-		Discard(c.Raw())
+	if tcp, ok := Unwrap(c).(*net.TCPConn); ok {
+		tcp.SetLinger(0) //nolint:errcheck // only a closed connection fails
 	}
+}
+
+// Unwrap returns the connection below TLS, WebSocket and the PROXY protocol.
+func Unwrap(c net.Conn) net.Conn {
+	switch c := c.(type) {
+	case interface{ NetConn() net.Conn }:
+		return Unwrap(c.NetConn())
+	case interface{ Raw() net.Conn }:
+		return Unwrap(c.Raw())
+	}
+	return c
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -127,7 +128,7 @@ func (in *incoming) contentBody(payload []byte) error {
 	}
 	if need := len(c.body) + len(payload); need > cap(c.body) {
 		room := min(c.size, uint64(max(2*need, firstBody)))
-		c.body = append(make([]byte, 0, room), c.body...)
+		c.body = append(collector.Bytes(int(room)), c.body...)
 	}
 	if c.body = append(c.body, payload...); uint64(len(c.body)) == c.size {
 		return in.complete(c.body, true)

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 )
@@ -106,7 +107,8 @@ func (c *Conn) grow(size int) error {
 		}
 		b.counted += uint32(more)
 	}
-	b.moveTo(make([]byte, min(size, 4*len(b.buf))))
+	size = min(size, 4*len(b.buf))
+	b.moveTo(collector.Bytes(size)[:size])
 	return nil
 }
 
@@ -185,8 +187,10 @@ func (b *Buffer) canWait() bool {
 }
 
 // mayHaveInput reports whether the peer may have sent bytes that were not read. Any goroutine may call it.
-func (b *Buffer) mayHaveInput() bool {
-	s, ok := b.conn.(syscall.Conn)
+func (b *Buffer) mayHaveInput() bool { return mayHaveInput(b.conn) }
+
+func mayHaveInput(conn net.Conn) bool {
+	s, ok := conn.(syscall.Conn)
 	if !ok {
 		return true
 	}

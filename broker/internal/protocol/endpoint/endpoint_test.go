@@ -215,7 +215,7 @@ func TestFullSocketsAreShedWhileSocketsExceedTheirMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var excess atomic.Int64
 		e := start(t)
-		e.SocketExcess = func() int64 { return excess.Swap(0) }
+		e.Shedder = &Shedder{Excess: func() int64 { return excess.Swap(0) }}
 		idle, deaf := connect(e, "open"), []*peer{connect(e, "open", "fill"), connect(e, "open", "fill"), connect(e, "open", "fill")}
 		ended := func() (n int) {
 			time.Sleep(5 * time.Second) // of the bubble's clock

@@ -64,7 +64,7 @@ func (e *Endpoint) tick(generation uint64) {
 		if e.wire.OnTick != nil {
 			e.wire.OnTick()
 		}
-		e.shedSockets()
+		e.Shedder.shed(e)
 		now := time.Now()
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
 		e.stopBanned()

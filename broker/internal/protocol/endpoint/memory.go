@@ -4,7 +4,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
 )
 
 // Estimates of the memory that a connection takes without its large buffers, in bytes.
@@ -23,44 +22,6 @@ const MaxRouted = 1 << 14
 // errStalled ends a connection whose message does not arrive while others wait for its memory.
 var errStalled = errcode.Wrapf(errcode.TooMany, budget.ErrExhausted,
 	"a large message makes too little progress while other clients wait for its memory: send each message without a pause")
-
-// errSocketMemory ends a connection with a full socket while the buffers of all sockets exceed their part of the memory.
-var errSocketMemory = errcode.Wrapf(errcode.TooMany, budget.ErrExhausted,
-	"the sockets of blocked publishers and of clients that do not read hold half of the broker's memory: raise the container's memory limit")
-
-// fullSocketBytes estimates the kernel's memory for a socket that is full in one direction.
-const fullSocketBytes = 64 << 10
-
-// shedSockets ends enough connections with full sockets to free the excess of the sockets' memory. The kernel would end the process otherwise.
-func (e *Endpoint) shedSockets() {
-	if e.SocketExcess == nil {
-		return
-	}
-	excess := e.SocketExcess()
-	// Clients that do not read go first: a blocked publisher only waits for the broker.
-	for _, isFull := range [...]func(*Conn) bool{(*Conn).hasUnsentData, (*Conn).hasUnreadData} {
-		if excess <= 0 {
-			return
-		}
-		e.eachLive(func(c *Conn) {
-			if excess > 0 && !c.End.Begun() && isFull(c) {
-				excess -= fullSocketBytes
-				socket.Discard(c.In.conn)
-				c.Stop(errSocketMemory)
-			}
-		})
-	}
-}
-
-// hasUnsentData reports whether the socket has taken none of the waiting frames since the last tick.
-func (c *Conn) hasUnsentData() bool {
-	return uint32(c.Out.BytesWritten()) == c.traffic.written && c.Out.IsWaiting()
-}
-
-// hasUnreadData reports whether the broker has left input in the socket since the last tick.
-func (c *Conn) hasUnreadData() bool {
-	return !c.wasReading && !c.reading.Load() && !c.heard.Load() && c.In.mayHaveInput()
-}
 
 // Account returns the account in which the connection's memory is counted.
 func (c *Conn) Account() *budget.Account { return c.In.account }

@@ -67,8 +67,8 @@ type Options struct {
 	OnSecurityRequest func(Request)
 	// LogInAtFleet judges the peers of iot and iots listeners, and is needed for those.
 	LogInAtFleet LogIn
-	// SocketExcess returns by how many bytes the buffers of all sockets exceed their part of the memory. It may be nil.
-	SocketExcess func() int64
+	// Shedder may be nil.
+	Shedder *Shedder
 }
 
 // A FrontEnd is a protocol while the broker runs. It implements Serve and Counters, and embeds an *Endpoint for the other methods.

@@ -64,7 +64,14 @@ func (a *aliases) of(topic string) (alias uint16, known bool) {
 // others come only when there is: the hub pauses after a false.
 func (c *connection) Deliver(_ *hub.Consumer, ds []queue.Delivery) bool {
 	defer crash.ContainCallback(c)
-	skip := !c.Live() || c.Out.Full() || !c.hasMemoryFor(ds)
+	skip := !c.Live() || c.Out.Full()
+	if !skip {
+		promised, ok := c.promiseMemory(ds)
+		skip = !ok
+		if promised > 0 {
+			defer c.Account().Promise(-promised)
+		}
+	}
 	dropped, traced := uint64(0), c.IsTraced()
 	var unsent []uint64 // tags of deliveries that are too large for the client, or superseded
 	o := &c.outgoing

@@ -36,13 +36,24 @@ func (in *incoming) forgetPacket() {
 	in.publish, in.message, in.attributes = packet.Publish{Known: known}, message.Message{}, mapping.AttributesMQTT{}
 }
 
-// hasMemoryFor reports whether the outbox may have deliveries. If not, deliveries of QoS 0 are dropped, to spare the connection.
-func (c *connection) hasMemoryFor(ds []queue.Delivery) bool {
-	n := 0
+// promiseMemory reports whether the outbox may have deliveries. If not, deliveries of QoS 0 are dropped, to spare the connection. Those
+// have no promise of their queue, so other connections could take their memory before they are copied. The caller ends the promise.
+func (c *connection) promiseMemory(ds []queue.Delivery) (promised int64, ok bool) {
+	var all int64
 	for i := range ds {
-		n += int(ds[i].Size)
+		all += int64(ds[i].Size)
+		if ds[i].Tag == 0 {
+			promised += int64(ds[i].Size)
+		}
 	}
-	return n <= smallDeliveries || c.Account().Fits(int64(n+n/4)) // a buffer grows by a quarter
+	if all <= smallDeliveries {
+		return 0, true
+	}
+	if !c.Account().Fits(all + all/4) { // a buffer grows by a quarter
+		return 0, false
+	}
+	c.Account().Promise(promised)
+	return promised, true
 }
 
 // Account returns the account of the consumer's connection.

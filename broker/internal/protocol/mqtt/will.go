@@ -80,6 +80,9 @@ func (c *connection) loggedWill() (*hub.Will, error) {
 		m.Owned = true // the will's bytes are its own
 		kept, err = c.incoming.publisher.NewWill(route, m, w.delay, w.wait, w.expiry)
 	}
+	if w.wait > 0 && errcode.CodeOf(err) == errcode.TooMany { // the client would rely on a will that is not stored
+		return nil, err
+	}
 	if err != nil {
 		c.will = nil
 		c.AuditRefusal(err)

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 )
 
 // readAhead is how many bytes Read reads at first when it does not know the length.
@@ -38,7 +40,7 @@ func (s *segment) read(offset uint32, buf []byte) (Record, error) {
 	size := min(recordHeader+int64(binary.LittleEndian.Uint32(buf[4:])), rest)
 	if size > int64(have) {
 		if int64(cap(buf)) < size {
-			buf = append(make([]byte, 0, size), buf...)
+			buf = append(collector.Bytes(int(size)), buf...)
 		}
 		buf = buf[:size]
 		if err := s.readAt(buf[have:], int64(offset)+int64(have)); err != nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
@@ -156,6 +157,7 @@ func (w *writer) encode(requests []request) {
 	w.at, w.dirty = w.at[:0], true
 	w.buf = w.emptyBuffer()
 	if bytes > maxBatch { // the padding must not need a second copy of a large commit
+		collector.MakeRoom(bytes - cap(w.buf))
 		w.buf = slices.Grow(w.buf, batchRecord+bytes+recordHeader+vfs.BlockSize)
 	}
 	w.buf = w.appendBatch(w.buf, bytes)

@@ -45,3 +45,12 @@ func (l *log) countRead(bytes int) {
 	l.readBytes += int64(bytes)
 	l.memory.read.Add(int64(bytes))
 }
+
+// hasRead reports whether the data of a message was read from the journal for a peer.
+func (l *log) hasRead(m *Message) bool {
+	if l.readBytes == 0 {
+		return false
+	}
+	entries := m.Raft.GetEntries()
+	return m.Chunk != nil || len(entries) > 0 && !l.isRecent(entries[0].GetIndex())
+}

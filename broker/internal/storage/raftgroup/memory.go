@@ -12,7 +12,7 @@ import (
 
 // The fractions of the budget.
 const (
-	arrivedFraction  = 4   // data that a follower has received, and not written yet
+	arrivedFraction  = 8   // data that a follower has received, and not written yet
 	readFraction     = 16  // data that leaders have read for their peers, and not sent yet
 	inflightFraction = 64  // the entries that one group sends to a peer before their acknowledgement
 	recentFraction   = 128 // the applied entries that one group keeps for its peers

@@ -39,7 +39,7 @@ func (g *Group) send(to uint64, m Message) {
 		return
 	}
 	m.Group, m.From, m.To = g.id, g.options.Replica, to
-	m.Cold = g.log.readBytes > 0
+	m.Cold = g.log.hasRead(&m)
 	if g.resends.admit(&m) {
 		g.options.Send(m)
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 )
 
 // The data of a Relocation or Received record are the live pieces of an entry, each with its offset in the whole entry, in
@@ -34,6 +36,7 @@ func packPieces(from Body, pieces []uint32, length func([]byte) (int, error)) ([
 		if err != nil {
 			return nil, fmt.Errorf("piece at %d: %w", at, err)
 		}
+		collector.MakeRoom(n)
 		list = binary.LittleEndian.AppendUint32(list, at)
 		list = binary.LittleEndian.AppendUint32(list, uint32(len(packed)))
 		packed = append(packed, piece[:n]...)

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -80,6 +81,9 @@ func (g *Group) Congested() bool {
 func (g *Group) Propose(p Proposal) (err error) {
 	if err := g.proposals.admit(p); err != nil {
 		return err
+	}
+	if g.HasPeers() {
+		collector.MakeRoom(len(p.Data)) // raft copies it
 	}
 	if len(g.proposals.held) == 0 && g.proposals.offer(p) {
 		return nil

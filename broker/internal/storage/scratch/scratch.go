@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
@@ -265,7 +266,7 @@ func (s *Store) read(r *Run) ([]byte, error) {
 	case f == nil:
 		return nil, errReleased
 	}
-	data = make([]byte, r.size)
+	data = collector.Bytes(int(r.size))[:r.size]
 	_, err := f.ReadAt(data, at)
 	if err == nil && crc32.Checksum(data, checksums) != r.checksum {
 		err = errors.New("the checksum is wrong")

@@ -7,13 +7,14 @@ import (
 	"io"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 )
 
 const (
 	// maxAhead is how much memory a part gets on the word of its first frame. A larger one grows as its bytes arrive.
 	maxAhead = 2 << 20
-	growth   = 4
+	growth   = 8
 
 	// The sizes of the bodies in the class PeerMessages that are read into pooled memory.
 	minPooled = 256
@@ -133,7 +134,7 @@ func (a *assembly) extend(h header) []byte {
 	end := start + h.length
 	if end > cap(a.part) {
 		capacity := min(int64(end)+int64(h.rest), max(maxAhead, growth*int64(end)))
-		a.part = append(make([]byte, 0, capacity), a.part...)
+		a.part = append(collector.Bytes(int(capacity)), a.part...)
 	}
 	a.part = a.part[:end]
 	return a.part[start:]

@@ -41,7 +41,7 @@ func (st *Store) connect() {
 	c := &cluster{node: n, barrier: st.newBarrier(n), losses: losses{byMember: make(map[uint64]loss)}, probes: make(chan struct{})}
 	c.claims = claim.NewKeeper(n.Member(), func(member uint64, data []byte) { n.SendPeerMessage(member, replication.Claims, data) }, st.Done())
 	n.Handle(replication.Claims, func(_ replication.Process, data []byte) { c.claims.Receive(data) })
-	c.turns = st.Budget().NewTransit(turnsFraction)
+	c.turns = st.Budget().NewOrigin(turnsFraction)
 	c.retained.newest.Store(new(make([]uint64, len(st.shards))))
 	c.ephemerals = st.newEphemerals(n)
 	c.subscribers.connect(n, c.ephemerals, &st.Stats().Dropped)

@@ -56,6 +56,19 @@ func (r *Retries) AwaitEnd(st *Store) {
 	}
 }
 
+// AwaitOutcomes waits until all requests have their final outcomes, or the connection ends. The receiver may be nil.
+func (r *Retries) AwaitOutcomes(st *Store) {
+	for pause := time.Millisecond; r != nil && !r.isIdle() && !r.hasEnded(st); pause = min(2*pause, retryInterval) {
+		syncs.Sleep(pause, r.Ended)
+	}
+}
+
+func (r *Retries) isIdle() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.running && r.sent == 0
+}
+
 func (r *Retries) isRunning() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,21 +87,19 @@ func (r *Retries) publish(a *attempt) {
 	}
 	r.mu.Unlock()
 	if !waits {
-		a.send(func(refusals []sequence.Refusal, err error) { r.finishFirst(a, refusals, err) })
+		a.shard.rpc.Publish(a.shard.under(a.claim, &a.request), func(refusals []sequence.Refusal, err error) { r.finishFirst(a, refusals, err) })
 	}
-}
-
-func (a *attempt) send(done func([]sequence.Refusal, error)) {
-	a.shard.rpc.Publish(a.shard.under(a.claim, &a.request), done)
 }
 
 func (a *attempt) refuse() {
 	a.done([]sequence.Refusal{{Token: shardrpc.WholeRequest, Reason: shardrpc.ReasonNoSpace}}, nil)
 }
 
-// lacksSpace reports whether a leader has refused a whole request, and only for lack of space.
+// lacksSpace reports whether a leader has refused a whole request for lack of space.
 func lacksSpace(refusals []sequence.Refusal) bool {
-	return len(refusals) == 1 && refusals[0].Token == shardrpc.WholeRequest && refusals[0].Reason == shardrpc.ReasonNoSpace
+	return slices.ContainsFunc(refusals, func(r sequence.Refusal) bool {
+		return r.Token == shardrpc.WholeRequest && r.Reason == shardrpc.ReasonNoSpace
+	})
 }
 
 // finishFirst gets the first outcome of a request.
@@ -177,14 +188,18 @@ func (r *Retries) awaitRoom(st *Store) {
 // repeat sends a request whenever there is room, until the request has another outcome or the connection ends.
 func (r *Retries) repeat(st *Store, a *attempt) {
 	st.Pressure().Disk.Wait(st.Done(), r.Ended)
-	for !r.hasEnded(st) {
+	isOver := func() bool { return r.hasEnded(st) || a.claim != nil && a.claim.IsOver() } // the next holder sends the message again
+	for {
 		isRefused := make(chan bool, 1)
-		a.send(func(refusals []sequence.Refusal, err error) {
+		isSent := a.shard.rpc.PublishUnless(isOver, a.shard.under(a.claim, &a.request), func(refusals []sequence.Refusal, err error) {
 			if !lacksSpace(refusals) {
 				a.done(refusals, err)
 			}
 			isRefused <- lacksSpace(refusals)
 		})
+		if !isSent {
+			break
+		}
 		if !<-isRefused { // is signalled also when the store stops
 			return
 		}

@@ -17,7 +17,7 @@ const (
 	turnsFraction = 32
 	// turnTimeout ends a turn that a shard without a leader, or a node without room, would otherwise keep from all other messages.
 	// The loans of batches and the windows of streams then limit the memory.
-	turnTimeout = 2 * time.Second
+	turnTimeout = 5 * time.Second
 )
 
 // A Turn lets large messages leave the node. A nil Turn is valid.
@@ -26,10 +26,10 @@ type Turn struct {
 	timer   *time.Timer
 }
 
-// AwaitTurn waits until messages of a size may leave the node, or ended is closed; ended may be nil. Only large messages in a cluster
-// need a turn. The caller ends it when they have arrived.
-func (st *Store) AwaitTurn(bytes int64, ended <-chan struct{}) *Turn {
-	if bytes < budget.Large || !st.Forwards() || !st.cluster.turns.AwaitTurn(bytes, ended) {
+// AwaitTurn waits until messages of a size may leave the node. Only large messages in a cluster need a turn.
+// The caller ends it when they have arrived.
+func (st *Store) AwaitTurn(bytes int64) *Turn {
+	if bytes < budget.Large || !st.Forwards() || !st.cluster.turns.AwaitTurn(bytes, st.Done()) {
 		return nil
 	}
 	turns := st.cluster.turns

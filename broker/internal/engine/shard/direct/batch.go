@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 )
 
 // peerMessageBytes is the size at which the next message of a batch begins another peer message.
@@ -107,7 +108,7 @@ func (b *Batch) spanFrom(start int32, messages []message.Message) span {
 
 // encode returns the peer message of a span, with room for its header.
 func (b *Batch) encode(p *part, s span, messages []message.Message) []byte {
-	dst := make([]byte, headerBytes, headerBytes+binary.MaxVarintLen16+s.bytes+min(len(p.runs), s.deliveries)*runBytes)
+	dst := collector.Bytes(headerBytes + binary.MaxVarintLen16 + s.bytes + min(len(p.runs), s.deliveries)*runBytes)[:headerBytes]
 	dst = binary.AppendUvarint(dst, uint64(s.messages))
 	for i := s.start; i < s.end; i++ {
 		if b.uses[i] > 0 {

@@ -15,10 +15,9 @@ import (
 // A remoteCall is a call of a client at the leader. It is dropped when its epoch ends before it is answered: the client repeats it.
 type remoteCall struct {
 	*shardrpc.Call
-	agent   *agent
-	result  shardrpc.Result
-	made    bool // it waits for its records
-	hasTurn bool // it has waited for memory
+	agent  *agent
+	result shardrpc.Result
+	made   bool // it waits for its records
 }
 
 func (c *remoteCall) void() bool { return c.agent.service.ended() || c.agent.outlet.Epoch() != c.Epoch }
@@ -60,7 +59,7 @@ func (c *remoteCall) Commit(s *shard.Shard, now int64, _ uint64) {
 	}
 	if bytes := c.answerBytes(q); bytes > 0 {
 		memory := c.agent.events.For(bytes)
-		if !c.hasTurn && !memory.HasRoom() {
+		if !memory.HasRoom() {
 			c.awaitRoom(s, memory)
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 )
 
@@ -21,6 +22,9 @@ const (
 	largeEventsFraction = 16 // the large events for all members, this one included
 )
 
+// minReceived is how many bytes of requests a shard takes in any case, also while a stuck shard has used up the requestsFraction.
+const minReceived = 256 << 10
+
 // envelopeBytes is the memory of a request beside its encoding.
 const envelopeBytes = 256
 
@@ -32,7 +36,7 @@ type memory struct {
 }
 
 func (m *memory) open(b *budget.Budget) {
-	m.requests, m.largeEvents = b.NewStage(requestsFraction), b.NewTransit(largeEventsFraction)
+	m.requests, m.largeEvents = b.NewStage(requestsFraction), b.NewOrigin(largeEventsFraction)
 }
 
 // eventsTo returns the memory of the events for a member. Those for this node are not encoded, but their messages are read from the disk.
@@ -113,25 +117,23 @@ func (k *consumer) pauseIfCrowded() {
 func (c *remoteCall) answerBytes(q *shard.Queue) int64 {
 	switch c.Operation {
 	case shardrpc.Get:
-		return q.Items().NextSize()
+		if size := q.Items().NextSize(); c.Before == queue.AnySize || size <= int64(c.Before) {
+			return size
+		}
 	case shardrpc.Peek, shardrpc.TakeDeferred:
 		return min(c.Work.Room, budget.Large)
 	}
 	return 0
 }
 
-// awaitRoom makes the call when the way to its node has room for the answer.
+// awaitRoom tries the call again when the way to its node has room for the answer.
 func (c *remoteCall) awaitRoom(s *shard.Shard, memory *budget.Account) {
-	c.hasTurn = true
 	memory.WhenMayDeliver(0, func() {
-		made := make(chan struct{})
+		made := make(chan bool, 1)
 		s.Later(func(s *shard.Shard, now int64) {
-			defer close(made)
 			c.Commit(s, now, 0)
+			made <- true
 		})
-		select { // the next in line must see what this call has taken
-		case <-made:
-		case <-s.Store().Done():
-		}
+		shard.AwaitResumed(made)
 	})
 }

@@ -27,9 +27,10 @@ type Server struct {
 
 // A mailbox is the state of a shard's service that other goroutines see.
 type mailbox struct {
-	waits     atomic.Bool // for registrations, or for the end of absences
-	hasCounts atomic.Bool // to report
-	newest    sync.Map    // of *newestRequest, by member
+	waits     atomic.Bool  // for registrations, or for the end of absences
+	hasCounts atomic.Bool  // to report
+	newest    sync.Map     // of *newestRequest, by member
+	received  atomic.Int64 // bytes of requests from other nodes in the shard's inbox
 }
 
 // NewServer begins to receive the requests of other nodes. Local returns the outlet to the node's own client of a shard.
@@ -53,7 +54,7 @@ func (srv *Server) NewService(s *shard.Shard) shard.Service {
 // Post passes an envelope of the node's own client to a shard.
 func (srv *Server) Post(s *shard.Shard, e shardrpc.Envelope) {
 	if s.IsLeader() {
-		s.Post(&envelopeOp{Envelope: e})
+		s.Post(&envelopeOp{Envelope: e, mailbox: &srv.shards[s.Number()]})
 	}
 }
 
@@ -66,17 +67,17 @@ func (srv *Server) receive(from replication.Process, data []byte) {
 	if !s.IsLeader() {
 		return
 	}
-	o := &envelopeOp{bytes: int64(len(data)) + envelopeBytes}
+	o := &envelopeOp{mailbox: box, bytes: int64(len(data)) + envelopeBytes}
 	o.memory = srv.memory.requests.For(o.bytes)
 	if err := o.Decode(data, srv.node.ClockAhead(from.Member)); err != nil {
 		srv.store.Logger().Error("cannot read a request of a peer", "member", from.Member, "shard", i, "error", err)
 		return
 	}
 	o.Origin = sequence.Origin{Member: from.Member, Process: from.ID}
-	if box.isRepeated(o.Header) && !o.memory.HasRoom() {
+	if box.isRepeated(o.Header) && !o.memory.HasRoom() && box.received.Load() >= minReceived {
 		return
 	}
-	o.memory.Add(o.bytes)
+	o.count(o.bytes)
 	s.Post(o)
 }
 

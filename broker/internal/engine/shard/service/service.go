@@ -132,15 +132,21 @@ func (v *service) announce(o sequence.Origin) {
 // envelopeOp is a request of a client, or its probe. The window of the client bounds them, not the inbox.
 type envelopeOp struct {
 	shardrpc.Envelope
-	memory *budget.Account // nil for the node's own client
-	bytes  int64           // counted in memory
+	mailbox *mailbox
+	memory  *budget.Account // nil for the node's own client
+	bytes   int64           // counted in memory and in mailbox.received
+}
+
+func (o *envelopeOp) count(bytes int64) {
+	o.memory.Add(bytes)
+	o.mailbox.received.Add(bytes)
 }
 
 func (*envelopeOp) Size() int64 { return 0 }
-func (o *envelopeOp) Abandon()  { o.memory.Add(-o.bytes) }
+func (o *envelopeOp) Abandon()  { o.count(-o.bytes) }
 
 func (o *envelopeOp) Run(s *shard.Shard, now int64) {
-	o.memory.Add(-o.bytes)
+	o.count(-o.bytes)
 	v, _ := s.Service().(*service)
 	switch {
 	case v == nil:

@@ -95,9 +95,19 @@ func NewClient(o ClientOptions) *Client {
 // Publish sends a request with messages. It blocks while the window is full. Done gets the outcome however long that takes, unless
 // the client is closed or the request was not sent at all; it must not block.
 func (c *Client) Publish(r Request, done func([]sequence.Refusal, error)) {
+	c.PublishUnless(nil, r, done)
+}
+
+// PublishUnless is Publish, unless isOver returns true when the window has room. It then returns false, and does not call done. IsOver
+// is called under the client's lock, and may be nil.
+func (c *Client) PublishUnless(isOver func() bool, r Request, done func([]sequence.Refusal, error)) bool {
 	c.mu.Lock()
 	for c.sender.Full() && c.failure == nil {
 		c.room.Wait()
+	}
+	if isOver != nil && isOver() {
+		c.mu.Unlock()
+		return false
 	}
 	err := c.failure
 	if err == nil {
@@ -107,6 +117,7 @@ func (c *Client) Publish(r Request, done func([]sequence.Refusal, error)) {
 	if err != nil {
 		done(nil, err)
 	}
+	return true
 }
 
 // PublishNow is Publish that does not wait for room in the window, and has no outcome. The caller bounds such requests.

@@ -162,7 +162,7 @@ func (e *Event) sizeHint() int {
 	for i := 0; e != nil && i < len(e.Deliveries); i++ {
 		n += int(e.Deliveries[i].Size) + itemOverhead
 	}
-	if e != nil && e.Result != nil {
+	if e != nil && e.Result != nil && e.Result.Delivery.Message != nil {
 		n += int(e.Result.Delivery.Size)
 	}
 	return n

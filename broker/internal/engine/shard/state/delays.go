@@ -57,6 +57,12 @@ func (ds *Delays) Take(now int64) (e DelayedEntry, willOf *Session, ok bool) {
 	return e, willOf, ok
 }
 
+// DueBytes returns about how many bytes the message has that Take would return; zero if none is due.
+func (ds *Delays) DueBytes(now int64) int64 {
+	d, _ := ds.schedule.Peek(now)
+	return int64(d.Ref.Share)
+}
+
 // IsMoving reports whether a message was taken, and no transaction in the log has it yet.
 func (ds *Delays) IsMoving(d Delayed) bool {
 	_, moves := ds.moving[d]
@@ -95,6 +101,9 @@ func (ds *Delays) Hold(d Delayed) {
 	}
 }
 
+// HasHeld reports whether messages of Hold wait.
+func (ds *Delays) HasHeld() bool { return len(ds.held) > 0 }
+
 // Resume schedules a virtual host's messages of Hold again, with their former times.
 func (ds *Delays) Resume(h *Host) {
 	var kept []Delayed
@@ -103,7 +112,7 @@ func (ds *Delays) Resume(h *Host) {
 			kept = append(kept, d)
 		} else if e, moves := ds.moving[d]; moves {
 			delete(ds.moving, d)
-			ds.schedule.Add(e.Due, d)
+			ds.schedule.Restore(e)
 		}
 	}
 	ds.held = kept

@@ -194,9 +194,7 @@ func (b *Batch) Add(m *message.Message) int32 {
 	i := len(b.messages)
 	b.messages = slices.Grow(b.messages, 1)[:i+1]
 	b.messages[i] = *m // append would copy it twice
-	if size := int64(m.Size()); size >= budget.Large {
-		b.large += size
-	}
+	b.large += sizeIfLarge(m)
 	return int32(i)
 }
 

@@ -80,6 +80,9 @@ func (b *Batch) commitDirect(h *heldDirect) {
 		b.messages[it.message] = *h.messages[it.message]
 		*b.addLocal(b.Target(it.queue).local) = it
 	}
+	for i := range b.messages {
+		b.large += sizeIfLarge(&b.messages[i])
+	}
 	b.submitLocal(b.host.Store().Now())
 	b.reset()
 }

@@ -41,12 +41,30 @@ type part struct {
 
 // newPart waits until the virtual host has memory for entries.
 func (b *Batch) newPart(s *submission, entries []entry) *part {
-	turn := b.awaitTurn()
+	turn := b.host.Store().AwaitTurn(b.largeBytes(entries))
 	return &part{s, b.host.Memory().Borrow(b.cost(entries), b.host.Store().Done(), b.Ended), turn}
 }
 
+// largeBytes returns the size of the large messages among some entries.
+func (b *Batch) largeBytes(entries []entry) (n int64) {
+	last := int32(-1)
+	for i := 0; b.large > 0 && i < len(entries); i++ {
+		if at := entries[i].message; at != last {
+			n, last = n+sizeIfLarge(&b.messages[at]), at
+		}
+	}
+	return n
+}
+
+func sizeIfLarge(m *message.Message) int64 {
+	if size := int64(m.Size()); size >= budget.Large {
+		return size
+	}
+	return 0
+}
+
 // awaitTurn waits until the batch's large messages, if it has any, may leave the node.
-func (b *Batch) awaitTurn() *client.Turn { return b.host.Store().AwaitTurn(b.large, b.Ended) }
+func (b *Batch) awaitTurn() *client.Turn { return b.host.Store().AwaitTurn(b.large) }
 
 // Done records that the shard has finished the part.
 func (p *part) Done() {

@@ -165,6 +165,9 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 	h := b.held
 	b.held = heldMessages{}
 	defer b.Account.Add(-h.memory)
+	if h.logged > 0 {
+		b.retries.AwaitOutcomes(b.host.Store()) // the transaction must not overtake earlier messages
+	}
 	if b.waitsForDisk() {
 		defer b.host.Store().Pressure().Finish(b.admitToLog(h.logged))
 	}

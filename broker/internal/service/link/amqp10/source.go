@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/section"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
@@ -186,12 +187,15 @@ func intern(last *string, name []byte, maxBytes int) string {
 }
 
 // onDrained hands the messages of a read over, and waits for the memory of a large message that is arriving. The peer does not announce
-// its size, so it counts as the largest message.
+// its size, so it counts as modest first, and then as the largest message.
 func (s *source) onDrained() error {
 	s.put()
 	var arriving int64
-	if len(s.body) > end.SmallMessage {
+	switch {
+	case len(s.body) > budget.ModestMessage:
 		arriving = s.client.MaxMessageBytes
+	case len(s.body) > end.SmallMessage:
+		arriving = budget.ModestMessage
 	}
 	s.stream.Pause(func() { s.inbox.Reserve(arriving, s.wanted.Done()) }) // a source that is stopped drops the message
 	return nil

@@ -82,7 +82,9 @@ func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
 	for _, d := range deliveries {
 		bytes += d.Size()
 	}
-	more := bytes - in.reserved.Swap(0)
+	reserved := in.reserved.Swap(0)
+	in.account.Add(min(0, bytes-reserved))
+	more := max(0, bytes-reserved)
 	fits := in.account.Fits(more)
 	in.account.Add(more)
 	in.mu.Lock()
@@ -111,7 +113,7 @@ func (in *Inbox) Reserve(bytes int64, done <-chan struct{}) bool {
 	if bytes <= in.reserved.Load() {
 		return true
 	}
-	in.account.Add(-in.reserved.Swap(0))
+	in.account.Add(-in.reserved.Swap(0)) // sources that hold parts must not wait for each other
 	ok := in.account.AwaitKept(bytes, done, nil)
 	if ok {
 		in.reserved.Store(bytes)

@@ -6,3 +6,5 @@ import "net"
 
 // LimitUnsent does nothing on this system.
 func LimitUnsent(net.Conn, int) {}
+
+func limitUnread(*net.TCPConn, int) {}
