@@ -334,7 +334,11 @@ func TestMessagesOnTheirWayWaitForFullDisks(t *testing.T) {
 			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 		}
 		f.network.SetLatency(20 * time.Millisecond)
-		n, want := f.nodes[1], bulk(100)
+		n := f.nodes[1]
+		var want []string
+		for i := range 200 {
+			want = append(want, fmt.Sprintf("%01000d", i))
+		}
 		p := n.publisher(message.AMQP091)
 		p.Publisher = n.host.NewPublisher(hub.PublisherOptions{
 			Access: n.access, Encoding: message.AMQP091, Confirmed: p.confirmed, Ended: f.Context().Done(), Blockage: new(platformcounters.Blockage),

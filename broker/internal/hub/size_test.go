@@ -28,10 +28,9 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 		wishes(n, object.KindBinding, "/", "", fmt.Sprintf(binding, "amq.topic", `"routingKey":"a.#.b.c"`)),
 		wishes(n, object.KindBinding, "/", "", fmt.Sprintf(binding, "amq.headers", `"arguments":{"x-match":"any","id":#,"t":[{"a":1},{"b":2}]}`)),
 		wishes(n, object.KindPolicy, "/", "policy-#", `{"pattern":"^tenant-#\\.(a|b)$","definition":{"max-length":1}}`),
-		wishes(n, object.KindUser, "", "user-#", `{"tags":["monitoring"]}`),
 	}
 	before := b.objectMemory()
-	for _, changes := range all {
+	measure := func(changes []object.Change) {
 		heap, counted, written := liveHeap(), b.objectMemory(), b.hub.Storage().JournalStats().Bytes
 		b.outcomes(object.Created, changes...)
 		written = b.hub.Storage().JournalStats().Bytes - written // into memory
@@ -40,6 +39,9 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 		if counted < heap*2/3 || counted > 4*heap {
 			t.Errorf("%s %s holds %d bytes, and counts as %d", changes[0].Kind, changes[0].Spec, heap, counted)
 		}
+	}
+	for _, changes := range all {
+		measure(changes)
 	}
 	counted := b.objectMemory()
 	b.close()
@@ -57,6 +59,7 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 	if left := b.objectMemory() - before; left != 0 {
 		t.Errorf("%d bytes are left", left)
 	}
+	measure(wishes(n, object.KindUser, "", "user-#", `{"tags":["monitoring"]}`)) // last, because users end the guest
 }
 
 func TestTheRegularExpressionsOfARuleAreCounted(t *testing.T) {

@@ -15,7 +15,7 @@ type keyTrade struct {
 // TradeKeys gives encryption keys to the other members, and returns theirs. After an error a member may lack the keys.
 func (cl *Cluster) TradeKeys(ctx context.Context, own [][]byte) (others [][]byte, err error) {
 	request, _ := json.Marshal(peerRequest{Keys: &keyTrade{Keys: own}})
-	responses, err := cl.hub.Node().AskPeers(ctx, request)
+	responses, err := cl.hub.Node().AskLivePeers(ctx, request)
 	for _, response := range responses {
 		var t keyTrade
 		if json.Unmarshal(response, &t) != nil { // an older version responds with something else

@@ -18,6 +18,9 @@ func (q *Queue) load(ds []queue.Delivery) (first error) {
 		if ds[i].Message != nil {
 			continue
 		}
+		if q.shard != nil {
+			q.shard.examiners.read += int(ds[i].Size)
+		}
 		m, err := q.read(&ds[i].Item)
 		if err == nil {
 			ds[i].Message = m

@@ -115,6 +115,9 @@ func (c *Consumer) ChangeNow(now int64, r queue.Request) {
 	if a, ok := r.(queue.SettleAnnotated); ok && !c.queue.MayAnnotate(a.Annotations, a.To-a.From+1) {
 		r = queue.Settle{Outcome: a.Outcome, Ranges: []queue.Range{a.Range}}
 	}
+	if c.queue.postponesReads() && c.state.HandleLater(r) {
+		return
+	}
 	if c.state.Handle(now, r, c.queue.host.store.Options.Annotate) {
 		c.queue.expiry.Renew()
 	}

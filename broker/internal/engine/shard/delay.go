@@ -3,6 +3,8 @@ package shard
 import (
 	"context"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
@@ -14,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A message can be published now and routed later. Until then a durable one waits in the log of a shard, which keeps
@@ -167,6 +170,9 @@ const (
 	largeDue          // the next due message is large
 )
 
+// largeMoveTimeout is how long a move that is stuck keeps the large messages of other shards waiting.
+const largeMoveTimeout = 5 * time.Second
+
 // moveLarge moves a batch that may have a large message. Only one shard of a node has such a batch in memory at a time.
 func (s mover) moveLarge() dueState {
 	select {
@@ -174,7 +180,9 @@ func (s mover) moveLarge() dueState {
 	case <-s.store.Done():
 		return noneDue
 	}
-	defer func() { <-s.store.movingLarge }()
+	release := sync.OnceFunc(func() { <-s.store.movingLarge })
+	defer release()
+	defer crash.AfterFunc(largeMoveTimeout, release).Stop()
 	return s.move(true)
 }
 

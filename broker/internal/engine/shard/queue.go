@@ -80,6 +80,15 @@ func (q *Queue) Resume(now int64) {
 // maxRounds is how often the consumers of a durable queue get a batch of deliveries before its shard turns to other work.
 const maxRounds = 4
 
+// maxRoundReads is how many bytes of messages a shard reads for deliveries in one round of operations. Consumers of further backlogs
+// take turns with the shard's other work; see examiner.
+const maxRoundReads = 1 << 20
+
+// postponesReads reports whether the queue's next delivery must wait for a later round.
+func (q *Queue) postponesReads() bool {
+	return q.shard != nil && q.shard.examiners.read >= maxRoundReads && q.Items().NextIsStored()
+}
+
 // effects delivers the messages that the last steps assigned to consumers, and returns the work that remains to be
 // done without the lock. The owner calls it after each step.
 func (q *Queue) effects() afterUnlock {
@@ -104,7 +113,7 @@ func (q *Queue) effects() afterUnlock {
 		} else if len(dead) > 0 {
 			after.dead, after.to = append(after.dead, q.DeadLetters().pinned(q.log.Dead.Add(dead))...), q.exchange()
 		}
-		yields = round >= maxRounds && q.shard != nil && q.Items().Yield()
+		yields = (round >= maxRounds && q.shard != nil || q.postponesReads()) && q.Items().Yield()
 	}
 	q.releaseSpilled(q.Items())
 	q.Items().Effects.TakeUnlogged(q.CountUnlogged)

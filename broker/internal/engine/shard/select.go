@@ -23,6 +23,7 @@ type examiner struct {
 type examiners struct {
 	byHost  map[*Host]*examiner
 	working []*examiner // their filters have run in this round
+	read    int         // see maxRoundReads
 }
 
 // of returns the examiner of a virtual host.
@@ -44,7 +45,7 @@ func (es *examiners) endRound() {
 		e.effort.Renew()
 		e.working = false
 	}
-	es.working = nil
+	es.working, es.read = nil, 0
 }
 
 // selection has the methods by which a queue runs the filters of its consumers.
@@ -133,11 +134,12 @@ func (q selection) examineLater() {
 	}
 }
 
-// run examines waiting queues until the effort is spent. It has an effort of its own, so that new messages cannot starve them.
+// run examines waiting queues until the effort or the reads are spent. It has its own share of both, so that new messages cannot starve them.
 func (e *examiner) run(s *Shard, now int64) {
 	e.effort.Renew()
+	s.examiners.read = 0
 	done := 0
-	for n := len(e.waiting); done < n && !e.effort.Spent(); done++ {
+	for n := len(e.waiting); done < n && !e.effort.Spent() && s.examiners.read < maxRoundReads; done++ {
 		(&taskOp{queue: e.waiting[done], task: task{request: step(examine)}}).Run(s, now)
 	}
 	clear(e.waiting[:done])

@@ -66,12 +66,21 @@ func (n *Node) peersWithClients() []uint64 {
 // AskPeers sends a request to the ServePeers of the other members that may have clients, and returns their responses. The error
 // names a member that has not responded. AskPeers does not wait for a member that is away.
 func (n *Node) AskPeers(ctx context.Context, request []byte) ([][]byte, error) {
+	return n.ask(ctx, request, func(uint64) bool { return true })
+}
+
+// AskLivePeers is AskPeers for a request that does not concern clients. A member that is away causes no error.
+func (n *Node) AskLivePeers(ctx context.Context, request []byte) ([][]byte, error) {
+	return n.ask(ctx, request, func(member uint64) bool { return slices.Contains(n.livePeers(), member) })
+}
+
+func (n *Node) ask(ctx context.Context, request []byte, isNeeded func(member uint64) bool) ([][]byte, error) {
 	if n.scatter == nil {
 		return nil, nil
 	}
 	responses, silent := n.scatter.Ask(ctx, request)
-	if len(silent) > 0 {
-		m, _ := n.Members().Roster.Member(silent[0])
+	if i := slices.IndexFunc(silent, isNeeded); i >= 0 {
+		m, _ := n.Members().Roster.Member(silent[i])
 		return responses, fmt.Errorf("member %q has not responded", m.Name)
 	}
 	return responses, nil

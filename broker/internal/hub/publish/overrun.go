@@ -60,6 +60,8 @@ func (h *Host) holdDue(from *client.Shard, run []shard.DueMessage, waits map[int
 		}
 		if _, isAwaited := h.holding.LoadOrStore(full, struct{}{}); !isAwaited {
 			h.Running.Go(func() { h.resumeDue(full) }) // ends when the queue has room, or the hub stops
+		} else if syncs.Closed(full.over) {
+			from.ResumeDue(h.State.State())
 		}
 	}
 	return rest

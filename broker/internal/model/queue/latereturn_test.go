@@ -20,7 +20,7 @@ func TestReturnAfterTheNextDelivery(t *testing.T) {
 		q.SettleRun(nil, first, queue.Fail, func([]byte) []byte { return []byte("x") })
 		c.Settle(1, 1, queue.Release)
 		q.OnHold = false
-		if d, _, _ := c.Get(0, AnySize); d.Count != 1 || string(d.Annotations) != "x" {
+		if d, _, _ := c.Get(0, queue.AnySize); d.Count != 1 || string(d.Annotations) != "x" {
 			t.Errorf("released before: %t; the count is %d, the annotations are %q", releasedBefore, d.Count, d.Annotations)
 		}
 	}

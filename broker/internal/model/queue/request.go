@@ -88,3 +88,22 @@ func (c *Consumer) Handle(now int64, r Request, annotate func(old, added []byte)
 	c.queue.Pump(now)
 	return left
 }
+
+// HandleLater is Handle for an owner that has other work. It leaves the deliveries to DeliverMore or Yield, and returns false if it does
+// not take such a request.
+func (c *Consumer) HandleLater(r Request) bool {
+	switch r := r.(type) {
+	case Settle:
+		for _, tags := range r.Ranges {
+			c.Settle(tags.From, tags.To, r.Outcome)
+		}
+	case GrantCredit:
+		c.Grant(r.UpTo, r.Drain, r.Ask)
+	case ResumeConsumer:
+		c.Pause(false)
+	default:
+		return false
+	}
+	c.queue.more = true
+	return true
+}

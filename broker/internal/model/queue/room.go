@@ -63,6 +63,11 @@ func (q *Queue) NextSize() int64 {
 	return int64(q.favoured.next(q.levels, &q.options).front().Size)
 }
 
+// NextIsStored reports whether the next item has its message only on the disk.
+func (q *Queue) NextIsStored() bool {
+	return q.ready > 0 && !q.HasExclusiveGroups() && q.favoured.next(q.levels, &q.options).front().Message == nil
+}
+
 // EndStarvation lets a consumer try again after Room.Await. It gets nothing before the next Pump.
 func (c *Consumer) EndStarvation() {
 	c.starved = false

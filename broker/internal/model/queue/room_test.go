@@ -22,8 +22,9 @@ func TestRepeatedDeliveriesWaitForRoom(t *testing.T) {
 	held := take()
 	room.limit = 0
 	c.Redeliver(held, false)
+	got := take()
 	q.Enqueue(0, &Item{Size: 1})
-	if got := take(); len(got) > 0 {
+	if got = append(got, take()...); len(got) > 0 {
 		t.Fatalf("without room, the consumer gets %v", got)
 	}
 	room.limit = 100 * roomStep

@@ -27,8 +27,9 @@ const (
 	collectInterval = 10 * time.Millisecond
 	// passInterval is how often a message enters memory without room for its copies.
 	passInterval = 150 * time.Millisecond
-	// waitTimeout ends a wait for memory that may come back only after the allocation.
-	waitTimeout = time.Second
+	// Memory may come back only after the allocation, and the caller may lead a group. So these timeouts end the waits of Bytes and MakeRoom.
+	entryTimeout = 700 * time.Millisecond
+	stepTimeout  = 100 * time.Millisecond
 )
 
 // MakeRoom precedes the allocation of so many bytes, in a step that leads to the end of a message's memory. It may wait briefly.
@@ -84,7 +85,11 @@ func mayAllocateLocked(bytes, later int64, waited time.Duration) bool {
 	if free >= bytes+later {
 		return true
 	}
-	passes := waited >= waitTimeout || free >= bytes && time.Since(turn.passed) >= passInterval
+	timeout := entryTimeout
+	if later == 0 {
+		timeout = stepTimeout
+	}
+	passes := waited >= timeout || free >= bytes && time.Since(turn.passed) >= passInterval
 	if passes {
 		turn.passed = time.Now()
 	}

@@ -40,7 +40,7 @@ func TestAllocationWithoutRoomWaitsOnlyBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turn.collected, turn.passed = time.Time{}, time.Time{} // the bubble has its own clock
 		began := time.Now()
-		if n := cap(Bytes(minBytes)); n != minBytes || time.Since(began) != waitTimeout {
+		if n := cap(Bytes(minBytes)); n != minBytes || time.Since(began) != entryTimeout {
 			t.Errorf("got %d bytes after %v", n, time.Since(began))
 		}
 	})

@@ -101,7 +101,7 @@ func TestPendingAcksChurn(t *testing.T) {
 func TestSelectionChurn(t *testing.T) {
 	o := churn.Options{Returns: true, FixedBytes: 100 * maxKnown, BytesPerKey: 256, Peak: 200, Replacements: 3000}
 	churn.Run(t, o, func(*testing.T) churn.Structure {
-		out := new(outgoing)
+		out := &outgoing{conn: new(connection)}
 		return churn.Structure{
 			Value: out,
 			Add: func(key int) {

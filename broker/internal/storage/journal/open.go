@@ -249,7 +249,6 @@ type tail struct {
 	header  header
 	data    []byte
 	oldest  uint64 // segments before this one were released
-	durable int64  // the data before this offset are known to be on the disk
 }
 
 func (o *opener) readNewest() (t tail, err error) {
@@ -265,9 +264,6 @@ func (o *opener) readNewest() (t tail, err error) {
 		o.longest = max(o.longest, uint32(len(r.Data)))
 		o.j.writer.index.add(&r, p.Offset)
 		o.j.writer.carried.keep(&r)
-		if r.Type == Batch {
-			t.durable = int64(p.Offset)
-		}
 		return nil
 	})
 	if err != nil {

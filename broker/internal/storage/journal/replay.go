@@ -62,6 +62,7 @@ type scan struct {
 	end       int64  // behind the last whole record
 	records   int    // without the journal's own
 	commitEnd int64  // where the last commit ends by its Batch record
+	durable   int64  // the offset of the last Batch record: the data before it are on the disk; zero without one
 	whole     int    // complete commits with records
 	begun     int    // records before the last commit
 	released  uint64 // the oldest segment by the last Batch record
@@ -98,6 +99,9 @@ func walk(data []byte, sequence uint64, fn func(Record, Position) error) (s scan
 			if err != nil {
 				s.bad = err
 				return s, nil
+			}
+			if r.Type == Batch {
+				s.durable = s.end
 			}
 			s.count()
 			s.commitEnd, s.released = s.end+batchRecord+int64(b.bytes), max(s.released, b.oldest)

@@ -280,12 +280,17 @@ func TestStartAfterAnFsyncWithoutSpace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		synctest.Wait()
+		if err := appendKiB(j); err != nil { // it begins the segment
+			t.Fatal(err)
+		}
 		disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
-		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Name: ".seg", Err: syscall.ENOSPC, Times: 2}) // the second is at the start
+		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Err: syscall.ENOSPC, Times: 2}) // the second is at the start
 		j.AppendAs(journal.Interval, []journal.Record{{Type: journal.Entry, Data: data}}, func([]journal.Position, error) {})
-		<-stopped
-		j.Close() //nolint:errcheck // it has failed
+		time.Sleep(time.Second) // of the bubble's clock
+		j.Close()               //nolint:errcheck // it has failed
+		if len(stopped) == 0 {
+			t.Fatal("the journal has survived the failed fsync")
+		}
 		files := &recorder{FS: disk}
 		if err := appendKiB(openOn(t, files)); err != nil || !bytes.Contains(files.written, data) {
 			t.Errorf("an append returns %v; the record was written again: %t", err, bytes.Contains(files.written, data))

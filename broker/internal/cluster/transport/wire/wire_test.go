@@ -40,6 +40,9 @@ func (f *filler) fill(v reflect.Value) {
 	}
 }
 
+// localFields concern only the memory of one node.
+var localFields = []string{"Message.Memory", "Message.Cold", "Message.admitted"}
+
 func (f *filler) fillKind(v reflect.Value) {
 	switch k := v.Kind(); {
 	case v.CanUint():
@@ -59,6 +62,9 @@ func (f *filler) fillKind(v reflect.Value) {
 		f.fill(v.Index(1))
 	case k == reflect.Struct:
 		for i := range v.NumField() {
+			if slices.Contains(localFields, v.Type().Name()+"."+v.Type().Field(i).Name) {
+				continue
+			}
 			if v.Field(i).CanSet() {
 				f.fill(v.Field(i))
 			} else if v.Type().PkgPath() != reflect.TypeFor[raftpb.Entry]().PkgPath() {
@@ -83,7 +89,7 @@ func keepPointer(p any, field int) bool {
 			v.Field(i).SetZero()
 		}
 	}
-	return field >= 0 && v.Field(field).Kind() == reflect.Pointer
+	return field >= 0 && v.Field(field).Kind() == reflect.Pointer && !v.Field(field).IsNil()
 }
 
 // samples returns a message with all fields for each pointer of replication.Message and raftgroup.Message.

@@ -25,7 +25,7 @@ func TestLargeMessageWaitsForMemory(t *testing.T) {
 		s.conn.start(s, time.Minute)
 		defer s.conn.Close()
 		deliver := frame.AppendMethod(nil, channel, &frame.BasicDeliver{DeliveryTag: 1})
-		go far.Write(frame.AppendContent(deliver, channel, frame.Properties{0, 0}, make([]byte, 500<<10), maxFrame)) //nolint:errcheck // the inbox shows it
+		go far.Write(frame.AppendContent(deliver, channel, frame.Properties{0, 0}, make([]byte, 600<<10), maxFrame)) //nolint:errcheck // the inbox shows it
 		synctest.Wait()
 		if got, err := s.inbox.Take(nil); len(got) > 0 || err != nil {
 			t.Errorf("without memory, the source has %d messages and the error %v", len(got), err)

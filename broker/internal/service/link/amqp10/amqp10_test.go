@@ -264,7 +264,7 @@ func TestLargeMessageWaitsForMemory(t *testing.T) {
 		other.Add(4 << 20)
 		inbox := end.NewInbox(2, b.OpenLane(budget.Keeping, ""), end.NewSignal())
 		defer must(p.OpenSource(p.Context(), inbox)).Close()
-		for part := range slices.Chunk(frame.AppendData(nil, make([]byte, 500<<10)), 32<<10) {
+		for part := range slices.Chunk(frame.AppendData(nil, make([]byte, 600<<10)), 32<<10) {
 			p.send(transfer(0, part, len(part) == 32<<10))
 		}
 		synctest.Wait()

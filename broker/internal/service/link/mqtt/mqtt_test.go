@@ -365,7 +365,7 @@ func TestStalledSourcesKeepToTheBudget(t *testing.T) {
 			var sources []end.Source
 			var last *peer
 			for range links {
-				p := &peer{T: t, version: packet.V5, got: make(chan packet.Packet, 1000)}
+				p := &peer{T: first.T, mute: true, version: packet.V5, got: make(chan packet.Packet, 1000)}
 				o := first.End.(*client).Options
 				o.Budget = b
 				o.Dialer = must(dial.New(o.End, &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }, Connect: p.accept}))
@@ -404,13 +404,13 @@ func TestLargeMessageWithoutMemoryIsShedForTheOtherDirection(t *testing.T) {
 		defer target.Close()
 		p.publish(target, 1, "out")
 		sent := received[*packet.Publish](p)
-		large := &packet.Publish{Topic: []byte("a"), Payload: make([]byte, 500<<10)}
+		large := &packet.Publish{Topic: []byte("a"), Payload: make([]byte, 600<<10)}
 		go p.send(large, &packet.Puback{PacketID: sent[0].PacketID}, large)
 		p.require(p.answers() == "")
 		time.Sleep(2 * stallTimeout)
 		p.require(p.answers() == "c")
 		other.Close()
 		got, err := p.deliveries()
-		p.require(err == nil && len(got) == 1 && len(got[0].Message.Payload) == 500<<10 && b.Used() == 0, len(got), err, b.Used())
+		p.require(err == nil && len(got) == 1 && len(got[0].Message.Payload) == 600<<10 && b.Used() == 0, len(got), err, b.Used())
 	})
 }
