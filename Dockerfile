@@ -6,7 +6,7 @@
 # --build-arg BINARIES=source.)
 ARG BINARIES=source
 
-FROM golang:1.26 AS source
+FROM golang:1.27 AS source
 WORKDIR /src
 COPY . .
 

@@ -81,7 +81,7 @@ func (e exposed) addMembers() {
 // wrong returns the parts of a PromQL expression that no program exposes.
 func (e exposed) wrong(expr string) []string {
 	GinkgoHelper()
-	tree, err := parser.ParseExpr(strings.NewReplacer("$__rate_interval", "5m", "$__range", "1h").Replace(expr))
+	tree, err := parser.NewParser(parser.Options{}).ParseExpr(strings.NewReplacer("$__rate_interval", "5m", "$__range", "1h").Replace(expr))
 	Expect(err).NotTo(HaveOccurred(), expr)
 	var problems []string
 	parser.Inspect(tree, func(node parser.Node, _ []parser.Node) error {

@@ -1,6 +1,6 @@
 module turnstone/tools/mochi
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/mochi-mqtt/server/v2/cmd
 

@@ -1,6 +1,6 @@
 module turnstone/tools/promtool
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/prometheus/prometheus/cmd/promtool
 

@@ -13,6 +13,7 @@ import (
 	"github.com/cloudnativelabs/kube-router/v2/pkg/controllers/netpol"
 	"github.com/cloudnativelabs/kube-router/v2/pkg/healthcheck"
 	"github.com/cloudnativelabs/kube-router/v2/pkg/options"
+	"github.com/cloudnativelabs/kube-router/v2/pkg/svcip"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
@@ -46,19 +47,14 @@ func run(kubeconfig string, o *options.KubeRouterConfig) error {
 	if err != nil {
 		return err
 	}
-	all := informers.NewSharedInformerFactory(client, 0)
-	pods, namespaces := all.Core().V1().Pods().Informer(), all.Core().V1().Namespaces().Informer()
-	policies := all.Networking().V1().NetworkPolicies().Informer()
-	c, err := netpol.NewNetworkPolicyController(client, o, pods, policies, namespaces, &sync.Mutex{}, iptables, ipsets)
+	ranges, err := svcip.NewValidator(svcip.Config{ClusterIPCIDRs: o.ClusterIPCIDRs, EnableIPv4: true})
 	if err != nil {
 		return err
 	}
-	for informer, handler := range map[cache.SharedIndexInformer]cache.ResourceEventHandler{
-		pods: c.PodEventHandler, namespaces: c.NamespaceEventHandler, policies: c.NetworkPolicyEventHandler,
-	} {
-		if _, err := informer.AddEventHandler(handler); err != nil {
-			return err
-		}
+	all := informers.NewSharedInformerFactory(client, 0)
+	c, err := netpol.NewNetworkPolicyController(client, o, watched{all}, &sync.Mutex{}, nil, iptables, ipsets, ranges, nil)
+	if err != nil {
+		return err
 	}
 	forever := make(chan struct{})
 	all.Start(forever)
@@ -72,4 +68,17 @@ func run(kubeconfig string, o *options.KubeRouterConfig) error {
 	running.Add(1)
 	c.Run(heartbeats, forever, &running)
 	return nil
+}
+
+// watched implements netpol.Informers.
+type watched struct {
+	informers.SharedInformerFactory
+}
+
+func (w watched) Pods() cache.SharedIndexInformer { return w.Core().V1().Pods().Informer() }
+
+func (w watched) Namespaces() cache.SharedIndexInformer { return w.Core().V1().Namespaces().Informer() }
+
+func (w watched) NetworkPolicies() cache.SharedIndexInformer {
+	return w.Networking().V1().NetworkPolicies().Informer()
 }
