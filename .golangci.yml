@@ -25,13 +25,6 @@ linters:
       # The first five are in hack/golangci-deep.yml.
       checks: [all, -S1011, -SA4017, -SA4018, -SA4023, -SA5012,
         -ST1023, -ST1000, -ST1003, -ST1005, -ST1016, -ST1020, -ST1021, -ST1022, -QF1001, -QF1002, -QF1008, -QF1011]
-  # Version 2.12 (hack/prebuilt) reports these wrongly.
-  exclusions:
-    rules:
-      - linters: [unused]      # methods that are called through a generic interface
-        path: broker/internal/model/router/(binding|federation|hash|headers|index|router)\.go
-      - linters: [nolintlint]  # only later versions check errors that come from channels
-        source: '<-.*//nolint:errcheck'
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -344,7 +344,7 @@ func TestLostMajority(t *testing.T) {
 		t.Log(err)
 	}
 	select {
-	case <-lost:
+	case <-lost: //nolint:errcheck // any end counts
 	case <-time.After(waitTimeout):
 		t.Error("the MQTT client is still connected")
 	}

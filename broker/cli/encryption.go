@@ -30,7 +30,7 @@ func (f *recipientFlags) add(cmd *cobra.Command) {
 func (f *recipientFlags) parse() (all []age.Recipient, err error) {
 	const advice = `has something else than public keys of age (age1…): "turnstone backup keygen" makes a pair of keys`
 	for _, key := range f.keys {
-		some, err := age.ParseRecipients(strings.NewReader(key))
+		some, err := age.ParseRecipients(strings.NewReader(key)) //nolint:staticcheck // users have X25519 keys
 		if err != nil {
 			return nil, manage.Usagef("--recipient %s", advice)
 		}
@@ -41,7 +41,7 @@ func (f *recipientFlags) parse() (all []age.Recipient, err error) {
 		if err != nil {
 			return nil, manage.Usagef("--recipients-file: %w", err)
 		}
-		some, err := age.ParseRecipients(text)
+		some, err := age.ParseRecipients(text) //nolint:staticcheck // users have X25519 keys
 		if err != nil {
 			return nil, manage.Usagef("--recipients-file %s %s", name, advice)
 		}
@@ -82,7 +82,7 @@ func keygenCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use: "keygen FILE", Short: "Write a new private key for backups to a file, and print its public key", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			key, err := age.GenerateX25519Identity()
+			key, err := age.GenerateX25519Identity() //nolint:staticcheck // a post-quantum key of 2,000 characters does not suit a command line
 			if err != nil {
 				return err
 			}

@@ -12,9 +12,9 @@ func TestHeadersAreCountedBeforeTheLogin(t *testing.T) {
 	b := startManaged(t)
 	held := func() int64 { return b.hub.Budget().Kinds()[budget.Connections].Bytes }
 	const httpBytes, headerFactor = 16 << 10, 12 // the estimates of package listener
-	const headerBytes = 2000 * len("A: 1\r\n")
+	const headerBytes = 400 * len("A: 1\r\n")
 	conn := dial(t, b.address("http"))
-	fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: broker\r\n", strings.Repeat("A: 1\r\n", 2000))
+	fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: broker\r\n", strings.Repeat("A: 1\r\n", 400))
 	eventually(t, "the header is counted", func() bool { return held() > int64(httpBytes+headerBytes*headerFactor) })
 	fmt.Fprint(conn, "\r\n")
 	eventually(t, "only the connection is counted", func() bool { return held() > 0 && held()%httpBytes == 0 })

@@ -46,7 +46,7 @@ func syntaxError(text []byte) error {
 	return nil
 }
 
-// explain returns an error of the decoder with its line and in terms of characters; the decoder sees bytes.
+// explain returns an error of the decoder with its line, and with the code point of a character that may be invisible.
 func explain(text []byte, err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return atLine(text, len(bytes.TrimRight(text, " \t\r\n")), ErrCutOff)
@@ -55,8 +55,8 @@ func explain(text []byte, err error) error {
 	if !errors.As(err, &syntax) || syntax.Offset < 1 || syntax.Offset > int64(len(text)) {
 		return err
 	}
-	at := int(syntax.Offset) - 1
-	r, _ := utf8.DecodeRune(text[at:])
+	r, size := utf8.DecodeLastRune(text[:syntax.Offset])
+	at := int(syntax.Offset) - size
 	if r < utf8.RuneSelf {
 		return atLine(text, at, err)
 	}

@@ -351,6 +351,7 @@ func TestMessagesOnTheirWayWaitForFullDisks(t *testing.T) {
 		for _, body := range want {
 			p.send("", "q", durable(body))
 			p.Flush()
+			time.Sleep(time.Millisecond) // of the bubble's clock; an entry with all messages would not fit into these segments
 		}
 		if refused := p.await(); len(refused) > 0 {
 			f.Errorf("%d messages are refused: %v", len(refused), refused[0].Err)

@@ -139,7 +139,7 @@ func TestTransactionsOfOtherNodesKeepToTheLimitOfAnExclusiveQueue(t *testing.T) 
 		go func() { outcomes <- commit(f.nodes[1]) }()
 		time.Sleep(time.Second)
 		f.kill(f.nodes[1])
-		<-outcomes
+		<-outcomes //nolint:errcheck // only the end matters
 		f.loses.Store(nil)
 		if time.Sleep(10 * time.Second); commit(f.nodes[0]) != nil || q.Stats().Ready != 1 {
 			f.Errorf("after the transaction of a lost node the queue has %d messages", q.Stats().Ready)

@@ -100,10 +100,10 @@ func TestRabbitHoleUsers(t *testing.T) {
 	settings := rabbithole.UserSettings{PasswordHash: hashOfPassword(), HashingAlgorithm: rabbithole.HashingAlgorithmSHA256, Tags: rabbithole.UserTags{"management", "monitoring"}}
 	b.status(201)(c.PutUser("app", settings))
 	b.status(201)(c.PutUserWithoutPassword("device", rabbithole.UserSettings{}))
-	equal(t, "hash", *process.Must(c.GetUser("app")).PasswordHash, settings.PasswordHash)
+	equal(t, "hash", *process.Must(c.GetUser("app")).PasswordHash, settings.PasswordHash) //nolint:staticcheck // RabbitMQ 4.2 has the hash
 	equal(t, "login with the hash", b.call("app", "GET", "whoami", "").status, 200)
 	self := process.Must(c.GetUser("admin"))
-	b.status(201)(c.PutUser("copy", rabbithole.UserSettings{PasswordHash: *self.PasswordHash, HashingAlgorithm: self.HashingAlgorithm, Tags: self.Tags}))
+	b.status(201)(c.PutUser("copy", rabbithole.UserSettings{PasswordHash: *self.PasswordHash, HashingAlgorithm: self.HashingAlgorithm, Tags: self.Tags})) //nolint:staticcheck // RabbitMQ 4.2 has the hash
 	equal(t, "login with a copied hash", b.call("copy", "GET", "whoami", "").status, 200)
 	equal(t, "whoami", process.Must(c.Whoami()).Name, "admin")
 

@@ -74,7 +74,7 @@ func (c *cluster) startOperator() {
 	go func() { ended <- m.Start(ctx) }() // ends with ctx
 	c.stopOperator = sync.OnceFunc(func() {
 		cancel()
-		<-ended
+		<-ended //nolint:errcheck // only the end matters
 		pool.Drop(c.key)
 	})
 	c.Expect(err).NotTo(HaveOccurred())

@@ -75,7 +75,9 @@ func decodeJSON(text []byte) (*node, error) {
 		return nil, nodeError{&node{offset: bytes.IndexRune(text, utf8.RuneError)}, errors.New("the file is neither UTF-8 nor UTF-16: save it as UTF-8")}
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
-		return nil, nodeError{&node{offset: max(int(syntax.Offset)-1, 0)}, syntax}
+		end := min(int(syntax.Offset), len(text))
+		_, size := utf8.DecodeLastRune(text[:end])
+		return nil, nodeError{&node{offset: end - size}, syntax}
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()

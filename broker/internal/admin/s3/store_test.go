@@ -96,6 +96,7 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func withStore(t *testing.T, s *store, test func(*testing.T, *Place)) {
 	synctest.Test(t, func(t *testing.T) {
 		s.conns, s.closed = make(chan net.Conn), make(chan struct{})
+		defer time.Sleep(time.Second) // of the bubble's clock; the server lingers after an unread request
 		server := &http.Server{Handler: s}
 		go server.Serve(s)   //nolint:errcheck // it ends with Close
 		defer server.Close() //nolint:errcheck // a test's

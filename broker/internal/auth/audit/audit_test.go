@@ -186,7 +186,7 @@ func TestValues(t *testing.T) {
 		value any
 		want  string
 	}{
-		{"a\n\"\xff\x1b", `"a\n\"\ufffd\u001b"`},
+		{"a\n\"\xff\x1b", `"a\n\"` + "\ufffd" + `\u001b"`},
 		{"devices/" + token + "/up", `"devices/[hidden]/up"`},
 		{"ldap_" + strings.ToLower(token), `"ldap_[hidden]"`},
 		{"keyJournalOfTheWholeCompany.events", `"keyJournalOfTheWholeCompany.events"`},

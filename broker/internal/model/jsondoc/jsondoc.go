@@ -43,7 +43,9 @@ func placeOfError(text []byte) string {
 	if !ok || syntax.Offset == 0 {
 		return ""
 	}
-	at := min(int(syntax.Offset), len(text)) - 1
+	end := min(int(syntax.Offset), len(text))
+	_, size := utf8.DecodeLastRune(text[:end])
+	at := end - size
 	return fmt.Sprintf(" at %.12q in line %d", text[at:], 1+bytes.Count(text[:at], []byte("\n")))
 }
 

@@ -88,7 +88,7 @@ func (s *Stream) Close(ctx context.Context) {
 	settled := make(chan error, 1)
 	s.consumer.SettleDurably(queue.Accept, func(err error) { settled <- err })
 	select {
-	case <-settled: // a lost settlement causes only a redelivery
+	case <-settled: //nolint:errcheck // a lost settlement causes only a redelivery
 	case <-ctx.Done():
 	}
 	s.locks.setQueue(nil)

@@ -51,7 +51,7 @@ func TestLeaderReadsForAPeerOnlyAsFastAsItSends(t *testing.T) {
 	}
 	unsent.Add(-8 << 20)
 	s.await("the peer catches up", func() bool { return s.member(3).Applied() == s.member(1).Applied() })
-	s.member(3).expectBodies("first body", "second body")
+	s.member(3).expectBodies("first", "second")
 	if slices.ContainsFunc(s.delivered, isChunk) || !slices.ContainsFunc(s.delivered, func(m raftgroup.Message) bool { return m.Cold }) {
 		t.Error("the peer has got a snapshot, or no entries from the journal")
 	}
