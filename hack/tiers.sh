@@ -21,13 +21,13 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   await
   beside lint
   beside operator kubernetes
-  beside topology operator-replicas manifests lint-new api web-page docs
+  beside topology manifests lint-new api web-page docs
   run unit layers injected-bugs race
   await
-  beside cluster-clients health kills everything awsiot dialects activemq   # these and the clients mostly wait, and need about one core each
+  beside cluster-clients kills everything awsiot dialects activemq   # these and the clients mostly wait, and need about one core each
   run clients
   await
-  run soak cluster
+  run cluster
 }
 
 tier_long() { ## everything, with a new seed; installs packages, needs root

@@ -47,7 +47,7 @@ func beginWatsonIoT(ctx context.Context, t *fleetTrial) ([]clientVariable, bool,
 	})
 	address, domain := t.addresses[0], watsonDomain(t.fleet)
 	if port := portOf(address); port != "443" { // the only way to tell the SDK the port of the API
-		domain = net.JoinHostPort(domain, port)
+		domain = net.JoinHostPort(domain, port) + "/" // the slash keeps the port that the SDK appends for MQTT out of the host
 	}
 	return []clientVariable{
 		{name: "WIOTP_OPTIONS_DOMAIN", value: domain},

@@ -353,7 +353,7 @@ func TestMessagesOnTheirWayWaitForFullDisks(t *testing.T) {
 			p.Flush()
 			time.Sleep(time.Millisecond) // of the bubble's clock; an entry with all messages would not fit into these segments
 		}
-		if refused := p.await(); len(refused) > 0 {
+		if refused := p.awaitFor(time.Minute); len(refused) > 0 {
 			f.Errorf("%d messages are refused: %v", len(refused), refused[0].Err)
 		}
 		expectBodies(f.T, n.bodies("q"), want)

@@ -90,7 +90,7 @@ func (i *issuer) issue(name string, template *x509.Certificate) {
 func TestDeviceSDKOfAWS(t *testing.T) {
 	needNode(t)
 	i := newIssuer(t)
-	i.issue("broker", &x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
+	i.issue("broker", &x509.Certificate{DNSNames: []string{"localhost"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
 	i.issue("client", &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	b := startTLS(t, "--tls-cert", filepath.Join(i.folder, "broker.pem"), "--tls-key", filepath.Join(i.folder, "broker.key"),
 		"--tls-client-ca", filepath.Join(i.folder, "ca.pem"))
@@ -101,9 +101,9 @@ func TestDeviceSDKOfAWS(t *testing.T) {
 			{Filter: "{certificate.organizational-unit}/%c/#", Publish: true, Subscribe: true},
 		}}),
 	)
-	host, port, err := net.SplitHostPort(b.Address("mqtts"))
+	_, port, err := net.SplitHostPort(b.Address("mqtts"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, "node", "mqttjs/aws.js", host, port, i.folder)
+	run(t, "node", "mqttjs/aws.js", "localhost", port, i.folder) // the SDK sends its host as the server name, which must be no address
 }

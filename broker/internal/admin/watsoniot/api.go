@@ -82,6 +82,9 @@ func match(r *deviceapi.Request) (_ *route, args []string) {
 	if path[len(path)-1] == "" {
 		path = path[:len(path)-1]
 	}
+	if len(path) > 0 && path[0] == "" { // the domain ends with a slash, as in client.env
+		path = path[1:]
+	}
 	if len(path) < 2 || path[0] != "api" || path[1] != "v0002" || slices.Contains(path, "") {
 		return nil, nil
 	}

@@ -28,7 +28,7 @@ dns.lookup = (name, options, done) => {
 let turn = 0;
 function options(mqtt) {
   const node = nodes[turn++ % nodes.length];
-  return { domain: `${node.domain}:${node.port}`, logLevel: "silent", mqtt: { port: node.port, ...mqtt } };
+  return { domain: `${node.domain}:${node.port}/`, logLevel: "silent", mqtt: { port: node.port, ...mqtt } };
 }
 
 export const application = (appId, mqtt, token = env.WIOTP_AUTH_TOKEN) =>
