@@ -37,6 +37,7 @@ var largeWays = map[string]func(*largeLoad){
 	"get":          (*largeLoad).fetch,
 	"dead-letters": (*largeLoad).asDeadLetters,
 	"delayed":      (*largeLoad).afterADelay,
+	"retained":     (*largeLoad).asRetained,
 	"rules":        (*largeLoad).toRules,
 	"catch-up":     (*largeLoad).pastAStoppedNode,
 }
@@ -284,6 +285,38 @@ func (l *largeLoad) afterADelay() {
 		return c.send(message{exchange: exchange, key: queues[i], headers: map[string]any{"x-delay": time.Until(due).Milliseconds()}, body: body})
 	})
 	l.expect(clients)
+}
+
+// asRetained lets clean and persistent sessions subscribe to retained messages at one moment.
+func (l *largeLoad) asRetained() {
+	const topics, clients = 6, 30
+	topicOf := func(i int) string { return l.own(fmt.Sprint(i % topics)) }
+	l.together("mqtt5", topics, func(i int, c client) error {
+		return l.retry(func(context.Context) error { // a retained message does not wait for memory
+			p := &packet.Publish{QoS: 1, Retain: true, PacketID: 1, Topic: []byte(topicOf(i)), Payload: make([]byte, largestBody)}
+			ack, err := ask[*packet.Puback](c.(*clientMQTT), p)
+			if err == nil && ack.Reason >= packet.Failure {
+				return fmt.Errorf("PUBACK has the reason %#x", uint8(ack.Reason))
+			}
+			return err
+		})
+	})
+	l.together("mqtt5", clients, func(i int, c client) error {
+		read := func(c *clientMQTT) error {
+			if err := c.subscribeTo(topicOf(i), 1); err != nil {
+				return err
+			}
+			d, err := c.receive()
+			if err != nil {
+				return err
+			}
+			return errors.Join(l.take(len(d.body), largestBody), d.accept())
+		}
+		if i < clients/2 {
+			return read(c.(*clientMQTT))
+		}
+		return l.retry(func(ctx context.Context) error { return l.inSession(ctx, l.own(fmt.Sprint(i)), l.login(), read) })
+	})
 }
 
 func (l *largeLoad) toRules() {

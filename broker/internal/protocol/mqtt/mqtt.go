@@ -43,9 +43,10 @@ var Protocol = endpoint.Protocol{
 // every end without DISCONNECT.
 type Endpoint struct {
 	*endpoint.Endpoint
-	stats Stats
-	wills pendingWills
-	moved bool // mqtt.serverMoved; owned by the tick
+	stats      Stats
+	wills      pendingWills
+	moved      bool // mqtt.serverMoved; owned by the tick
+	heavyPages pageTurns
 }
 
 // Stats are totals since the start.

@@ -31,7 +31,7 @@ type replaying struct {
 	qos    uint8 // that was granted
 	at     retain.Cursor
 	queued bool  // messages went to the session's queue
-	lacks  int64 // bytes of the next page, if there was no memory for them
+	lacks  int64 // bytes of the next page, if there was no memory or no turn for them
 }
 
 const (
@@ -100,7 +100,7 @@ func (r *replay) sendPage(filter string, p *replaying) (more bool) {
 		return more
 	}
 	if size := r.conn.session.RetainedBytes(page); size > max(promised, budget.SmallDelivery) {
-		if !r.conn.Account().MayDeliver(size - promised) {
+		if p.needsTurn(size) || !r.conn.Account().MayDeliver(size-promised) {
 			p.lacks = size
 			return true
 		}
@@ -147,7 +147,12 @@ func (r *replay) run() {
 			if !r.await() || p.lacks > 0 && !r.conn.Account().AwaitPromise(p.lacks, r.conn.End.Done()) {
 				return
 			}
+			endTurn, ok := r.conn.endpoint.heavyPages.enter(&p, r.conn.End.Done())
+			if !ok {
+				return
+			}
 			more = r.sendPage(filter, &p)
+			endTurn()
 		}
 	}
 }
