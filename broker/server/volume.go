@@ -32,6 +32,7 @@ type volume struct {
 	others  int64     // guarded by mu; the bytes that other files had on the volume then
 	walked  time.Time // guarded by mu; when recentUse last counted the files
 	used    int64     // guarded by mu; their bytes then
+	free    int64     // guarded by mu; the free bytes of the file system then
 }
 
 func newVolume(dir string) *volume {
@@ -67,28 +68,21 @@ func (v *volume) readStatedSize() error {
 func (v *volume) Space(string) (vfs.Space, error) {
 	s, err := v.spaceOfFileSystem()
 	if err == nil && v.stated > 0 && v.stated < s.Size {
-		s.Size, s.Free, s.Soft = v.stated, min(s.Free, v.stated-v.recentUse()), !s.CopyOnWrite
+		s.Size, s.Free, s.Soft = v.stated, min(s.Free, v.stated-v.recentUse(s.Free)), !s.CopyOnWrite
 	}
 	return s, err
 }
 
-// recentUse returns how many bytes the data directory has. Other programs change the file system's free space, so it counts the files.
-func (v *volume) recentUse() int64 {
-	const walkInterval = 50 * time.Millisecond
+// recentUse returns how many bytes the data directory has. Other programs change the file system's free space too, so it counts the files:
+// after a while, or when the free space has changed much.
+func (v *volume) recentUse(free int64) int64 {
+	const walkInterval, walkBytes = 50 * time.Millisecond, minSegmentBytes / 2
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if time.Since(v.walked) >= walkInterval {
-		v.walked, v.used = time.Now(), diskUse(v.dir)
+	if time.Since(v.walked) >= walkInterval || max(free-v.free, v.free-free) >= walkBytes {
+		v.walked, v.free, v.used = time.Now(), free, diskUse(v.dir)
 	}
 	return v.used
-}
-
-// Create has the files counted again, because the journal asks for the space before each of several segments.
-func (v *volume) Create(name string) (vfs.File, error) {
-	v.mu.Lock()
-	v.walked = time.Time{}
-	v.mu.Unlock()
-	return v.Bounded.Create(name)
 }
 
 // spaceOfFileSystem is Space without a stated size.

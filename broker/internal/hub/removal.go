@@ -159,6 +159,13 @@ func (qs *Queues) watchLocked(q *Queue, removed func()) *watcher {
 	return w
 }
 
+// HasExclusive reports whether a connection has exclusive queues.
+func (qs *Queues) HasExclusive(origin uint64) bool {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	return len(qs.exclusive[origin]) > 0
+}
+
 // RemoveExclusive removes the exclusive queues of a connection. The connection's endpoint calls it when the
 // connection can declare no more, and before it confirms the end to the client.
 func (qs *Queues) RemoveExclusive(origin uint64) {

@@ -128,6 +128,7 @@ func (h *Host) newBareQueue(s *state.Session) *Queue {
 		}
 	}
 	q.log.Items = queue.New(o)
+	q.log.Items.Sources = &h.store.sources
 	return q
 }
 

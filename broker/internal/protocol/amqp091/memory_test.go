@@ -260,3 +260,33 @@ func TestGetWaitsForMemory(t *testing.T) {
 	other.Close()
 	check(t, receive(t, "the message", got))
 }
+
+func TestBlockedClientThatIsGoneReturnsItsDeliveries(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux shows the end of a connection that is not read")
+	}
+	c := defaults()
+	c.Limits.BacklogBytes = 100_000
+	b := start(t, c)
+	_, healthy := b.client()
+	for _, name := range []string{"work", "full"} {
+		must(healthy.QueueDeclare(name, true, false, false, false, nil))
+	}
+	check(t, healthy.Publish("", "work", false, false, amqp.Publishing{}))
+	socket := b.dial().conn
+	conn := must(amqp.Open(socket, amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Username: "guest", Password: "guest"}}, Vhost: "/"}))
+	blocked, ch := conn.NotifyBlocked(make(chan amqp.Blocking, 2)), must(conn.Channel())
+	receive(t, "the job", must(ch.Consume("work", "", false, false, false, false, nil)))
+	check(t, ch.Confirm(false))
+	go func() { // ends with the socket
+		for {
+			confirm, err := ch.PublishWithDeferredConfirm("", "full", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 10_000)})
+			if err != nil || !confirm.Wait() {
+				return
+			}
+		}
+	}()
+	receive(t, "connection.blocked", blocked)
+	check(t, socket.Close())
+	receive(t, "the job again", must(healthy.Consume("work", "", true, false, false, false, nil)))
+}

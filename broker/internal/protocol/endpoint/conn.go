@@ -54,6 +54,8 @@ type Handler interface {
 	// Identity returns the protocol's name with its version, and the client's id if the protocol has one. Any goroutine may call
 	// it once the connection has been live.
 	Identity() (protocol, clientID string)
+	// HasConsumers reports whether the connection may hold deliveries. Any goroutine may call it.
+	HasConsumers() bool
 	Inspectable
 
 	base() *Conn

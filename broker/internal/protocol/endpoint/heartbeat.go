@@ -85,6 +85,8 @@ func (c *Conn) tick(revised bool, now time.Time) {
 	switch {
 	case c.silenceTimeout > 0 && (heard || listened || ignored && c.isBlockedAndSilent()) && c.traffic.silence(heard) >= c.silenceTimeout:
 		c.Stop(c.endpoint.wire.ErrSilent)
+	case ignored && c.isAbandoned():
+		c.Stop(errHungUp)
 	case listened && c.Account().Stalls(c.In.read.Load()):
 		c.Stop(errStalled)
 	case ignored && c.mayAwaitPong():

@@ -36,6 +36,7 @@ type Client struct {
 	OwnFlowControl bool
 	// Reconnected means that the client has lost an earlier connection. That may still hold names of the client, which is then waited for.
 	Reconnected bool
+	hasConsumed atomic.Bool
 
 	// Owned by the reader.
 	presence     endpoint.Presence

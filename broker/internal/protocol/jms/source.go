@@ -89,6 +89,7 @@ func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	if err := c.Account().Take(k.counted, "a consumer"); err != nil {
 		return err
 	}
+	c.hasConsumed.Store(true)
 	options := hub.ConsumerOptions{
 		Tag: s.Tag, Sink: k, NoAck: s.AutoAck, Exclusive: o.exclusive, Limit: s.limit(0), Priority: s.Priority, Credited: s.Credited, Browse: s.Browse, Origin: c.Origin,
 		SettlesInBatches: s.SettlesInBatches || s.Credited && o.ofTopics,
@@ -253,3 +254,6 @@ func (k *source) Account() *budget.Account { return k.subscription.client.Accoun
 
 // Location implements hub.Located.
 func (k *source) Location() (origin uint64, channel uint16) { return k.subscription.client.Origin, 0 }
+
+// HasConsumers reports whether the client has had a consumer.
+func (c *Client) HasConsumers() bool { return c.hasConsumed.Load() }

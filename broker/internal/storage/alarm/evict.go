@@ -128,12 +128,13 @@ func (m *Monitor) measureDisk() int64 {
 	m.Memory.backlogs.grown.Store(0)
 	_, free := m.journal.Room()
 	used := int64(m.journal.Stats().Segments)*m.journal.SegmentBytes() + m.scratch.Bytes()
-	m.Memory.backlogs.freeShare.Store(shareOf(used, free))
+	m.Memory.backlogs.freeShare.Store(shareOf(used, m.journal.Usable(free)))
 	return free
 }
 
 // RunEvictions moves backlogs out of memory whenever they fill too much of it, until stop is closed.
 func (m *Monitor) RunEvictions(stop <-chan struct{}) {
+	m.measureDisk() // a small disk can fill before the first review
 	for {
 		select {
 		case <-m.Memory.backlogs.pressed:

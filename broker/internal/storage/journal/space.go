@@ -223,3 +223,13 @@ func (j *Journal) awaitRetryLocked(early func() bool) {
 		j.filled.Wait()
 	}
 }
+
+// Usable returns how many bytes of messages the journal takes before it is full, with so many bytes free of Room. Only whole segments
+// count, and a spare file that is still missing counts as made.
+func (j *Journal) Usable(free int64) int64 {
+	p := &j.pool
+	p.mu.Lock()
+	spares := int64(len(p.files) + p.zeroed - p.reserve - 1)
+	p.mu.Unlock()
+	return max(0, (free/p.size+spares)*p.size+j.left.Load())
+}

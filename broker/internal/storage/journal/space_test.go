@@ -297,3 +297,18 @@ func TestStartAfterAnFsyncWithoutSpace(t *testing.T) {
 		}
 	})
 }
+
+func TestUsableBytesEndWhenTheJournalIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := openOn(t, newVolume(vfs.Space{Soft: true}))
+		if err := appendKiB(j); err != nil {
+			t.Fatal(err)
+		}
+		_, free := j.Room()
+		usable, before := j.Usable(free), j.Stats().Bytes
+		fillUp(t, j)
+		if written := int64(j.Stats().Bytes - before); written < usable*7/8 || written > usable*9/8 {
+			t.Errorf("%d bytes were usable, and the journal is full after %d", usable, written)
+		}
+	})
+}
