@@ -272,10 +272,7 @@ step_large-messages() { ## large messages on each way between three nodes, in co
 step_everything-long() { ## the same for 20 seeds, and with three injected bugs
   in_test -parallel 2 -skip 'Stalled|LargeMessages' ./everything -args -everything.seeds=20
 }
-step_soak() { ## all durable features at once, with kills, for 30 seconds
-  in_test ./soak -args -soak.for=30s
-}
-step_soak-long() { ## the same for three minutes
+step_soak-long() { ## all durable features at once, with kills, for three minutes
   in_test ./soak -args -soak.for=3m
 }
 step_exhaustion() { ## greedy clients of all protocols under a memory limit of 512 MiB, for ten minutes
@@ -311,9 +308,6 @@ step_operator() { ## the operator against a real API server, without the specs t
 step_operator-long() { ## the same with all specs, and Argo CD's engine
   hack/gobin test/gitops . gitops
   with_api_server in_test -timeout 40m ./operator
-}
-step_operator-replicas() { ## a rolling change, a lost volume, a move of volumes and one random sequence
-  with_api_server in_test ./operator/replicas -run 'Random|Rolling|LostVolume|VolumesMove' -args -replicas.seeds 1
 }
 step_operator-replicas-long() { ## all tests with replicas, and eight random sequences
   with_api_server in_test ./operator/replicas
