@@ -62,7 +62,8 @@ class Spring extends Scenario {
         fill(queue, 10);
         whileListening((m, s) -> {
             send(s, out, body(m));
-            if (failed.add(body(m))) throw new JMSException("the first attempt fails");
+            // A JMSException would make the container close its connection under the other listener, whose commit then lacks its acknowledgement.
+            if (failed.add(body(m))) throw new RuntimeException("the first attempt fails");
         }, () -> expectInAnyOrder(results, numbers(10)));
         expectNoMore(results, out);
         expectLeft();
