@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -293,9 +294,10 @@ func TestDelayedMessagesGoWithTheirVirtualHost(t *testing.T) {
 		p.later(time.Hour, "", fmt.Sprint(i), transientDelay("x"))
 	}
 	p.settle()
-	used := b.hub.Storage().MemoryBytes()
+	backlog := func() int64 { return b.hub.Budget().Kinds()[budget.Backlog].Bytes }
+	used := backlog()
 	host(object.DeleteAlways)
-	for deadline := time.Now().Add(settleInterval); b.hub.Storage().MemoryBytes() == used; {
+	for deadline := time.Now().Add(settleInterval); backlog() == used; {
 		if time.Now().After(deadline) {
 			t.Fatal("the memory is still taken")
 		}

@@ -38,7 +38,7 @@ func TestTransactionsWithDelays(t *testing.T) {
 			for _, n := range txQueues {
 				p.putLater(time.Minute, n, durable(n))
 			}
-			p.putLater(time.Minute, txQueues[0], transientDelay("in memory"))
+			p.putLater(time.Minute, txQueues[0], transientDelay("transient"))
 			p.putLater(time.Second, txQueues[1], durable("before the commit"))
 			p.put(txQueues[0], durable("at once"))
 			if err := p.Hold(); err != nil {
@@ -81,7 +81,7 @@ func TestTransactionsWithDelays(t *testing.T) {
 				t.Errorf("queue %s has %d messages, wanted %d", n, got, want)
 			}
 		}
-		if n := b.hub.DelayedCount(); n != 0 || b.hub.Storage().MemoryBytes() <= used {
+		if n := b.hub.DelayedCount(); n != 0 {
 			t.Errorf("%d messages wait at last", n)
 		}
 		b.close()

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -94,4 +95,54 @@ func TestQuorumQueueStoresTransientMessages(t *testing.T) {
 			t.Errorf("after a power loss: %q", got)
 		}
 	})
+}
+
+// TestOrderlyStopOnAFullDiskKeepsTransientMessages fills the disk after the messages are confirmed, as another program would.
+func TestOrderlyStopOnAFullDiskKeepsTransientMessages(t *testing.T) {
+	want := bulk(500)
+	for name, publish := range map[string]func(*bench){
+		"backlog": func(b *bench) { b.feed("", "q", 0, want) },
+		"delayed": func(b *bench) {
+			p := b.publisher(message.AMQP091)
+			for i, body := range want {
+				p.later(time.Hour+time.Duration(i)*time.Second, "", "q", message.Message{Payload: []byte(body)})
+				p.settle()
+			}
+		},
+		"transactions": func(b *bench) {
+			p := b.publisher(message.AMQP091)
+			for i, body := range want {
+				if i < len(want)/2 {
+					p.send("", "q", message.Message{Payload: []byte(body)})
+				} else {
+					p.later(time.Hour+time.Duration(i)*time.Second, "", "q", message.Message{Payload: []byte(body)})
+				}
+				check(b.T, p.Hold())
+				if i%5 == 4 {
+					check(b.T, p.Commit(nil))
+				}
+			}
+		},
+	} {
+		for _, c := range []config.Config{small(), tight()} {
+			t.Run(name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					disk := &smallDisk{FS: vfs.NewMemory(), free: 100 << 20, size: make(map[string]int64)}
+					b := open(t, disk, c)
+					b.queue("q", object.QueueSpec{Durable: true})
+					b.queue("filler", object.QueueSpec{Durable: true})
+					publish(b)
+					disk.fill()
+					for p := b.publisher(message.AMQP091); b.hub.Storage().Alarm() == ""; p.await() {
+						p.send("", "filler", durable(string(make([]byte, 100<<10))))
+						p.Submit()
+					}
+					check(t, b.hub.Close(t.Context()))
+					b = open(t, disk.FS, c)
+					time.Sleep(2 * time.Hour)
+					expectBodies(t, b.bodies("q"), want)
+				})
+			})
+		}
+	}
 }

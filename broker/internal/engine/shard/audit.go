@@ -24,7 +24,7 @@ func (st *Store) Audit(queues []*Queue) error {
 			s.Replica.Delays.Each(func(d state.Delayed) { waiting[d.Host]++ })
 		})
 	}
-	var memory, bodies, states int64
+	var memory, bodies, states, unlogged int64
 	st.transientDelays.Each(func(f delay.Message[*Host]) {
 		waiting[f.Host.Host]++
 		memory += f.Size()
@@ -44,6 +44,9 @@ func (st *Store) Audit(queues []*Queue) error {
 				errs = append(errs, fmt.Errorf("queue %q: %w", q.name, err))
 			}
 			memory, bodies, states = memory+inMemory, bodies+inCache, states+q.log.StateBytes()
+			if q.shard != nil {
+				unlogged += q.held + q.workView().spilled.Bytes()
+			}
 		}), wait)
 	}
 	if n := st.Pressure().Memory.Used(); n != memory {
@@ -51,6 +54,9 @@ func (st *Store) Audit(queues []*Queue) error {
 	}
 	if n := st.Budget().Kinds()[budget.States].Bytes; n != states {
 		errs = append(errs, fmt.Errorf("%d bytes of states are counted, there are %d", n, states))
+	}
+	if n := st.unlogged.Load(); n != unlogged {
+		errs = append(errs, fmt.Errorf("%d bytes of unlogged messages are counted, there are %d", n, unlogged))
 	}
 	if n := st.bodies.Load(); n != bodies {
 		errs = append(errs, fmt.Errorf("%d bytes of durable messages are counted in memory, there are %d", n, bodies))

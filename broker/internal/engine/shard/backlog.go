@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/deadletter"
@@ -150,7 +151,11 @@ func (w *runWriter) addAlone(m *message.Message) queue.Ref {
 func (w *runWriter) set() *scratch.Set {
 	q := w.queue
 	if q.spilled() == nil {
-		q.changeWorkView(func(w *workView) { w.spilled = q.host.store.Scratch().NewSet() })
+		var total *atomic.Int64
+		if q.shard != nil {
+			total = &q.host.store.unlogged
+		}
+		q.changeWorkView(func(w *workView) { w.spilled = q.host.store.Scratch().NewSet(total) })
 	}
 	return q.spilled()
 }

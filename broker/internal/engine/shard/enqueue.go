@@ -83,8 +83,9 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 	buffer := proposedItems.Get().(*[]state.ProposedItem)
 	*buffer = slices.Grow((*buffer)[:0], len(o.Items))[:len(o.Items)]
 	a := &enqueueAction{reply: o.Reply, items: (*buffer)[:0]}
+	unlogged := s.store.takeAllowance(o.Items)
 	for items := range byMessage(o.Items) {
-		a.proposeMessage(s, now, items)
+		a.proposeMessage(s, now, items, unlogged)
 		if s.Full() && !o.Whole {
 			// The entry is full: the messages gathered so far are committed with it, the rest of the batch with the next one.
 			a.partial = true
@@ -97,6 +98,7 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 		a.refuseRepeated(s)
 	}
 	a.buffer, a.arena = buffer, o.Arena // the actions of earlier entries have run when this one does
+	a.allowance = unlogged
 	s.OnEnqueue(a)
 }
 
@@ -118,7 +120,7 @@ func byMessage(items []Enqueue) iter.Seq[[]Enqueue] {
 }
 
 // proposeMessage writes one message for each of its queues in this shard that has room.
-func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
+func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue, unlogged allowance) {
 	m := items[0].Message
 	if items[0].Dedup != nil {
 		if items = a.deduplicate(s, now, items); len(items) == 0 {
@@ -131,7 +133,11 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 			p.Host.CountDelayed(-1)
 			return
 		}
-		rec := s.writeDelay(now, s.store.Durability(), items[0])
+		d := journal.None
+		if m.Durable {
+			d = s.store.Durability()
+		}
+		rec := s.writeDelay(now, d, items[0])
 		a.delayed = append(a.delayed, state.ProposedDelay{Record: rec, Host: p.Host, Token: items[0].Token})
 		return
 	}
@@ -157,27 +163,14 @@ func (a *enqueueAction) proposeMessage(s *Shard, now int64, items []Enqueue) {
 			a.refuse(*it)
 			continue
 		}
-		if m.Durable || q.persistsAll() { // a transient message is logged only for the sake of other nodes
+		if m.Durable || q.persistsAll() { // no publisher waits for the fsync of a transient message
 			d = min(d, q.durability)
 		}
 		a.items = beginEnqueue(a.items, now, it)
 	}
-	if len(a.items) > first && s.logs(items) {
+	if len(a.items) > first && unlogged.logs(items) {
 		s.writeEnqueue(now, d, m, a.items[first:])
 	}
-}
-
-// logs reports whether the log gets the message of some items.
-func (s *Shard) logs(items []Enqueue) bool {
-	if s.store.Logs(items[0].Message.Durable) {
-		return true
-	}
-	for i := range items {
-		if q := items[i].Queue; q != nil && q.persistsAll() {
-			return true
-		}
-	}
-	return false
 }
 
 // ErrMemberLeft refuses a message of a shared subscription for a session that has ended.
@@ -244,12 +237,14 @@ type enqueueAction struct {
 	repeated []repeatedMessage
 	delayed  []state.ProposedDelay
 
+	allowance  allowance // of the batch, if this is its last action
 	duplicates []Enqueue // messages that their queues have dropped; only their queues and tokens stay valid
 }
 
 // Commit runs when a majority has stored the entry. The replica adds each item to its queue and calls Queue.Touch, so that Queue.effects
 // delivers it at the end of the shard's round. Then the batch is confirmed.
 func (a *enqueueAction) Commit(s *Shard, now int64, index uint64) {
+	s.endAllowance(a.allowance)
 	a.commitDedup(s, now, index)
 	s.arenas.expected = len(a.items)
 	s.Replica.Queues.Enqueue(now, index, a.items)
@@ -270,6 +265,7 @@ func (a *enqueueAction) Commit(s *Shard, now int64, index uint64) {
 }
 
 func (a *enqueueAction) Fail(s *Shard, err error) {
+	s.endAllowance(a.allowance)
 	a.failDedup(s)
 	for i := range a.items {
 		f := &a.items[i]

@@ -145,6 +145,9 @@ func (q limits) setMemory(u alarm.Usage, states int64) {
 	index := uint32(u.Index / backlogUnit)
 	q.host.memory.AddStates(states - q.swapStates(states))
 	q.host.memory.AddTransient(u.Transient - q.held)
+	if q.shard != nil && u.Transient != q.held {
+		q.host.store.unlogged.Add(u.Transient - q.held)
+	}
 	q.host.memory.AddBacklog((int64(index) - int64(q.backlog)) * backlogUnit)
 	q.held, q.backlog = u.Transient, index
 	backlog(q).count(u)

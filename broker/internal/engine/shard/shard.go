@@ -61,6 +61,7 @@ type Shard struct {
 	early       []*taskOp // requests that came before serveOp
 	touched     []*Queue  // queues with effects to run
 	arenas      arenas
+	allowed     int64   // bytes; see endAllowance
 	service     Service // nil on a standalone node, and on a follower
 	examiners   examiners
 	reported    map[uint64]shardrpc.Counts // by the leader; see counts.go
@@ -220,6 +221,7 @@ func (s *Shard) Flush() {
 		s.service.Flush()
 	}
 	s.arenas.endRound()
+	s.releaseAllowances()
 }
 
 // must is for errors about data that this process has encoded or decoded before.

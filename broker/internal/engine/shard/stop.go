@@ -169,6 +169,7 @@ func (w *stopWriter) flush() {
 		entry, _ := s.Write(now, journal.Always)
 		a.entry = bytes.Clone(*entry)
 		s.OnCommit(a)
+		s.SetAdmitted() // see unlogged.go
 		s.Propose(now)
 	})
 	err := raftgroup.ErrNotLeading

@@ -34,6 +34,7 @@ type Store struct {
 	sharedRuns      sharedRuns
 	sources         queue.Sources // of all queues
 	bodies          atomic.Int64  // bytes of durable messages that queues hold in memory
+	unlogged        atomic.Int64  // bytes that an orderly stop has to write; see unlogged.go
 
 	stopping atomic.Bool // see StoreTransient
 

@@ -128,7 +128,7 @@ func (o *PartOp) Write(s *Shard, now int64) {
 	o.settle(s, p)
 	entry, _ := s.Write(now, journal.Always)
 	if o.Prepare != nil {
-		*entry = record.AppendPrepare(*entry, p.ID, p.Coordinator, o.countRecords(s, p))
+		*entry = record.AppendPrepare(*entry, p.ID, p.Coordinator, o.countRecords(p))
 	}
 	o.writeSettled(s, now, p)
 	o.writeEnqueues(s, now, p)
@@ -282,9 +282,9 @@ func countsOf(settled []state.SettledItem) (counts []record.Count) {
 }
 
 // countRecords returns how many records the part has.
-func (o *PartOp) countRecords(s *Shard, p *state.Part) (n int) {
+func (o *PartOp) countRecords(p *state.Part) (n int) {
 	p.EachSettlement(func(*state.Queue, []queue.Item, bool) { n++ })
-	o.eachMessage(s, func([]Enqueue) { n++ })
+	o.eachMessage(func([]Enqueue) { n++ })
 	n += len(o.Part.Delays) + len(p.Counts)
 	if len(p.Due) > 0 {
 		n++
@@ -314,10 +314,10 @@ func (o *PartOp) writeSettled(s *Shard, now int64, p *state.Part) {
 	}
 }
 
-// eachMessage calls fn for each message that is logged, with the queues that take it.
-func (o *PartOp) eachMessage(s *Shard, fn func([]Enqueue)) {
+// eachMessage calls fn for each message that a queue takes. A part costs an fsync anyway, so its transient messages are logged too.
+func (o *PartOp) eachMessage(fn func([]Enqueue)) {
 	for items := range byMessage(o.Part.Items) {
-		if s.logs(items) && slices.ContainsFunc(items, accepts) {
+		if slices.ContainsFunc(items, accepts) {
 			fn(items)
 		}
 	}
@@ -335,17 +335,7 @@ func needsMember(it Enqueue) bool {
 func memberHasLeft(it Enqueue) bool { return needsMember(it) && !accepts(it) }
 
 func (o *PartOp) writeEnqueues(s *Shard, now int64, p *state.Part) {
-	for items := range byMessage(o.Part.Items) {
-		if s.logs(items) {
-			continue
-		}
-		for _, it := range items {
-			if accepts(it) {
-				p.Enqueues = beginEnqueue(p.Enqueues, now, &it)
-			}
-		}
-	}
-	o.eachMessage(s, func(items []Enqueue) {
+	o.eachMessage(func(items []Enqueue) {
 		first := len(p.Enqueues)
 		for _, it := range items {
 			if accepts(it) {

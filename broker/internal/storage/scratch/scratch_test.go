@@ -41,7 +41,7 @@ func expect(t *testing.T, s *Set, id uint64) {
 
 func TestRunEndsWithItsLastPart(t *testing.T) {
 	store := open(t, vfs.NewMemory())
-	set := store.NewSet()
+	set := store.NewSet(nil)
 	id := add(set, 2)
 	expect(t, set, id)
 	must(t, store.Flush())
@@ -57,7 +57,7 @@ func TestRunEndsWithItsLastPart(t *testing.T) {
 
 func TestSetEndsWithItsLastPin(t *testing.T) {
 	store := open(t, vfs.NewMemory())
-	set := store.NewSet()
+	set := store.NewSet(nil)
 	id := add(set, 1)
 	set.Pin()
 	set.Unpin()
@@ -72,7 +72,7 @@ func TestSetEndsWithItsLastPin(t *testing.T) {
 
 func TestRunsOfAStalledSetDoNotKeepTheSpaceOfOthers(t *testing.T) {
 	store := open(t, vfs.NewMemory())
-	stalled, moving := store.NewSet(), store.NewSet()
+	stalled, moving := store.NewSet(nil), store.NewSet(nil)
 	const kept = 8
 	for range kept {
 		add(stalled, 1)
@@ -99,7 +99,7 @@ func TestFailedWriteKeepsTheRunsInMemory(t *testing.T) {
 	for _, op := range []vfstest.Op{vfstest.OpCreate, vfstest.OpWrite, vfstest.OpSync} {
 		disk := vfstest.NewFaulty(vfs.NewMemory())
 		store := open(t, disk)
-		set := store.NewSet()
+		set := store.NewSet(nil)
 		id := add(set, 1)
 		disk.Inject(vfstest.Fault{Op: op, Err: syscall.ENOSPC})
 		if err := store.Flush(); !errors.Is(err, syscall.ENOSPC) || store.Unwritten() == 0 {
@@ -115,7 +115,7 @@ func TestFailedWriteKeepsTheRunsInMemory(t *testing.T) {
 func TestChangedFileIsAnError(t *testing.T) {
 	disk := vfs.NewMemory()
 	store := open(t, disk)
-	set := store.NewSet()
+	set := store.NewSet(nil)
 	id := add(set, 1)
 	must(t, store.Flush())
 	f, err := disk.Open("scratch/1")
@@ -130,7 +130,7 @@ func TestChangedFileIsAnError(t *testing.T) {
 func TestStartDeletesTheFilesOfAnEarlierProcess(t *testing.T) {
 	disk := vfs.NewMemory()
 	crashed := open(t, disk)
-	add(crashed.NewSet(), 1)
+	add(crashed.NewSet(nil), 1)
 	must(t, crashed.Flush())
 	open(t, disk)
 	if names, err := disk.List("scratch"); len(names) > 0 || err != nil {

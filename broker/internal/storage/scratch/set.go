@@ -1,9 +1,15 @@
 package scratch
 
-import "hash/crc32"
+import (
+	"hash/crc32"
+	"sync/atomic"
+)
 
 // runOverhead is about how much memory a run takes, with its places in its set and its file.
 const runOverhead = 128
+
+// partOverhead is more than a record of the log adds to the bytes of a part.
+const partOverhead = 64
 
 // A Set has the runs of one owner, under ids that begin at 1. Its methods are safe for concurrent use.
 type Set struct {
@@ -11,6 +17,8 @@ type Set struct {
 	runs  map[uint64]member // nil for none
 	last  uint64
 	pins  int
+	bytes atomic.Int64
+	total *atomic.Int64 // see NewSet
 }
 
 // A member is a run in one set, with the parts that the set has not released.
@@ -19,8 +27,23 @@ type member struct {
 	parts int
 }
 
-// NewSet returns an empty set with one pin.
-func (s *Store) NewSet() *Set { return &Set{store: s, pins: 1} }
+// NewSet returns an empty set with one pin. The set adds its Bytes to total, unless that is nil.
+func (s *Store) NewSet(total *atomic.Int64) *Set { return &Set{store: s, pins: 1, total: total} }
+
+// Bytes returns the size of the set's runs, with partOverhead for each part. The receiver may be nil.
+func (s *Set) Bytes() int64 {
+	if s == nil {
+		return 0
+	}
+	return s.bytes.Load()
+}
+
+func (s *Set) count(n int64) {
+	s.bytes.Add(n)
+	if s.total != nil {
+		s.total.Add(n)
+	}
+}
 
 // NewID returns the id for a call of Add.
 func (s *Set) NewID() uint64 {
@@ -57,6 +80,7 @@ func (s *Set) addLocked(id uint64, r *Run, parts int) {
 	}
 	s.runs[id] = member{r, parts}
 	r.sets++
+	s.count(r.size + int64(parts)*partOverhead)
 }
 
 // Read returns the bytes of a run. They never change, and the caller may keep them.
@@ -78,9 +102,11 @@ func (s *Set) Release(ids ...uint64) {
 		switch m := s.runs[id]; {
 		case m.parts > 1:
 			s.runs[id] = member{m.run, m.parts - 1}
+			s.count(-partOverhead)
 		case m.parts == 1: // otherwise the last pin is gone
 			m.run.leaveSetLocked()
 			delete(s.runs, id)
+			s.count(-m.run.size - partOverhead)
 		}
 	}
 	if len(s.runs) == 0 {
@@ -107,6 +133,7 @@ func (s *Set) Unpin() {
 		m.run.leaveSetLocked()
 	}
 	s.runs = nil
+	s.count(-s.Bytes())
 }
 
 // MemoryBytes estimates the memory that the set needs to find its runs.

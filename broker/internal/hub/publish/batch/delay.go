@@ -5,7 +5,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
@@ -28,14 +27,6 @@ func (b *Batch) DelayAgain(m *message.Message, due int64, extraKeys []string) {
 }
 
 func (b *Batch) delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) {
-	if !b.host.Store().Logs(m.Durable) && !b.host.Memory().IsPressed(int64(m.Size())) {
-		d := delay.Message[*shard.Host]{Host: b.host.Host, Message: m.Clone()}
-		if len(extraKeys) > 0 {
-			d.ExtraKeys = &extraKeys
-		}
-		b.transientDelays = append(b.transientDelays, shard.TransientDelay{Due: due, Value: d})
-		return
-	}
 	b.delayInLog(m, key, due, extraKeys, token)
 }
 
