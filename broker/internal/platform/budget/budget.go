@@ -73,6 +73,7 @@ type Budget struct {
 	lent       atomic.Bool  // see Loan
 	hasOrigins atomic.Bool  // see NewOrigin
 	excused    atomic.Int64 // the bytes of small loans beyond their shares
+	stuck      atomic.Int64 // see AddStuck
 
 	partials partials
 

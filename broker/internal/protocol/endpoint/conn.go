@@ -54,7 +54,7 @@ type Handler interface {
 	// Identity returns the protocol's name with its version, and the client's id if the protocol has one. Any goroutine may call
 	// it once the connection has been live.
 	Identity() (protocol, clientID string)
-	// HasConsumers reports whether the connection may hold deliveries. Any goroutine may call it.
+	// HasConsumers reports whether the connection may hold deliveries that other clients could get. Any goroutine may call it.
 	HasConsumers() bool
 	Inspectable
 
@@ -120,7 +120,7 @@ func (c *Conn) init(e *Endpoint, h Handler, conn net.Conn, ended func()) {
 	c.accepted, c.Origin, c.Config = time.Since(e.began), e.Hub.NewOrigin(), e.Hub.Configuration()
 	c.In = Buffer{conn: conn, turn: turn.Begin()}
 	c.Out = outbox.New(conn, outbox.Options{
-		Limit: c.Config.Limits.OutboxBytes, WriteTimeout: writeTimeout, OnWritable: c.onWritable, OnError: c.Stop, OnWrite: e.wire.OnWrite,
+		Limit: c.Config.Limits.OutboxBytes, WriteTimeout: writeTimeout, OnWritable: c.onWritable, OnError: c.onWriteError, OnWrite: e.wire.OnWrite,
 	})
 }
 
@@ -248,7 +248,8 @@ func (c *Conn) serve() {
 	}
 	crash.Each(c,
 		func() { c.handler.Close(err) },
-		c.In.release, // others may wait for the memory of a large message
+		func() { c.End.Begin(err) }, // ends the waits of its publishers
+		c.In.release,                // others may wait for the memory of a large message
 		c.Leave,
 		c.leavePoller,
 		c.Unlist, // the peer may keep its side open for some time

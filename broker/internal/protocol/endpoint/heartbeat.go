@@ -52,7 +52,9 @@ func (e *Endpoint) tick(generation uint64) {
 	defer e.closePoller()
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	for {
+	var stuck int64
+	defer func() { e.Hub.Budget().AddStuck(-stuck) }()
+	for last := time.Now(); ; {
 		select {
 		case <-e.stopping:
 			return
@@ -66,6 +68,10 @@ func (e *Endpoint) tick(generation uint64) {
 		}
 		e.Shedder.shed(e)
 		now := time.Now()
+		if now.Sub(last) < stuckTimeout { // otherwise the process has stood still, and not its peers
+			stuck = e.endStuck(stuck)
+		}
+		last = now
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
 		e.stopBanned()
 	}
