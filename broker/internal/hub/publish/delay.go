@@ -4,14 +4,12 @@ import (
 	"errors"
 	"math"
 	"reflect"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -89,8 +87,8 @@ func (p *Publisher) publishDelayed(r *Route, m *message.Message, asks demands, t
 	if err == nil && !r.perMessage {
 		err = p.checkDemands(r, demands{deduplication: asks.deduplication})
 	}
-	if err == nil && slices.ContainsFunc(r.to, func(d destination) bool { return p.batch.Refuses(d.Queue) }) {
-		err = batch.ErrBacklogFull
+	if err == nil {
+		err = r.checkBacklogs(p.batch.Refuses)
 	}
 	if err == nil {
 		err = p.limit(r, m)

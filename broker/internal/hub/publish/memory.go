@@ -40,6 +40,7 @@ func (p *Publisher) forget() {
 // The publisher of an account that is closed needs no Close.
 func (p *Publisher) Close() {
 	p.batch.Rollback()
+	p.batch.ForgetWithheld()
 	p.forget()
 }
 
@@ -60,6 +61,9 @@ func (p *Publisher) AwaitRoom() { p.batch.AwaitRoom() }
 
 // AwaitBacklog blocks until a channel of Options.OnFull is closed, or the connection ends.
 func (p *Publisher) AwaitBacklog(over <-chan struct{}) { p.batch.AwaitBacklog(over, nil) }
+
+// Withholds is batch.Batch.Withholds. A front end that grants credit for messages grants none meanwhile.
+func (p *Publisher) Withholds() bool { return p.batch.Withholds() }
 
 // SetSource names a queue whose messages the publisher passes on. It does not wait for that queue's backlog, which only it can shrink.
 func (p *Publisher) SetSource(queue string) { p.batch.Source = queue }

@@ -8,7 +8,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
-	"slices"
 )
 
 // OwnMessage returns a durable message of the broker itself, for a topic of MQTT. It keeps the payload.
@@ -48,8 +47,21 @@ func (h *Host) CheckBacklogs(all []*message.Message) error {
 	p := h.NewPublisher(Options{Access: internal, Encoding: message.MQTT})
 	for _, m := range all {
 		r, err := p.Route([]byte(m.Exchange), []byte(m.Key))
-		if err == nil && slices.ContainsFunc(r.to, func(d destination) bool { return p.batch.IsOverrun(d.Queue) }) {
-			return batch.ErrBacklogFull
+		if err != nil {
+			continue
+		}
+		if err := r.checkBacklogs(p.batch.IsOverrun); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkBacklogs returns the refusal for the route's first queue that is too full.
+func (r *Route) checkBacklogs(isTooFull func(*client.Queue) bool) error {
+	for i := range r.to {
+		if q := r.to[i].Queue; isTooFull(q) {
+			return batch.BacklogFull(q)
 		}
 	}
 	return nil

@@ -80,6 +80,8 @@ type Options struct {
 	OnBlock func()
 	// OnFull sets batch.Batch.OnFull.
 	OnFull func(over <-chan struct{})
+	// HasConsumers sets batch.Batch.HasConsumers.
+	HasConsumers func() bool
 	// Patience sets batch.Batch.Patience.
 	Patience batch.Patience
 	// ReportsUnretained sets batch.Batch.ReportsUnretained.
@@ -106,6 +108,7 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 	p.batch.Blockage, p.batch.Ended, p.batch.Account, p.batch.Drains = o.Blockage, o.Ended, o.Account, o.Drains
 	p.batch.OnBlock, p.batch.ReportsUnretained, p.batch.Rerouter = o.OnBlock, o.ReportsUnretained, h
 	p.batch.OnFull, p.batch.Origin, p.batch.Patience = o.OnFull, o.Origin, o.Patience
+	p.batch.HasConsumers = o.HasConsumers
 	p.batch.OnLate = func(i int32, share *client.Queue, token uint64) {
 		p.add(i, &destination{Target: batch.Target{Queue: share}}, token)
 		p.picker.Done()

@@ -98,14 +98,31 @@ const (
 )
 
 // A Blockage tells other goroutines why the publishers of a connection wait. It is written only around a wait.
-type Blockage struct{ limit atomic.Uint32 }
+type Blockage struct {
+	state atomic.Uint32 // the limit for which the reader waits, plus oneWithheld times the count of AddWithheld
+}
 
-// Set records the limit. The receiver may be nil.
+const oneWithheld = 1 << 8
+
+// Set records the limit for which the connection's reader waits. The receiver may be nil.
 func (b *Blockage) Set(l Limit) {
 	if b != nil {
-		b.limit.Store(uint32(l))
+		b.state.Add(uint32(l) - b.state.Load()%oneWithheld)
+	}
+}
+
+// AddWithheld counts the full backlogs for which confirmations wait while the reader goes on. The receiver may be nil.
+func (b *Blockage) AddWithheld(n int32) {
+	if b != nil {
+		b.state.Add(uint32(n) * oneWithheld)
 	}
 }
 
 // Limit returns the limit for which the publishers wait now.
-func (b *Blockage) Limit() Limit { return Limit(b.limit.Load()) }
+func (b *Blockage) Limit() Limit {
+	state := b.state.Load()
+	if state >= oneWithheld && state%oneWithheld == 0 {
+		return BacklogLimit
+	}
+	return Limit(state % oneWithheld)
+}

@@ -53,7 +53,10 @@ func newChannel(c *connection, number uint16) *channel {
 		leaving:   make(map[*consumer]struct{}),
 	}
 	ch.in.conn, ch.in.channel = c, ch
-	ch.in.publisher = c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP091, Peer: c, Confirmed: ch.in.confirm, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
+	ch.in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
+		Access: c.Access, Origin: c.Origin, Encoding: message.AMQP091, Peer: c, Confirmed: ch.in.confirm, Ended: c.End.Done(),
+		RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account(), HasConsumers: c.HasConsumers,
+	})
 	return ch
 }
 

@@ -290,3 +290,38 @@ func TestBlockedClientThatIsGoneReturnsItsDeliveries(t *testing.T) {
 	check(t, socket.Close())
 	receive(t, "the job again", must(healthy.Consume("work", "", true, false, false, false, nil)))
 }
+
+func TestConsumerThatFeedsAFullBacklogIsServed(t *testing.T) {
+	c := defaults()
+	c.Limits.BacklogBytes = 100_000
+	b := start(t, c)
+	_, other := b.client()
+	for _, name := range []string{"work", "full"} {
+		must(other.QueueDeclare(name, true, false, false, false, nil))
+	}
+	const jobs = 10
+	for range jobs {
+		check(t, other.Publish("", "work", false, false, amqp.Publishing{}))
+	}
+	check(t, other.Confirm(false))
+	must(other.PublishWithDeferredConfirm("", "full", false, false, amqp.Publishing{Body: make([]byte, 200_000), DeliveryMode: amqp.Persistent})).Wait()
+	must(other.QueueDeclarePassive("full", true, false, false, false, nil)) // the queue has counted the message by then
+
+	conn, ch := b.client()
+	blocked := conn.NotifyBlocked(make(chan amqp.Blocking, 2))
+	check(t, ch.Qos(1, 0, false))
+	check(t, ch.Confirm(false))
+	deliveries := must(ch.Consume("work", "", false, false, false, false, nil))
+	confirm := must(ch.PublishWithDeferredConfirm("", "full", false, false, amqp.Publishing{}))
+	receive(t, "connection.blocked", blocked)
+	for range jobs {
+		check(t, receive(t, "a job", deliveries).Ack(false))
+	}
+	if confirm.Acked() {
+		t.Error("the message for the full queue is confirmed")
+	}
+	must(other.QueuePurge("full", false))
+	if got := receive(t, "connection.unblocked", blocked); got.Active || !confirm.Wait() {
+		t.Errorf("got %+v, and the message is confirmed: %v", got, confirm.Acked())
+	}
+}

@@ -66,6 +66,7 @@ type connection struct {
 
 	// Shared with other goroutines.
 	overdue      atomic.Bool // the reader must check for overdue deliveries and transactions
+	owesCredit   atomic.Bool // a session grants no credit, because its confirmations wait for a full backlog
 	backpressure endpoint.Backpressure
 	tasks        endpoint.Tasks
 	readerEnded  endpoint.Ending // begun when the reader has ended, and given up its termini
@@ -113,10 +114,15 @@ func (c *connection) HandleStop(cause error) {
 	}
 }
 
-// HandleNotify ends what is overdue, and runs the functions of runOnReader.
+// HandleNotify ends what is overdue, grants the credit that has waited, and runs the functions of runOnReader.
 func (c *connection) HandleNotify() {
 	if c.overdue.Swap(false) {
 		c.endOverdue()
+	}
+	if c.owesCredit.Swap(false) {
+		for _, s := range c.sessions.All() {
+			s.grant()
+		}
 	}
 	c.tasks.Run(c, false)
 }
@@ -388,5 +394,8 @@ func (c *connection) endSessions() {
 
 // newPublisher returns a publisher for a session.
 func (c *connection) newPublisher(confirmed func(hub.Confirmation)) *hub.Publisher {
-	return c.Host.NewPublisher(hub.PublisherOptions{Access: c.Access, Origin: c.Origin, Encoding: message.AMQP10, Peer: c, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account()})
+	return c.Host.NewPublisher(hub.PublisherOptions{
+		Access: c.Access, Origin: c.Origin, Encoding: message.AMQP10, Peer: c, Confirmed: confirmed, Ended: c.End.Done(),
+		RateLimiter: c.rateLimiter, Blockage: &c.Blockage, Account: c.Account(), HasConsumers: c.HasConsumers,
+	})
 }

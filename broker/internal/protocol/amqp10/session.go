@@ -293,7 +293,10 @@ func (s *session) shrink() {
 		}
 	}
 	s.ledger.Shrink()
-	s.settling, s.taken, s.exact, s.crediting = nil, nil, nil, nil
+	s.settling, s.taken, s.exact = nil, nil, nil
+	if len(s.crediting) == 0 {
+		s.crediting = nil
+	}
 }
 
 // grant lets the peer send more, when its earlier transfers were handled.
@@ -301,6 +304,17 @@ func (s *session) grant() {
 	if s.ending {
 		return
 	}
+	if len(s.crediting) > 0 && s.publisher != nil && s.publisher.Withholds() {
+		s.conn.owesCredit.Store(true)
+	} else {
+		s.grantCredit()
+	}
+	if s.received.left <= incomingWindow/2 {
+		s.sendFlow(nil)
+	}
+}
+
+func (s *session) grantCredit() {
 	for i, l := range s.crediting {
 		s.crediting[i] = nil
 		l.crediting = false
@@ -310,9 +324,6 @@ func (s *session) grant() {
 		}
 	}
 	s.crediting = s.crediting[:0]
-	if s.received.left <= incomingWindow/2 {
-		s.sendFlow(nil)
-	}
 }
 
 // sendFlow sends the session's window and the credit of a link, if l is not nil. The reader calls it.

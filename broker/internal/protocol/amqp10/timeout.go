@@ -52,6 +52,9 @@ func (c *connection) Tick(revised bool) {
 	if c.dialect != nil {
 		c.tickDialect(revised)
 	}
+	if c.owesCredit.Load() {
+		c.Notify()
+	}
 	if now := c.endpoint.Seconds(); now%unacked.CheckInterval == 0 && c.isOverdue(now) {
 		c.overdue.Store(true)
 		c.Notify()

@@ -36,7 +36,6 @@ type Client struct {
 	OwnFlowControl bool
 	// Reconnected means that the client has lost an earlier connection. That may still hold names of the client, which is then waited for.
 	Reconnected bool
-	hasConsumed atomic.Bool
 
 	// Owned by the reader.
 	presence     endpoint.Presence
@@ -44,7 +43,6 @@ type Client struct {
 	receipts     receipts
 	transactions map[*Transaction]struct{}
 	touched      []*source // with acknowledgements or credit since the last flush
-	sources      int       // of all subscriptions
 	patterns     int       // subscriptions that have any
 
 	// Shared with other goroutines.
@@ -54,6 +52,7 @@ type Client struct {
 	backpressure endpoint.Backpressure
 	reviewed     atomic.Uint64 // the generation at which patterns were last matched; zero without patterns
 	progress     atomic.Uint32 // the endpoint's second of the last acknowledgement
+	sources      atomic.Int32  // of all subscriptions; written by the reader
 
 	mu            sync.Mutex
 	subscriptions slots  // written by the reader, with mu held

@@ -55,7 +55,7 @@ func (s *sender) newPublisher(c *Client, confirmed func(hub.Confirmation)) (*hub
 	}
 	o := hub.PublisherOptions{
 		Access: c.Access, Origin: c.Origin, Encoding: c.endpoint.encoding, Peer: c, Confirmed: confirmed, Ended: c.End.Done(), RateLimiter: s.limiter,
-		Blockage: &c.Blockage, Account: c.Account(), Drains: c.OwnFlowControl, Sequences: true,
+		Blockage: &c.Blockage, Account: c.Account(), Drains: c.OwnFlowControl, Sequences: true, HasConsumers: c.HasConsumers,
 	}
 	if c.OwnFlowControl {
 		o.OnFull = c.onFull

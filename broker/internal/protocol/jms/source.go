@@ -75,7 +75,7 @@ func (d *Delivery) Destinations(in destination.Space, diedIn []byte) (shown, ori
 // join adds a queue to the subscription.
 func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	c := s.client
-	if limit := c.Config.Limits.ConsumersPerChannel; c.sources >= limit {
+	if limit := c.Config.Limits.ConsumersPerChannel; int(c.sources.Load()) >= limit {
 		return errcode.Errorf(errcode.TooMany, "a connection may consume from %d queues: narrow its wildcards, or raise limits.consumersPerChannel", limit)
 	}
 	k := &source{subscription: s, queue: q, private: o.private, synced: c.Host.Queues.Syncs(q)}
@@ -89,7 +89,6 @@ func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	if err := c.Account().Take(k.counted, "a consumer"); err != nil {
 		return err
 	}
-	c.hasConsumed.Store(true)
 	options := hub.ConsumerOptions{
 		Tag: s.Tag, Sink: k, NoAck: s.AutoAck, Exclusive: o.exclusive, Limit: s.limit(0), Priority: s.Priority, Credited: s.Credited, Browse: s.Browse, Origin: c.Origin,
 		SettlesInBatches: s.SettlesInBatches || s.Credited && o.ofTopics,
@@ -107,7 +106,7 @@ func (s *Subscription) join(q *hub.Queue, o sourceOptions) (err error) {
 	if o.check != nil {
 		c.Host.Queues.Watch(k.consumer, k, c.Access, o.check)
 	}
-	c.sources++
+	c.sources.Add(1)
 	c.mu.Lock()
 	s.sources = append(s.sources, k)
 	c.mu.Unlock()
@@ -153,7 +152,7 @@ func (k *source) start() {
 func (k *source) close(unsettled queue.Outcome) {
 	c := k.subscription.client
 	k.consumer.CloseWith(unsettled)
-	c.sources--
+	c.sources.Add(-1)
 	c.Account().Add(-k.counted)
 }
 
@@ -255,5 +254,5 @@ func (k *source) Account() *budget.Account { return k.subscription.client.Accoun
 // Location implements hub.Located.
 func (k *source) Location() (origin uint64, channel uint16) { return k.subscription.client.Origin, 0 }
 
-// HasConsumers reports whether the client has had a consumer.
-func (c *Client) HasConsumers() bool { return c.hasConsumed.Load() }
+// HasConsumers reports whether the client consumes any queue.
+func (c *Client) HasConsumers() bool { return c.sources.Load() > 0 }

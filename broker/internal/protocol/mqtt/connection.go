@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -453,6 +454,18 @@ func (c *connection) Withheld(n int) {
 
 // Cancelled does nothing: the queue of a session is deleted only after its connection has ended.
 func (c *connection) Cancelled(*hub.Consumer) {}
+
+func (c *connection) hasSubscriptions() bool {
+	return c.session != nil && c.session.HasFilter(func(string) bool { return true })
+}
+
+// HasConsumers implements endpoint.Handler. The messages of plain subscriptions are for this client alone.
+func (c *connection) HasConsumers() bool {
+	return c.session.HasFilter(func(filter string) bool {
+		kind, _, _ := topic.Parse(filter)
+		return kind != topic.Plain
+	})
+}
 
 // Describe implements endpoint.Inspectable.
 func (c *connection) Describe() client.Connection {

@@ -100,6 +100,7 @@ func newIncoming(c *connection) *incoming {
 		Access: c.Access, Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Peer: c,
 		Confirmed: in.confirmed, Ended: c.End.Done(), Blockage: &c.Blockage, Account: c.Account(),
 		ReportsUnretained: true,
+		HasConsumers:      c.hasSubscriptions,
 		OnBlock:           c.releaseOutput,
 		RateLimiter:       c.endpoint.Hub.NewRateLimiter(hub.RateLimiterOptions{Access: c.Access, MayDrop: in.mayDrop, Blockage: &c.Blockage}),
 	})

@@ -204,7 +204,24 @@ func (b *Backlog) Growth() float64 {
 	if f == nil {
 		return 0
 	}
-	return float64(b.usage.total()-f.least) / float64(max(f.least/overrunFraction, minOverrun))
+	return float64(b.usage.total()-f.least) / float64(f.overrun())
+}
+
+// overrun returns by how many bytes the backlog must grow to be overrun.
+func (f *fullness) overrun() int64 { return max(f.least/overrunFraction, minOverrun) }
+
+// Leeway returns how many bytes a full backlog may gain until its Growth is one half. It is zero for a backlog with room.
+func (b *Backlog) Leeway() int64 {
+	if b.Full() == nil {
+		return 0
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	f := b.full.Load()
+	if f == nil {
+		return 0
+	}
+	return f.least + f.overrun()/2 - b.usage.total()
 }
 
 // Share returns how much memory a backlog of the virtual host may have now.

@@ -28,8 +28,16 @@ const (
 	SkipsOverrun                 // no client can repeat its messages, so only a queue that is overrun goes without them
 )
 
-// ErrBacklogFull refuses a message of a publisher that cannot wait.
+// ErrBacklogFull is the cause of each error of BacklogFull.
 var ErrBacklogFull = errcode.Wrapf(errcode.Unavailable, budget.ErrExhausted, "a queue for the message has used up the share of a backlog: consume or purge that queue")
+
+// BacklogFull returns the refusal for a publisher that cannot wait for a full queue. It does not reveal the client id of a session.
+func BacklogFull(q *client.Queue) error {
+	if q.IsSession() {
+		return errcode.Wrapf(errcode.Unavailable, ErrBacklogFull, "the session of a subscriber has used up the share of a backlog: `turnstone status` names it")
+	}
+	return errcode.Wrapf(errcode.Unavailable, ErrBacklogFull, "queue '%s' has used up the share of a backlog: consume or purge it", q.Name())
+}
 
 // Feeds records that the batch has a message which goes to a queue, now or after its delay.
 func (b *Batch) Feeds(q *client.Queue) {
@@ -90,15 +98,17 @@ func (b *Batch) AwaitBacklogs() {
 	if refusing := b.awaitFull(); len(refusing) > 0 {
 		b.refuseFor(refusing)
 	}
+	b.awaitGates()
 }
 
 // AwaitBacklogsToHold is AwaitBacklogs before Hold. After an error nothing is kept.
 func (b *Batch) AwaitBacklogsToHold() error {
-	if len(b.awaitFull()) == 0 {
+	refusing := b.awaitFull()
+	if len(refusing) == 0 {
 		return nil
 	}
 	b.Discard()
-	return ErrBacklogFull
+	return BacklogFull(refusing[0])
 }
 
 // Discard drops the messages of the batch, and those that Hold has kept.
@@ -139,18 +149,25 @@ func (b *Batch) awaitQueue(q *client.Queue) bool {
 		return true
 	case isOwn || syncs.Closed(b.Ended):
 		return !overrun
+	case b.passWithheld(q, over):
+		return true
 	case b.Account.HasPartial() && !overrun: // the user's other large messages need that memory
 		b.passed = append(b.passed, q)
 		return true
 	}
-	b.retainFirst() // new subscribers wait for staged messages
-	if b.OnBlock != nil {
-		b.OnBlock()
-	}
+	b.beginWait()
 	if b.awaitRoomOrCycle(q) {
 		return true
 	}
 	return !syncs.Closed(b.Ended) || !b.IsOverrun(q)
+}
+
+// beginWait frees what others need while the batch waits.
+func (b *Batch) beginWait() {
+	b.retainFirst() // new subscribers wait for staged messages
+	if b.OnBlock != nil {
+		b.OnBlock()
+	}
 }
 
 // awaitPassed waits for the full queues that the last batch has passed with a large message.
@@ -215,7 +232,7 @@ func (b *Batch) refuseFor(queues []*client.Queue) {
 		for _, it := range *items {
 			if isRefused(it) {
 				b.host.Store().Stats().Refused.Add(1)
-				b.Refuse(it.token, it.queue, ErrBacklogFull)
+				b.Refuse(it.token, it.queue, BacklogFull(it.queue))
 				tokens[it.token] = it.token != 0
 			}
 		}
