@@ -119,3 +119,6 @@ func (h *Hub) ReplicaQueues() (n int) {
 	}
 	return n
 }
+
+// AddTransientBytes counts memory for the messages of the virtual host that no eviction frees.
+func (v *VirtualHost) AddTransientBytes(n int64) { v.state.Memory().AddTransient(n) }

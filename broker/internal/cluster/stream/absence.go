@@ -36,11 +36,13 @@ func (s *Stream) SetAway(away bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case away == s.awayLocked():
+	case away == s.awayLocked(), s.open.Err() != nil:
 	case away:
 		s.leave()
+		s.absent, s.come = context.WithCancel(s.open)
 		syncs.Offer(s.ready, struct{}{})
 	default:
+		s.come()
 		s.present, s.leave = context.WithCancel(s.open)
 		s.voidObsoleteLocked()
 	}
@@ -51,6 +53,16 @@ func (s *Stream) Away() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.present.Done()
+}
+
+// Return returns a channel that is closed when the peer returns, or the stream is closed; nil unless the peer is away.
+func (s *Stream) Return() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.awayLocked() {
+		return nil
+	}
+	return s.absent.Done()
 }
 
 // Accept has the stream take only the packets that the peer sends under a lease; with zero, none.

@@ -53,6 +53,8 @@ type Stream struct {
 	leases   Leases             // of the packets that it sends
 	present  context.Context    // ends when the peer goes away
 	leave    context.CancelFunc // of present
+	absent   context.Context    // ends when the peer returns; nil before its first absence
+	come     context.CancelFunc // of absent
 	unacked  []sent             // the last one has the number next-1
 	waiters  []waiter           // by number
 	next     uint64             // the number of the next record; they count from 1

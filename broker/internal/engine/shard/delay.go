@@ -32,12 +32,21 @@ type DueMessage struct {
 	Lifetime  int64 // of a will, in milliseconds from now on; zero is for ever, or as the message says
 	IsWill    bool
 	IsNotice  bool // see notice.go
+	// Offer is nil until an attempt sets it. HoldDue keeps it for the next attempt of this leader.
+	Offer *state.Offer
+	// Passes is set by an attempt that has found no reason for the message to wait.
+	Passes bool
 
 	entry state.DelayedEntry // without a reference if the message waited in memory
 	host  *state.Host
+	round *dueRound // nil if the message waited in memory
+}
 
-	isBehindHeld bool   // the shard had messages of HoldDue when it took this message
-	resumed      uint64 // Shard.resumed at that time
+// A dueRound is what the due messages that a mover has taken together have in common. It belongs to the mover's goroutine.
+type dueRound struct {
+	isBehindHeld   bool   // earlier messages were given to HoldDue
+	isBehindOffers bool   // some of those have an offer
+	resumed        uint64 // Shard.resumed when the messages were taken
 }
 
 // Key returns a name of a message that waited in a shard, which is the same for every leader of the shard.
@@ -90,10 +99,17 @@ func (s *Shard) AwaitDue(ctx context.Context) { s.nextDue.Await(ctx) }
 func (s *Shard) HoldDue(due []DueMessage) {
 	s.Ask(func(*Shard) {
 		for i := range due {
-			s.Replica.Delays.Hold(due[i].entry.Value)
+			s.Replica.Delays.Hold(due[i].entry.Value, due[i].Offer)
 		}
 	})
+	for _, d := range due {
+		d.round.isBehindHeld = true
+		d.round.isBehindOffers = d.round.isBehindOffers || d.Offer != nil
+	}
 }
+
+// IsBehindOffers reports whether earlier messages of the shard may have been held with an offer.
+func (d *DueMessage) IsBehindOffers() bool { return d.round.isBehindOffers }
 
 // ResumeDue has a virtual host's messages of HoldDue published again. It is safe for concurrent use.
 func (s *Shard) ResumeDue(h *state.Host) {
@@ -107,7 +123,7 @@ func (s *Shard) ResumeDue(h *state.Host) {
 // MayOvertake reports whether a due message was taken while earlier ones were held, and these may be published now. HasRoom reports
 // whether a queue has room for which ResumeDue may not have been called yet.
 func (s *Shard) MayOvertake(d *DueMessage, hasRoom func() bool) bool {
-	return d.isBehindHeld && (hasRoom() || s.resumes.Load() != d.resumed)
+	return d.round.isBehindHeld && (hasRoom() || s.resumes.Load() != d.round.resumed)
 }
 
 // maxDueBytes is the size after which a batch of due messages gets no more.
@@ -116,6 +132,7 @@ const maxDueBytes = 1 << 20
 // take takes messages whose time has come. The replica keeps them until the transaction that moves them.
 // Unless it takesLarge, it stops atLarge.
 func (s mover) take(now int64, takesLarge bool) (batch []DueMessage, atLarge bool) {
+	round := &dueRound{isBehindHeld: s.Replica.Delays.HasHeld(), isBehindOffers: s.Replica.Delays.HasOffers(), resumed: s.resumed}
 	for size := 0; s.IsLeader() && len(batch) < delay.MaxBatch && size < maxDueBytes; {
 		atLarge = !takesLarge && s.Replica.Delays.DueBytes(now) >= budget.Large
 		if atLarge {
@@ -128,7 +145,7 @@ func (s mover) take(now int64, takesLarge bool) (batch []DueMessage, atLarge boo
 		if willOf != nil {
 			s.WriteRecord(now, journal.Always, willOf.Resolution(record.WillReleased, e.Due))
 		}
-		h := e.Value.Host
+		h, offer := e.Value.Host, s.Replica.Delays.TakeOffer(e.Value)
 		stored, err := s.ReadStored(e.Value.Ref, func() string { return fmt.Sprintf("delayed message in vhost %q", h.Name()) })
 		if err != nil || !h.Declared() {
 			s.Replica.Delays.Park(e)
@@ -140,7 +157,7 @@ func (s mover) take(now int64, takesLarge bool) (batch []DueMessage, atLarge boo
 		}
 		batch = append(batch, DueMessage{
 			entry: e, host: h, Message: stored.Message, ExtraKeys: stored.ExtraKeys, Lifetime: stored.Lifetime,
-			IsWill: stored.SessionQueue != 0, IsNotice: e.Due <= s.NoticeTime(), isBehindHeld: s.Replica.Delays.HasHeld(), resumed: s.resumed,
+			IsWill: stored.SessionQueue != 0, IsNotice: e.Due <= s.NoticeTime(), Offer: offer, round: round,
 		})
 	}
 	s.announce()

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -55,6 +56,7 @@ type deadLetter struct {
 	mu      sync.Mutex
 	letters []deadletter.Letter // guarded by mu
 	working bool                // guarded by mu: a goroutine is publishing
+	parking *parking            // guarded by mu, and set only by that goroutine; nil while no letter is parked
 }
 
 // A target is an exchange to which a queue publishes.
@@ -119,6 +121,9 @@ func (d *deadLetter) keeps(l *deadletter.Letter) bool {
 func (d *deadLetter) Waiting() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.parking != nil {
+		return len(d.letters) + len(d.parking.letters)
+	}
 	return len(d.letters)
 }
 
@@ -130,6 +135,9 @@ func (d *deadLetter) Publish(dead []deadletter.Letter) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.letters = append(d.letters, dead...)
+	if d.parking != nil {
+		syncs.Offer(d.parking.more, struct{}{})
+	}
 	if !d.working {
 		d.working = true
 		d.host.Running.Go(d.work) // ends when no dead letter waits
@@ -151,14 +159,19 @@ func (d *deadLetter) work() {
 	for {
 		moves := d.queue.MovesDeadLetters()
 		d.mu.Lock()
+		d.unparkLocked()
 		letters, bytes := firstBatch(d.letters, moves)
 		d.letters = d.letters[len(letters):]
-		if len(letters) == 0 {
+		if len(letters) == 0 && d.parking == nil {
 			d.working, d.letters = false, nil
 			d.mu.Unlock()
 			return
 		}
 		d.mu.Unlock()
+		if len(letters) == 0 {
+			d.parking.await(d.host.Closing)
+			continue
+		}
 		d.send(letters, bytes, moves && letters[0].Durable)
 	}
 }
@@ -226,10 +239,23 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	letters, dead = byEncoding(letters, dead)
 	for len(letters) > 0 {
 		n, encoding := sameEncoding(dead)
-		if !moves || !d.move(letters[:n], dead[:n], encoding) {
-			d.submit(letters[:n], dead[:n], encoding)
-		}
+		d.sendAlike(letters[:n], dead[:n], encoding, moves)
 		letters, dead = letters[n:], dead[n:]
+	}
+}
+
+// sendAlike is the part of send for the letters of one encoding.
+func (d *deadLetter) sendAlike(letters []deadletter.Letter, dead []Dead, e message.Encoding, moves bool) {
+	for outcome := homeLeft; outcome == homeLeft; {
+		if letters, dead = d.park(letters, dead, e); len(letters) == 0 {
+			return
+		}
+		if outcome = notMoved; moves {
+			outcome = d.move(letters, dead, e)
+		}
+		if outcome == notMoved {
+			d.submit(letters, dead, e)
+		}
 	}
 }
 
@@ -272,8 +298,8 @@ func (d *deadLetter) report(letters []deadletter.Letter) {
 }
 
 // routeAll returns a publisher whose batch has the dead letters. Confirmed may be nil.
-func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e message.Encoding, confirmed func(batch.Confirmation)) *Publisher {
-	p := d.host.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: confirmed})
+func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e message.Encoding, confirmed func(batch.Confirmation)) (p *Publisher, series batch.Series) {
+	p = d.host.NewPublisher(Options{Access: internal, Encoding: e, Confirmed: confirmed})
 	if !d.atMostOnce {
 		p.KeepRefused()
 	}
@@ -281,6 +307,7 @@ func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e messag
 	p.batch.ReportEachRefusal()
 	p.batch.Rerouter = nil // a refused dead letter stays pending, and must know which queues have it
 	for i := range letters {
+		p.batch.BeginIn(&series)
 		if dead[i].Message == nil {
 			continue
 		}
@@ -293,45 +320,70 @@ func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e messag
 		}
 		letters[i].Err = d.route(p, &letters[i], dead[i], token)
 	}
-	return p
+	return p, series
 }
 
-// submit publishes dead letters as a client does. Their queue settles them afterwards.
+// submit publishes dead letters as a client does. Their queue settles them afterwards. If a home goes away before it has them, submit
+// returns, and the letters wait in the stream to that home.
 func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.Encoding) {
-	defer d.report(letters)
-	refused := make(chan []batch.Refusal, 1)
-	p := d.routeAll(letters, dead, e, func(c batch.Confirmation) { refused <- slices.Clone(c.Refused) })
-	if !p.batch.HasToken() {
-		return // a batch without tokens is not confirmed
+	var refused []batch.Refusal
+	confirmed := make(chan struct{}) // is closed also when the broker stops
+	p, _ := d.routeAll(letters, dead, e, func(c batch.Confirmation) {
+		refused = slices.Clone(c.Refused)
+		close(confirmed)
+	})
+	if !p.batch.HasToken() { // a batch without tokens is not confirmed
+		d.report(letters)
+		return
 	}
 	var deposed func() bool
 	if s := d.queue.Shard(); s != nil {
 		deposed = s.WatchLeadership()
 		if err := s.CheckLeader(); err != nil {
 			postpone(letters, err) // the next leader has them
+			d.report(letters)
 			return
 		}
 		p.batch.SendAsLeader(deposed)
 	}
 	forget := p.batch.ForgetMoved()
+	p.batch.OutlastHomes()
 	p.Submit()
-	for _, r := range <-refused { // is signalled also when the broker stops
-		d.refused(&letters[r.Token-1], r)
+	finish := func() {
+		<-confirmed
+		for _, r := range refused {
+			d.refused(&letters[r.Token-1], r)
+		}
+		if deposed == nil || !deposed() { // otherwise the next leader sends the letters again, and the homes need the keys
+			forget()
+		}
+		d.report(letters)
 	}
-	if deposed == nil || !deposed() { // otherwise the next leader sends the letters again, and the homes need the keys
-		forget()
+	if p.batch.AwaitAbsence(confirmed) {
+		d.host.Running.Go(finish) // ends when the home returns, or either tenure ends
+	} else {
+		finish()
 	}
 }
 
-// move publishes and settles dead letters in one transaction. It returns false if that is refused for their size or for a full
-// queue: only submit can tell which queues take which letters then.
-func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) bool {
-	p, taken := d.routeAll(letters, dead, e, nil), false
+// A moveOutcome is what a transaction has done with dead letters.
+type moveOutcome uint8
+
+const (
+	reported moveOutcome = iota // their attempt has ended
+	notMoved                    // it was refused for their size or for a full queue: only submit can tell which queues take which letters
+	homeLeft                    // the node of one of their queues has gone away, and their attempt goes on
+)
+
+// move publishes and settles dead letters in one transaction.
+func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) moveOutcome {
+	p, _ := d.routeAll(letters, dead, e, nil)
 	if slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return errors.Is(l.Err, batch.ErrBacklogFull) }) {
 		p.batch.Discard()
 		postpone(letters, batch.ErrBacklogFull)
-		return false
+		return notMoved
 	}
+	taken := false
 	err := p.batch.MoveDead(d.queue.Shard(), func(id record.TransactionID, deadline time.Time) (err error) {
 		taken, err = d.queue.DecideMove(id, deadline, letters)
 		return err
@@ -340,16 +392,25 @@ func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.En
 		p.Submit()
 	}
 	if taken {
-		return true
+		return reported
+	}
+	if errors.Is(err, batch.ErrHomeAway) && !syncs.Closed(d.host.Closing) {
+		p.discard()
+		for i := range letters {
+			if dead[i].Message != nil {
+				letters[i].Postpone(nil)
+			}
+		}
+		return homeLeft
 	}
 	if err != nil {
 		postpone(letters, err)
 	}
 	if errors.Is(err, journal.ErrTooLarge) || errcode.CodeOf(err) == errcode.Precondition {
-		return false
+		return notMoved
 	}
 	d.report(letters)
-	return true
+	return reported
 }
 
 // postpone leaves dead letters pending.

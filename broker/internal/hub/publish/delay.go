@@ -145,46 +145,77 @@ func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 }
 
 // tryDue is one attempt of DeliverDue. It moves nothing if messages of a shard must wait, and returns their reasons by their indexes.
-func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) (waits map[int]fullQueue, err error) {
+func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) (waits map[int]batch.Stall, err error) {
 	if err := h.AwaitLease(nil); err != nil {
 		return nil, err
 	}
-	p, unrouted, waits := h.routeDue(from, run, nil)
-	if from != nil && from.MayOvertake(&run[0], h.hasRoomForHeld) {
-		waits = behindHeld(run)
+	r := h.routeDue(from, run, nil)
+	if from == nil && len(r.waits) > 0 {
+		r.discard()
+		r = h.routeDue(nil, run, r.waits)
 	}
-	if len(waits) > 0 && from != nil {
-		p.discard()
-		return waits, nil
+	forget := r.batch.ForgetMoved()
+	if from != nil {
+		if waits, err := h.offerDue(from, run, r); err != nil || len(waits) > 0 {
+			r.discard()
+			return waits, err
+		}
 	}
-	if len(waits) > 0 {
-		p.discard()
-		p, unrouted, _ = h.routeDue(nil, run, waits)
-	}
-	if err := p.keepUnrouted(unrouted); err != nil {
+	if err := r.keepUnrouted(r.unrouted); err != nil {
 		return nil, err
 	}
-	if err := p.batch.Move(from, run); err != nil {
+	if err := r.batch.Move(from, run); err != nil {
 		return nil, err
 	}
-	p.Submit()
+	forget()
+	r.Submit()
 	return nil, nil
 }
 
-// routeDue returns a publisher whose batch has the due messages, and the reasons why some must wait. ToLog is nil, or the waits of an earlier
-// call for messages in memory. Those messages go to the log, where they are due at once, and all others pass.
-func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage, toLog map[int]fullQueue) (p *Publisher, unrouted []*shard.DueMessage, waits map[int]fullQueue) {
+// offerDue precedes the move of a shard's due messages, and returns those that must wait.
+func (h *Host) offerDue(from *client.Shard, run []shard.DueMessage, r *dueRouting) (map[int]batch.Stall, error) {
+	if run[0].Passes { // later messages may have stalled their queues
+		return r.batch.OfferDue(from, run, r.series, new(batch.Stalls))
+	}
+	stalls := h.stallsOf(from)
+	stalls.DropEnded() // first, so that MayOvertake sees the end of each
+	if from.MayOvertake(&run[0], h.hasRoomForHeld) {
+		r.waits = behindHeld(run)
+	}
+	if len(r.waits) > 0 {
+		return r.waits, nil
+	}
+	waits, err := r.batch.OfferDue(from, run, r.series, stalls)
+	for i := range run {
+		_, isStalled := waits[i]
+		run[i].Passes = err == nil && !isStalled
+	}
+	return waits, err
+}
+
+// A dueRouting is a publisher whose batch has due messages.
+type dueRouting struct {
+	*Publisher
+	series   batch.Series
+	unrouted []*shard.DueMessage
+	waits    map[int]batch.Stall // for full backlogs, by the indexes of the messages
+}
+
+// routeDue routes due messages. ToLog is nil, or the waits of an earlier call for messages in memory. Those messages go to the log, where
+// they are due at once, and all others pass.
+func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage, toLog map[int]batch.Stall) *dueRouting {
 	encoding := message.MQTT
 	for _, d := range run {
 		if d.Message != nil {
 			encoding = d.Message.Encoding
 		}
 	}
-	p = h.NewPublisher(Options{Access: internal, Encoding: encoding, Sequences: true})
+	p := h.NewPublisher(Options{Access: internal, Encoding: encoding, Sequences: true})
 	p.byClient, p.undelayed, p.flags = true, true, record.FlagDue
-	waits = make(map[int]fullQueue)
+	r := &dueRouting{Publisher: p, waits: make(map[int]batch.Stall)}
 	for i := range run {
 		d := &run[i]
+		p.batch.BeginIn(&r.series)
 		if _, ok := toLog[i]; ok {
 			p.batch.DelayInLog(d.Message, h.Node.Now(), d.ExtraKeys)
 			continue
@@ -195,20 +226,20 @@ func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage, toLog map[in
 		switch p.skip = nil; {
 		case d.IsWill:
 			p.SkipFloodedQueues()
-		case !d.IsNotice && toLog == nil: // a notice was admitted with its edit
+		case !d.IsNotice && d.Offer == nil && toLog == nil: // a notice was admitted with its edit, and other messages with their offer
 			p.skip = func(q *client.Queue) bool {
 				if full, ok := p.holdsDue(q, d.Message); ok {
-					waits[i] = full
+					r.waits[i] = full
 				}
 				return false
 			}
 		}
 		if !p.publishDue(d) {
-			unrouted = append(unrouted, d)
+			r.unrouted = append(r.unrouted, d)
 		}
 	}
 	p.skip = nil
-	return p, unrouted, waits
+	return r
 }
 
 // rerouteInterval is the time for which a message without a queue is delayed again if it cannot be set aside.

@@ -45,7 +45,8 @@ type Host struct {
 	Heeds func(q *client.Queue, argument string) bool
 
 	keepsDots atomic.Bool
-	holding   sync.Map // has each fullQueue for which due messages wait
+	holding   sync.Map // has each batch.Stall for which due messages wait
+	stalls    sync.Map // has a *batch.Stalls for the mover of each *client.Shard
 
 	newSending sync.Once
 	sending    *semaphore.Weighted // bytes of dead letters; see awaitTurn

@@ -5,14 +5,17 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Due messages and wills have no publisher that could wait for a full backlog.
 //
 // A due message for a queue that is overrun stays in the log of its shard, and goes to no queue until that queue has room. It still counts
 // among the delayed messages of its virtual host, which have the share of a backlog together.
+//
+// A due message or a will stays there too while the node of one of its clean sessions or exclusive queues is away, or has no memory for it.
+// It is retained meanwhile, and the objects of the other nodes get it; see batch.Batch.OfferDue.
 //
 // Nothing limits wills except the logins of their clients, and a consumer must not be refused for a stalled queue. So a queue that has grown
 // twice as far goes without wills, and all other queues get them.
@@ -24,26 +27,20 @@ const (
 	holdTimeout = 10 * time.Minute
 )
 
-// A fullQueue is the reason why a due message waits. With the zero value, the message waits only for earlier ones.
-type fullQueue struct {
-	over      <-chan struct{} // closed when the queue has room
-	homeEnded <-chan struct{} // nil for a backlog on this node
-}
-
 // holdsDue reports whether a due message must wait for a queue. Once a message waits, later messages must not overtake it.
-func (p *Publisher) holdsDue(q *client.Queue, m *message.Message) (full fullQueue, waits bool) {
-	if full.over = p.batch.FullUntil(q); full.over == nil || q.IsSession() && m.QoS == 0 {
+func (p *Publisher) holdsDue(q *client.Queue, m *message.Message) (full batch.Stall, waits bool) {
+	if full.Over = p.batch.FullUntil(q); full.Over == nil || q.IsSession() && m.QoS == 0 {
 		return full, false
 	}
 	if home := q.Ephemeral().Home(); home != nil {
-		full.homeEnded = home.Closed()
+		full.HomeEnded = home.Closed()
 	}
 	_, holds := p.host.holding.Load(full)
 	return full, holds || p.batch.IsOverrun(q)
 }
 
 // holdDue leaves the messages that must wait in their shard, and returns the others.
-func (h *Host) holdDue(from *client.Shard, run []shard.DueMessage, waits map[int]fullQueue) (rest []shard.DueMessage) {
+func (h *Host) holdDue(from *client.Shard, run []shard.DueMessage, waits map[int]batch.Stall) (rest []shard.DueMessage) {
 	var held []shard.DueMessage
 	for i := range run {
 		if _, ok := waits[i]; ok {
@@ -54,13 +51,13 @@ func (h *Host) holdDue(from *client.Shard, run []shard.DueMessage, waits map[int
 	}
 	from.HoldDue(held)
 	for _, full := range waits {
-		if full.over == nil {
+		if full.Over == nil {
 			from.ResumeDue(h.State.State())
 			break
 		}
 		if _, isAwaited := h.holding.LoadOrStore(full, struct{}{}); !isAwaited {
-			h.Running.Go(func() { h.resumeDue(full) }) // ends when the queue has room, or the hub stops
-		} else if syncs.Closed(full.over) {
+			h.Running.Go(func() { h.resumeDue(full) }) // ends when the stall is over, or the hub stops
+		} else if full.IsOver() {
 			from.ResumeDue(h.State.State())
 		}
 	}
@@ -68,30 +65,36 @@ func (h *Host) holdDue(from *client.Shard, run []shard.DueMessage, waits map[int
 }
 
 // behindHeld returns the waits by which due messages go back behind the held messages that are being resumed.
-func behindHeld(run []shard.DueMessage) map[int]fullQueue {
-	waits := make(map[int]fullQueue)
+func behindHeld(run []shard.DueMessage) map[int]batch.Stall {
+	waits := make(map[int]batch.Stall)
 	for i := range run {
-		if !run[i].IsWill && !run[i].IsNotice {
-			waits[i] = fullQueue{}
+		if !run[i].IsWill && !run[i].IsNotice || run[i].IsBehindOffers() {
+			waits[i] = batch.Stall{}
 		}
 	}
 	return waits
 }
 
-// hasRoomForHeld reports whether a queue for which messages are held has room again.
+// stallsOf returns the stalls of a shard's due messages. Only the shard's mover calls it.
+func (h *Host) stallsOf(from *client.Shard) *batch.Stalls {
+	s, _ := h.stalls.LoadOrStore(from, new(batch.Stalls))
+	return s.(*batch.Stalls)
+}
+
+// hasRoomForHeld reports whether a stall for which messages are held is over.
 func (h *Host) hasRoomForHeld() (hasRoom bool) {
 	h.holding.Range(func(key, _ any) bool {
-		hasRoom = syncs.Closed(key.(fullQueue).over)
+		hasRoom = key.(batch.Stall).IsOver()
 		return !hasRoom
 	})
 	return hasRoom
 }
 
-// resumeDue waits until a queue has room, and then has all held messages of the virtual host routed again.
-func (h *Host) resumeDue(full fullQueue) {
+// resumeDue waits until a stall is over, and then has all held messages of the virtual host routed again.
+func (h *Host) resumeDue(full batch.Stall) {
 	select {
-	case <-full.over:
-	case <-full.homeEnded:
+	case <-full.Over:
+	case <-full.HomeEnded:
 	case <-time.After(holdTimeout):
 	case <-h.Closing:
 		return

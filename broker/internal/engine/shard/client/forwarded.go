@@ -13,7 +13,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -346,17 +345,10 @@ func (forwarded) decideWill(s Session, o *shard.WillOp) error {
 	return own.change(context.Background(), s.Claim(), r)
 }
 
-// absentWillTimeout is how long a client waits for its wills while a node is away. A will for a subscriber there waits for that node.
-const absentWillTimeout = 500 * time.Millisecond
-
 func (forwarded) awaitDue(_ context.Context, s *Shard) {
 	published := make(chan struct{})
 	s.rpc.Start(shardrpc.Call{Operation: shardrpc.AwaitWills}, func(*shardrpc.Result) { close(published) }) // after an error the client goes on without its will
-	for syncs.Sleep(absentWillTimeout, published) {
-		if s.store.cluster.ephemerals.AnyAway() {
-			return
-		}
-	}
+	<-published
 }
 
 // under returns a request that takes effect only while a claim is not lost; without a claim, the request itself.

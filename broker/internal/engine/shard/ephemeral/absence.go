@@ -39,6 +39,17 @@ func (p *Peer) Away() bool { return p != nil && p.presence.away.Load() }
 // AnyAway reports whether a peer is away.
 func (n *Node) AnyAway() bool { return slices.ContainsFunc(n.view.Load().peers, (*Peer).Away) }
 
+// Departure returns a channel that is closed when the peer is away, or either tenure has ended.
+func (p *Peer) Departure() <-chan struct{} { return p.parcels.Away() }
+
+// Return returns a channel that is closed when the peer returns, or either tenure ends; nil unless the peer is away.
+func (p *Peer) Return() <-chan struct{} { return p.parcels.Return() }
+
+// AwaitAbsence waits until one of some peers is away. It returns false if ended is closed before.
+func (n *Node) AwaitAbsence(among []*Peer, ended <-chan struct{}) bool {
+	return n.decided.Await(func() bool { return slices.ContainsFunc(among, (*Peer).Away) }, ended, nil)
+}
+
 // follow finds out whether the peer is away.
 func (p *Peer) follow(leases visibility.Leases, fences Fences) {
 	p.presence.mu.Lock()

@@ -87,7 +87,7 @@ type Node struct {
 	tickets  atomic.Uint64 // the last Ticket
 	taken    Taken
 	changed  syncs.Signal   // of view, and of the peers' snapshots
-	decided  syncs.Signal   // a queue was confirmed, or has ended before
+	decided  syncs.Signal   // a queue was confirmed or has ended before, or a peer has gone away or returned
 	timeout  *syncs.Timeout // of await
 
 	following sync.Mutex // held while view is replaced

@@ -16,7 +16,13 @@ type Delays struct {
 	schedule schedule.Schedule[Delayed]
 	moving   map[Delayed]DelayedEntry // the leader has taken them out of schedule, but the log still has them
 	parked   []DelayedEntry           // of moving: the messages that cannot be moved yet
-	held     []Delayed                // of moving: the messages that wait for a full backlog
+	held     []Delayed                // of moving: the messages that wait for a full backlog, or for another node
+	offers   map[Delayed]*Offer       // of the messages of Hold, until they are taken again
+}
+
+// An Offer says that the leader has retained a due message, and has given it to the clean sessions and exclusive queues.
+type Offer struct {
+	Lacking []uint64 // the members whose objects may still lack the message
 }
 
 // Delayed is a message that waits in the log of a shard.
@@ -36,7 +42,9 @@ func (d Delayed) countBytes(n int64) { d.Host.waiting.Add(n * int64(d.Ref.Share)
 // A DelayedEntry is a delayed message with its time.
 type DelayedEntry = schedule.Entry[Delayed]
 
-func newDelays(r *Replica) Delays { return Delays{replica: r, moving: make(map[Delayed]DelayedEntry)} }
+func newDelays(r *Replica) Delays {
+	return Delays{replica: r, moving: make(map[Delayed]DelayedEntry), offers: make(map[Delayed]*Offer)}
+}
 
 // Len returns how many messages are scheduled.
 func (ds *Delays) Len() int { return ds.schedule.Len() }
@@ -69,10 +77,10 @@ func (ds *Delays) IsMoving(d Delayed) bool {
 	return moves
 }
 
-// HasDue reports whether messages are due or moving, apart from those of Hold.
+// HasDue reports whether messages are due or moving, apart from those of Hold without an offer.
 func (ds *Delays) HasDue(now int64) bool {
 	due, some := ds.Next()
-	return len(ds.moving) > len(ds.held) || some && due <= now
+	return len(ds.moving) > len(ds.held) || ds.HasOffers() || some && due <= now
 }
 
 // Park sets a message of Take aside until Unpark, or until the next start.
@@ -95,10 +103,25 @@ func (ds *Delays) Unpark(which func(Delayed) bool) {
 }
 
 // Hold sets a message of Take aside until Resume, or until the next start. It does nothing if the message is no longer moving.
-func (ds *Delays) Hold(d Delayed) {
-	if ds.IsMoving(d) {
-		ds.held = append(ds.held, d)
+// The offer may be nil.
+func (ds *Delays) Hold(d Delayed, o *Offer) {
+	if !ds.IsMoving(d) {
+		return
 	}
+	ds.held = append(ds.held, d)
+	if o != nil {
+		ds.offers[d] = o
+	}
+}
+
+// HasOffers reports whether messages were held with an offer, and have not been taken again.
+func (ds *Delays) HasOffers() bool { return len(ds.offers) > 0 }
+
+// TakeOffer follows Take, and returns the offer with which the message was held; nil for none.
+func (ds *Delays) TakeOffer(d Delayed) *Offer {
+	o := ds.offers[d]
+	delete(ds.offers, d)
+	return o
 }
 
 // HasHeld reports whether messages of Hold wait.
@@ -240,6 +263,7 @@ func (ds *Delays) clear(*checkpoint.State) {
 	ds.Each(func(d Delayed) { d.count(-1) })
 	ds.schedule, ds.parked, ds.held = schedule.Schedule[Delayed]{}, nil, nil
 	clear(ds.moving)
+	clear(ds.offers)
 }
 
 func (ds *Delays) eachRef(_, _ uint64, fn func(queue.Ref)) { ds.Each(func(d Delayed) { fn(d.Ref) }) }
@@ -255,6 +279,7 @@ func (ds *Delays) dropHost(_ entry, h *Host) {
 		p.delays, p.Due = slices.DeleteFunc(p.delays, drops), slices.DeleteFunc(p.Due, drops)
 	}
 	ds.held = slices.DeleteFunc(ds.held, func(d Delayed) bool { return d.Host == h })
+	maps.DeleteFunc(ds.offers, func(d Delayed, _ *Offer) bool { return d.Host == h })
 	maps.DeleteFunc(ds.moving, func(_ Delayed, e DelayedEntry) bool { return drops(e) })
 	for _, e := range ds.schedule.Drop(func(d Delayed) bool { return d.Host == h }) {
 		ds.replica.Wills.release(e.Value)

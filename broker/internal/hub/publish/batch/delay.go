@@ -1,11 +1,14 @@
 package batch
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
@@ -67,7 +70,7 @@ func (b *Batch) delayShard(key string) *client.Shard {
 }
 
 // Move moves due messages from their shard to the durable queues that they go to, as one transaction. From is nil for messages that have
-// waited in memory. Submit handles the rest of the batch.
+// waited in memory; the others need OfferDue first. Submit handles the rest of the batch.
 func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
 	var t transaction.Transaction
 	if from != nil {
@@ -81,34 +84,73 @@ func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
 		s.items = s.items[:0]
 	}
 	b.shard = b.shard[:0]
-	forget := b.ForgetMoved()
-	if err := b.beginMove(from); err != nil {
-		for _, part := range t {
-			shard.UncountDelays(part.Delays)
-		}
-		return err
-	}
-	if err := t.Commit(); err != nil {
-		return err
-	}
-	forget()
-	return nil
+	return t.Commit()
 }
 
-// beginMove does what cannot be part of the transaction of Move, and may be repeated.
-func (b *Batch) beginMove(from *client.Shard) error {
-	if from == nil {
-		return nil
-	}
+// OfferDue does what cannot be part of the transaction of Move: it retains the due messages of a shard, and gives them to the clean sessions
+// and exclusive queues. It sets each message's Offer, and leaves out what an earlier offer has done. A full queue that cannot set a message
+// aside does without it.
+//
+// The result has the messages that must wait, by their indexes: a home is away or has no memory, or they are behind such a message.
+func (b *Batch) OfferDue(from *client.Shard, run []shard.DueMessage, series Series, stalls *Stalls) (map[int]Stall, error) {
 	b.SendAsLeader(from.WatchLeadership())
 	if err := from.CheckLeader(); err != nil { // a successor may have moved them while this node waited for its lease
-		return err
+		return nil, err
 	}
+	earlier := func(message int32) *state.Offer { return run[series.of(message)].Offer }
+	b.unstageIf(func(message int32) bool { return earlier(message) != nil }) // a later message may have replaced it
 	if err := b.RetainAll(); err != nil {
-		return err
+		return nil, err
 	}
 	if err := from.CheckLeader(); err != nil { // or for the retained messages
-		return err
+		return nil, err
 	}
-	return b.moveEphemeral(dropsRefused)
+	b.moveLocal(func(it entry) bool { return earlier(it.message) != nil })
+	if err := b.offerRemote(earlier, stalls); err != nil {
+		return nil, err
+	}
+	offers, waits := make([]state.Offer, len(run)), make(map[int]Stall)
+	for _, h := range b.homes {
+		why, isStalled := stalls.homes[h.home]
+		for k := 0; isStalled && k < len(h.items); k++ {
+			i := series.of(h.items[k].message)
+			if waits[i] = why; !slices.Contains(offers[i].Lacking, h.home.Member()) {
+				offers[i].Lacking = append(offers[i].Lacking, h.home.Member())
+			}
+		}
+	}
+	for i := range run {
+		run[i].Offer = &offers[i]
+	}
+	b.dropHomes()
+	b.spreadStalls(series, stalls, waits)
+	return waits, nil
+}
+
+// offerRemote sends the homes the due messages that they lack, and leaves only these entries in the batch. It stalls a home that is away
+// or has no memory for them.
+func (b *Batch) offerRemote(earlier func(message int32) *state.Offer, stalls *Stalls) error {
+	var present []*shardEntries
+	for _, h := range b.homes {
+		h.items = slices.DeleteFunc(h.items, func(it entry) bool {
+			o := earlier(it.message)
+			return o != nil && !slices.Contains(o.Lacking, h.home.Member())
+		})
+		if _, isStalled := stalls.ofHome(h.home); !isStalled && len(h.items) > 0 {
+			present = append(present, h)
+		}
+	}
+	for i, refused := range b.moveRemote(present) {
+		home := present[i].home
+		switch refused = slices.DeleteFunc(refused, isFull); {
+		case len(refused) == 0:
+		case errors.Is(refused[0].Err, errHomeFull):
+			stalls.stallHome(home, home.Full(ephemeral.Alarm{VirtualHost: b.host.Name()}))
+		case errors.Is(refused[0].Err, ErrHomeAway), errors.Is(refused[0].Err, ephemeral.ErrNoRoom):
+			stalls.stallHome(home, home.Return())
+		default:
+			return refused[0].Err
+		}
+	}
+	return nil
 }

@@ -3,15 +3,18 @@ package batch
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/dedup"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // Due messages and dead letters move from a shard to their queues in a transaction, in which clean sessions and exclusive queues cannot
@@ -57,42 +60,94 @@ func (b *Batch) ForgetMoved() (forget func()) {
 	}
 }
 
-// dropsRefused is the argument of moveEphemeral by which a full queue that cannot set a message aside does without it.
-const dropsRefused = true
-
 // errMoveRefused is the error of a move that needs a queue which is full.
 var errMoveRefused = errcode.Errorf(errcode.Precondition, "an exclusive queue is full")
 
-// moveEphemeral takes the messages for clean sessions and exclusive queues out of the batch, and waits until those have them.
-func (b *Batch) moveEphemeral(lossy bool) error {
+// ErrHomeAway is the error of a move that needs a clean session or an exclusive queue whose node is away.
+var ErrHomeAway = errcode.Errorf(errcode.Unavailable, "the node of a clean session or an exclusive queue is away")
+
+// withTokens has each of some entries report its refusal.
+func withTokens(items []entry) []entry {
+	for i := range items {
+		items[i].token = 1
+	}
+	return items
+}
+
+// moveLocal takes the messages for this node's clean sessions and exclusive queues out of the batch, and gives them to these. Had reports
+// whether they have got a message in an earlier attempt. The result has the refusals of full queues.
+func (b *Batch) moveLocal(had func(entry) bool) []Refusal {
 	b.once.move = nil
 	b.markTaken()
-	await := func(items []entry) []entry {
-		for i := range items {
-			items[i].token = 1
-		}
-		return items
-	}
 	before := len(b.refused)
 	for _, l := range b.local {
-		keyed := slices.DeleteFunc(slices.Clone(l.items), func(it entry) bool { return it.dedup == nil })
+		keyed := slices.DeleteFunc(slices.Clone(l.items), func(it entry) bool { return it.dedup == nil || had(it) })
 		if l.items = slices.DeleteFunc(l.items, func(it entry) bool { return it.dedup != nil }); len(keyed) > 0 {
-			b.enqueueTransient(b.host.Store().Now(), l.queue, await(keyed))
+			b.enqueueTransient(b.host.Store().Now(), l.queue, withTokens(keyed))
 		}
 	}
-	for _, h := range b.homes {
-		await(h.items)
-	}
-	refused := slices.Concat(b.refused[before:], b.sendRemote(ephemeral.AtOnce))
+	refused := slices.Clone(b.refused[before:])
 	b.refused = b.refused[:before]
-	for _, r := range refused {
-		if !errors.As(r.Err, new(queue.FullError)) {
-			return r.Err
-		} else if !lossy {
-			return errMoveRefused
-		}
+	return refused
+}
+
+// moveRemote sends some homes their messages, and returns the refusals of each. It waits until a home has the messages or is away.
+func (b *Batch) moveRemote(homes []*shardEntries) [][]Refusal {
+	if len(homes) == 0 {
+		return nil
 	}
-	return nil
+	b.OutlastHomes()
+	outcomes := make([]<-chan []Refusal, len(homes))
+	for i, h := range homes {
+		var f *submission
+		f, outcomes[i] = beginAwaited()
+		withTokens(h.items)
+		b.submitTo(h, f, ephemeral.AtOnce)
+		f.Done()
+	}
+	refused, deadline := make([][]Refusal, len(homes)), time.Now().Add(shardrpc.Timeout)
+	for i, h := range homes {
+		refused[i] = awaitOutcome(h.home, outcomes[i], deadline)
+	}
+	return refused
+}
+
+func awaitOutcome(home *ephemeral.Peer, outcome <-chan []Refusal, deadline time.Time) []Refusal {
+	select {
+	case refused := <-outcome:
+		return refused
+	case <-time.After(time.Until(deadline)): // a node that is cut off does not learn that its lease has ended
+		return []Refusal{{Token: 1, Err: ephemeral.ErrLeaseLost}}
+	case <-home.Departure():
+	}
+	if syncs.Closed(home.Closed()) {
+		return <-outcome
+	}
+	return []Refusal{{Token: 1, Err: ErrHomeAway}}
+}
+
+// dropHomes takes the messages for proxies out of the batch.
+func (b *Batch) dropHomes() {
+	for _, h := range b.homes {
+		h.items = h.items[:0]
+	}
+	b.homes = b.homes[:0]
+}
+
+func isFull(r Refusal) bool { return errors.As(r.Err, new(queue.FullError)) }
+
+// offerDead gives the batch's dead letters to the clean sessions and exclusive queues, and takes these entries out of the batch.
+func (b *Batch) offerDead() error {
+	refused := b.moveLocal(func(entry) bool { return false })
+	refused = append(refused, slices.Concat(b.moveRemote(b.homes)...)...)
+	b.dropHomes()
+	switch {
+	case len(refused) == 0:
+		return nil
+	case isFull(refused[0]):
+		return errMoveRefused
+	}
+	return refused[0].Err
 }
 
 // MoveDead puts the batch's dead letters into their queues, and has their own shard decide the transaction. A full queue
@@ -104,7 +159,7 @@ func (b *Batch) MoveDead(from *client.Shard, decide transaction.Decision) error 
 	}
 	forget := b.ForgetMoved()
 	keyed := len(b.once.offered)+len(b.homes) > 0
-	if err := b.moveEphemeral(!dropsRefused); err != nil || len(b.shard) == 0 && !keyed {
+	if err := b.offerDead(); err != nil || len(b.shard) == 0 && !keyed {
 		return err
 	}
 	var t transaction.Transaction

@@ -26,6 +26,9 @@ type remote struct {
 	parcel  ephemeral.Parcel
 	to      []ephemeral.Destination // scratch
 	deposed func() bool             // see SendAsLeader; nil for a client
+
+	outlasts bool            // see OutlastHomes
+	sending  *ephemeral.Peer // during submitTo
 }
 
 // homeEntries returns the part of the batch for the objects of a peer.
@@ -70,26 +73,33 @@ func (b *Batch) fenceUnlogged() {
 // while a home has no memory, except in a transaction, which holds room in other queues.
 func (b *Batch) submitRemote(f *submission, t ephemeral.Ticket) {
 	for _, h := range b.homes {
-		b.Claim.UseParcels()
-		turn := b.awaitTurn()
-		for items := h.items; len(items) > 0; {
-			n := b.pack(t, items)
-			done, obsolete := b.outcomeOf(f, items[:n]), b.remote.deposed
-			if b.Claim != nil && done != nil {
-				obsolete = b.Claim.IsOver
-			}
-			if !h.home.Send(b.host.Name(), &b.remote.parcel, (*sender)(b), obsolete, done) {
-				b.host.Store().Stats().Refused.Add(uint64(n))
-			}
-			items = items[n:]
-		}
-		turn.End()
-		if !slices.Contains(b.remote.sentTo, h.home) {
-			b.remote.sentTo = append(b.remote.sentTo, h.home)
-		}
+		b.submitTo(h, f, t)
 		h.items = h.items[:0]
 	}
 	b.homes = b.homes[:0]
+}
+
+// submitTo is submitRemote for one home. It leaves the entries in the batch.
+func (b *Batch) submitTo(h *shardEntries, f *submission, t ephemeral.Ticket) {
+	b.Claim.UseParcels()
+	turn := b.awaitTurn()
+	b.remote.sending = h.home
+	for items := h.items; len(items) > 0; {
+		n := b.pack(t, items)
+		done, obsolete := b.outcomeOf(f, items[:n]), b.remote.deposed
+		if b.Claim != nil && done != nil {
+			obsolete = b.Claim.IsOver
+		}
+		if !h.home.Send(b.host.Name(), &b.remote.parcel, (*sender)(b), obsolete, done) {
+			b.host.Store().Stats().Refused.Add(uint64(n))
+		}
+		items = items[n:]
+	}
+	b.remote.sending = nil
+	turn.End()
+	if !slices.Contains(b.remote.sentTo, h.home) {
+		b.remote.sentTo = append(b.remote.sentTo, h.home)
+	}
 }
 
 // A sender is a batch as an ephemeral.Sender.
@@ -106,6 +116,10 @@ func (s *sender) AwaitAlarm(p *ephemeral.Peer, over <-chan struct{}) bool {
 }
 
 func (s *sender) AwaitPeer(wait func(ended <-chan struct{})) {
+	if s.remote.outlasts {
+		wait(s.remote.sending.Departure())
+		return
+	}
 	if s.OnBlock != nil {
 		s.OnBlock()
 	}
@@ -209,9 +223,7 @@ func (b *Batch) sendRemote(t ephemeral.Ticket) []Refusal {
 	if len(b.homes) == 0 {
 		return nil
 	}
-	refused := make(chan []Refusal, 1)
-	order := &confirmOrder{confirmed: func(c Confirmation) { refused <- c.Refused }}
-	f := order.begin(1, 1, nil)
+	f, refused := beginAwaited()
 	b.submitRemote(f, t)
 	f.Done()
 	select {
@@ -220,6 +232,13 @@ func (b *Batch) sendRemote(t ephemeral.Ticket) []Refusal {
 	case <-time.After(shardrpc.Timeout): // a node that is cut off does not learn that its lease has ended
 		return []Refusal{{Token: 1, Err: ephemeral.ErrLeaseLost}}
 	}
+}
+
+// beginAwaited returns a submission for entries with the token 1, and the channel that gets its refusals after Done.
+func beginAwaited() (*submission, <-chan []Refusal) {
+	refused := make(chan []Refusal, 1)
+	order := &confirmOrder{eachRefusal: true, confirmed: func(c Confirmation) { refused <- c.Refused }}
+	return order.begin(1, 1, nil), refused
 }
 
 // awaitHomes blocks while the messages of the virtual host fill the memory of a node to which the last Submit has sent some.

@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"slices"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 )
@@ -28,6 +30,17 @@ func (b *Batch) unstage(i int32) {
 		b.host.Unstage(&b.messages[i], b.retain[n-1].staging)
 		b.retain = b.retain[:n-1]
 	}
+}
+
+// unstageIf is the reverse of Stage for some messages of the batch.
+func (b *Batch) unstageIf(which func(message int32) bool) {
+	b.retain = slices.DeleteFunc(b.retain, func(r retaining) bool {
+		drops := which(r.message)
+		if drops {
+			b.host.Unstage(&b.messages[r.message], r.staging)
+		}
+		return drops
+	})
 }
 
 // retainFirst makes messages of the batch the retained ones of their topics, and waits until they are: the deduplication
