@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -161,4 +162,49 @@ func TestTakeoverWaitsForCompletions(t *testing.T) {
 		}
 		check(f.T, <-completed)
 	})
+}
+
+// TestLateRecordsOfALostLease: the subscriber's node lacks the fence in one shard, and gets a parcel or a completion of the lost lease
+// after those of the node that has continued the client.
+func TestLateRecordsOfALostLease(t *testing.T) {
+	for _, late := range []string{"parcel", "completion"} {
+		t.Run(late, func(t *testing.T) {
+			withMembers(t, 3, func(f *failover) {
+				next, home, lost := f.nodes[0], f.nodes[1], f.nodes[2]
+				v, first := home.subscriber("subscriber", "t", 2), lost.linger("c")
+				defer first.end()
+				p := first.publisher(lost)
+				if p.once(first.Session, 1, "t", "first"); late == "completion" {
+					p.settle()
+				}
+				var arrives atomic.Bool
+				process := lost.hub.Process()
+				f.loses.Store(new(func(m replication.Message) bool {
+					return m.Process == process && m.PeerMessage != nil && (m.PeerMessage.Service != replication.Parcels || !arrives.Load())
+				}))
+				f.starved.Store(&replica{address(home.number), uint32(1 + next.hub.GroupFor("/", "c")%2)})
+				if p.Flush(); late == "completion" {
+					release(first.Session, 1)
+				}
+
+				second := next.visit("c", hub.NeverExpires, nil)
+				p = second.publisher(next)
+				publish := func(body string) {
+					p.once(second.Session, 1, "t", body)
+					p.settle()
+				}
+				publish("first")
+				check(f.T, <-release(second.Session, 1))
+				if late == "completion" {
+					publish("second")
+				}
+				arrives.Store(true)
+				time.Sleep(time.Second)
+				publish("second")
+				v.expectNow(f.T, "first", "second")
+				f.loses.Store(nil)
+				f.heal()
+			})
+		})
+	}
 }

@@ -72,6 +72,12 @@ func (s *Stream) Accept(lease uint64) {
 	}
 }
 
+// AwaitAccept returns when no packet is being handled that the last Accept has excluded. An Applier of the stream must not call it.
+func (s *Stream) AwaitAccept() {
+	s.applying.Lock()
+	defer s.applying.Unlock()
+}
+
 // Renew has all packets name a new lease of this side, also the packets of earlier records. The peer can then tell them from the copies that
 // were sent before the obsolete records became void.
 func (s *Stream) Renew(lease uint64) {

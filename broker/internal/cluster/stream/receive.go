@@ -69,7 +69,7 @@ func (s *Stream) tryReceive(packet []byte) bool {
 func (s *Stream) receive(packet []byte) {
 	h, ok := decodeHeader(packet)
 	switch inLine := h.number == s.applied+1; {
-	case !ok:
+	case !ok, h.Leases != *s.accepted.Load(): // Accept may have changed since Push
 	case h.kind == kindMissing:
 		s.repeat(h.ack)
 	case h.kind == kindProbe:

@@ -126,8 +126,8 @@ func (h *Host) server(name string) record.Holder {
 // fenceInterval is how often awaitFences looks.
 const fenceInterval = 5 * time.Millisecond
 
-// awaitFences waits until the fences of the shard are in all shards. One of them may have freed a claim, and a late request of its
-// holder can be on its way to any shard.
+// awaitFences waits until the fences of the shard are in all shards, and known to all nodes. One of them may have freed a claim, and a
+// late request or parcel of its holder can be on its way to any shard or node.
 func (s *Shard) awaitFences(ctx context.Context) error {
 	for _, l := range s.store.Options.Leases() {
 		for s.Replica.Members.Fenced(fenceOf(l)) && !s.store.Fenced(l) {
@@ -140,7 +140,8 @@ func (s *Shard) awaitFences(ctx context.Context) error {
 			}
 		}
 	}
-	return nil
+	s.store.followEphemerals()
+	return s.store.cluster.ephemerals.AwaitFences(ctx, s.store.Done())
 }
 
 // AwaitResumption waits until no claim of this node can be seized any more, and its replicas have all seizures. It returns at once

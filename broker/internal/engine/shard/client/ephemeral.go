@@ -13,6 +13,7 @@ import (
 func (st *Store) newEphemerals(n *replication.Node) *ephemeral.Node {
 	node := ephemeral.New(ephemeral.Options{
 		Peers: n, AwaitRevision: st.Options.AwaitRevision, Progress: st.progress, RaiseEventVersion: st.Options.Events.RaiseVersion, Pass: st.pass,
+		FeatureLevel: st.FeatureLevel,
 		Malformed: func(member uint64, err error) {
 			st.Logger().Error("cannot read a record of a peer", "member", member, "error", err)
 		},

@@ -77,9 +77,7 @@ func (p *Peer) setPresenceLocked(lease uint64, away bool) {
 	if lease == before && away == p.Away() {
 		return
 	}
-	accepted := lease
 	if away {
-		accepted = 0
 		p.node.clock.Add(absenceStep)
 	}
 	p.presence.away.Store(away)
@@ -88,8 +86,17 @@ func (p *Peer) setPresenceLocked(lease uint64, away bool) {
 	}
 	p.changes.SetAway(away)
 	p.parcels.SetAway(away)
-	p.parcels.Accept(accepted)
+	p.acceptLocked()
 	p.node.decided.Broadcast()
+}
+
+// acceptLocked has the stream of messages take the packets of the peer's newest lease, unless any node is known to have its fence.
+func (p *Peer) acceptLocked() {
+	lease := p.presence.lease
+	if p.Away() || !p.node.fencing.admits(p.lease.Member, lease) {
+		lease = 0
+	}
+	p.parcels.Accept(lease)
 }
 
 // Seize ends the proxy of an object on all nodes if its home is away, and reports whether it has. The home ends the object before it

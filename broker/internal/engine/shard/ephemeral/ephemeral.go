@@ -10,6 +10,7 @@
 //   - A node uses a new lease only when it has the objects of all other tenures (Node.AwaitObjects).
 //   - A home takes messages only while its lease is valid. After its tenure, senders confirm messages that have not arrived, and a later
 //     message from a sender that lacks the fence must not overtake them.
+//   - A node continues a client only when no node takes the messages of the lease that the client had before (fence.go).
 //   - A client gets the answer to a change when the holders of all leases have applied it (Ref.AwaitVisible).
 //   - By then the home has all changes that those holders had made before. Two nodes that take the same name at once therefore
 //     notice it, and no log has to decide between them.
@@ -33,6 +34,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -60,6 +62,8 @@ type Options struct {
 	RaiseEventVersion func(least uint64)
 	// Pass gives the messages of a shortcut to a consumer of a shard, and reports whether it has taken them. It must not block.
 	Pass func(shard int, to shardrpc.Shortcut, messages []*message.Message) bool
+	// FeatureLevel returns the level of the cluster. It must not block.
+	FeatureLevel func() feature.Level
 	// Malformed reports a record that cannot be read.
 	Malformed func(member uint64, err error)
 }
@@ -86,7 +90,7 @@ type Node struct {
 	clock    atomic.Uint64 // the highest id that the node has seen; see Ref.ID
 	tickets  atomic.Uint64 // the last Ticket
 	taken    Taken
-	changed  syncs.Signal   // of view, and of the peers' snapshots
+	changed  syncs.Signal   // of view, of the peers' snapshots, and of their acknowledgements
 	decided  syncs.Signal   // a queue was confirmed or has ended before, or a peer has gone away or returned
 	timeout  *syncs.Timeout // of await
 
@@ -97,6 +101,7 @@ type Node struct {
 	last      map[uint64]*Peer         // guarded by following; the newest peer of each member, which may have ended
 	losses    map[uint64]countedTenure // guarded by following; by member
 
+	fencing  fencing
 	yielding atomic.Int32 // how many seized objects are ending
 
 	mu      sync.RWMutex

@@ -39,6 +39,7 @@ var examples = []struct {
 	{&yield{}, "0a 8120"},
 	{&question{}, "0b 8120"},
 	{&Seal{Place{"/", 3, 0}}, "0c 8120 012f 03 00"},
+	{&fence{3}, "12 8120 03"},
 }
 
 func TestRecordsKeepTheirFormat(t *testing.T) {

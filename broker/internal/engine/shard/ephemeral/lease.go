@@ -54,6 +54,7 @@ func (n *Node) Follow(list func() visibility.Leases, fences Fences) {
 	if next.tenure != old.tenure || len(ended)+len(begun) > 0 {
 		n.replaceLocked(next, ended, begun)
 	}
+	n.spreadFencesLocked(leases, fences, len(begun) > 0)
 }
 
 // replaceLocked brings a view into force. The snapshots for new peers begin afterwards, so that they miss no change.

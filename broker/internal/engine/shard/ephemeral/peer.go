@@ -155,6 +155,8 @@ func (p *Peer) apply(data []byte) (reply []byte) {
 		p.resume(id)
 	case *seizure:
 		p.node.followSeizure(id)
+	case *fence:
+		p.node.followFence(r.member, id)
 	case *completion:
 		p.node.followCompletion(id, r)
 	default:

@@ -45,6 +45,7 @@ const (
 	kindResumption // this kind and the following ones need feature.Fates
 	kindSeizure
 	kindLateCompletion
+	kindFence
 )
 
 var newRecord = [...]func() Record{
@@ -65,6 +66,7 @@ var newRecord = [...]func() Record{
 	kindResumption:     func() Record { return new(resumption) },
 	kindSeizure:        func() Record { return new(seizure) },
 	kindLateCompletion: func() Record { return new(completion) },
+	kindFence:          func() Record { return new(fence) },
 }
 
 var errMalformed = errors.New("a record about clean sessions or exclusive queues is malformed")
@@ -276,6 +278,13 @@ func (r *completion) code(c *codec.Codec) {
 		c.Text(&k.Tag)
 	})
 }
+
+// A fence says that the leases of a member are fenced whose numbers are below its id.
+type fence struct{ member uint64 }
+
+func (*fence) kind() kind { return kindFence }
+
+func (r *fence) code(c *codec.Codec) { codec.Number(c, &r.member) }
 
 type noFields struct{}
 
