@@ -208,3 +208,27 @@ func TestLateRecordsOfALostLease(t *testing.T) {
 		})
 	}
 }
+
+func TestParcelsAreNotRepeatedForAHomeWithoutALease(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		home, p := f.nodes[2], f.nodes[1].publisher(message.MQTT)
+		v, process := home.subscriber("c", "t", 1), home.hub.Process()
+		var copies atomic.Int32
+		var isDenied atomic.Bool
+		isDenied.Store(true)
+		f.loses.Store(new(func(m replication.Message) bool {
+			if m.PeerMessage != nil && m.PeerMessage.Service == replication.Parcels && len(m.PeerMessage.Data) > 1000 {
+				copies.Add(1)
+			}
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases && m.To == process && isDenied.Load()
+		}))
+		eventually(f.T, "the lease runs out", func() bool { return !home.hub.Node().HasLease() })
+		p.send("amq.topic", "t", message.Message{QoS: 1, Payload: make([]byte, 1000)})
+		p.Flush()
+		time.Sleep(time.Second)
+		isDenied.Store(false)
+		if refused := p.await(); len(refused) > 0 || len(v.all()) != 1 || copies.Load() != 2 {
+			f.Errorf("the session has %d messages from %d copies: %v", len(v.all()), copies.Load(), refused)
+		}
+	})
+}

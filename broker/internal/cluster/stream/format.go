@@ -58,6 +58,9 @@ func (s *Stream) Takes(packet []byte) bool {
 	return ok && h.Leases == *s.accepted.Load()
 }
 
+// IsProbe reports whether a packet asks for an acknowledgement. After a lost record, the answer has the sender repeat its records.
+func IsProbe(packet []byte) bool { return len(packet) >= headerBytes && kind(packet[0]) == kindProbe }
+
 // RecordOf returns the record that a packet has for an Applier; nil if it has none.
 func RecordOf(packet []byte) []byte {
 	if len(packet) < headerBytes || kind(packet[0]) != kindRecord {

@@ -148,8 +148,8 @@ func (n *Node) ReceiveParcels(from replication.Process, data []byte) {
 	if p == nil || !p.parcels.Takes(data) {
 		return
 	}
-	if fillsQueues(stream.RecordOf(data)) && n.observer.ValidLease() < p.own {
-		return // the stream repeats the packet until the node has a lease again, or its tenure ends
+	if (fillsQueues(stream.RecordOf(data)) || stream.IsProbe(data)) && n.observer.ValidLease() < p.own {
+		return // the first probe that finds the node with a lease again has the records repeated
 	}
 	p.parcels.Push(data, isQuick)
 }
