@@ -9,7 +9,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // These tests are about what a node that has lost its lease does to clean sessions, whose messages pass no log and so no fence.
@@ -230,5 +232,52 @@ func TestParcelsAreNotRepeatedForAHomeWithoutALease(t *testing.T) {
 		if refused := p.await(); len(refused) > 0 || len(v.all()) != 1 || copies.Load() != 2 {
 			f.Errorf("the session has %d messages from %d copies: %v", len(v.all()), copies.Load(), refused)
 		}
+	})
+}
+
+// slowFormats has the routing of due messages and dead letters wait until a channel is closed.
+type slowFormats struct {
+	bodyFormats
+	until <-chan struct{}
+}
+
+func (s slowFormats) Attributes(*message.Message) router.Attributes {
+	<-s.until
+	return nil
+}
+
+func (s slowFormats) DeadLetter(m *message.Message, _ hub.Death) hub.Dead {
+	<-s.until
+	return hub.Dead{Message: m}
+}
+
+// TestMovesOfALeaderThatIsElectedAgain: a leader takes due messages and dead letters, and is held up, as by a wait for its lease. Its
+// successor has moved them when it leads again and goes on.
+func TestMovesOfALeaderThatIsElectedAgain(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		goesOn := make(chan struct{})
+		former := f.replace(f.nodes[2], f.powerOff(f.nodes[2]), func(o *hub.Options) { o.Formats = slowFormats{until: goesOn} })
+		former.enter()
+		n := f.nodes[0]
+		n.queue("dead", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.topic"}})
+		_, due := n.listener("first", nil, "due")
+		_, dead := n.listener("second", nil, "dead")
+		f.lead(former)
+		p := n.publisher(message.AMQP091)
+		p.later(time.Second, "amq.topic", "due", durable("m"))
+		for i, body := range []string{"is routed", "waits behind it"} {
+			m := durable(body)
+			m.Expiry = time.Now().Add(time.Duration(1+i) * time.Second).UnixMilli()
+			p.send("", "dead", m)
+		}
+		p.settle()
+		time.Sleep(3 * time.Second)
+		f.lead(n)
+		time.Sleep(10 * time.Second)
+		f.lead(former)
+		close(goesOn)
+		time.Sleep(10 * time.Second)
+		due.expectNow(f.T, "m")
+		dead.expectNow(f.T, "is routed", "waits behind it")
 	})
 }

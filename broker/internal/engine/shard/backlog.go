@@ -213,6 +213,9 @@ func (q DeadLetters) pinned(letters []deadletter.Letter) []deadletter.Letter {
 		if letters[i].IsSpilled() {
 			q.spilled().Pin()
 		}
+		if q.shard != nil {
+			letters[i].Deposals = q.shard.deposals.Load()
+		}
 	}
 	return letters
 }

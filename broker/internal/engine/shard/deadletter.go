@@ -212,22 +212,20 @@ func (q DeadLetters) sendPending(n int) {
 }
 
 // Load returns the messages of a batch, also after the queue has ended. One is nil if it cannot be read from the log, and is then
-// pending. A deposed leader gets no durable ones: the next leader sends them.
+// pending. A leader that was deposed during the attempt gets no durable ones, also if it leads again: the next leader sends them.
 func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
 	q.unspillLetters(batch)
 	bodies := make([]*message.Message, len(batch))
-	if q.shard != nil && q.shard.following.Load() {
-		for i := range batch {
-			if !batch[i].Durable {
-				bodies[i] = batch[i].Message
-			}
-		}
-		return bodies
-	}
 	var stored []queue.Delivery // that only the journal holds
+	var places []int            // of those in the batch
 	for i := range batch {
-		if bodies[i] = batch[i].Message; bodies[i] == nil && batch[i].Durable {
-			stored = append(stored, queue.Delivery{Item: batch[i].Item})
+		switch l := &batch[i]; {
+		case l.Durable && q.shard != nil && (q.shard.following.Load() || l.Deposals != q.shard.deposals.Load()):
+			l.Err = ErrNotMoving
+		case l.Durable && l.Message == nil:
+			stored, places = append(stored, queue.Delivery{Item: l.Item}), append(places, i)
+		default:
+			bodies[i] = l.Message
 		}
 	}
 	if len(stored) == 0 {
@@ -237,12 +235,9 @@ func (q DeadLetters) Load(batch []deadletter.Letter) []*message.Message {
 	if !q.shard.Ask(func(*Shard) { unreadable = q.load(stored) }) {
 		return bodies
 	}
-	for i := range batch {
-		if bodies[i] == nil && batch[i].Durable {
-			if bodies[i] = stored[0].Message; bodies[i] == nil {
-				batch[i].Err = unreadable
-			}
-			stored = stored[1:]
+	for k, i := range places {
+		if bodies[i] = stored[k].Message; bodies[i] == nil {
+			batch[i].Err = unreadable
 		}
 	}
 	return bodies

@@ -44,9 +44,10 @@ type DueMessage struct {
 
 // A dueRound is what the due messages that a mover has taken together have in common. It belongs to the mover's goroutine.
 type dueRound struct {
-	isBehindHeld   bool   // earlier messages were given to HoldDue
-	isBehindOffers bool   // some of those have an offer
-	resumed        uint64 // Shard.resumed when the messages were taken
+	isBehindHeld   bool        // earlier messages were given to HoldDue
+	isBehindOffers bool        // some of those have an offer
+	resumed        uint64      // Shard.resumed when the messages were taken
+	deposed        func() bool // see Deposed
 }
 
 // Key returns a name of a message that waited in a shard, which is the same for every leader of the shard.
@@ -108,6 +109,9 @@ func (s *Shard) HoldDue(due []DueMessage) {
 	}
 }
 
+// Deposed returns the result of Shard.WatchLeadership from the time at which the shard gave the message out.
+func (d *DueMessage) Deposed() func() bool { return d.round.deposed }
+
 // IsBehindOffers reports whether earlier messages of the shard may have been held with an offer.
 func (d *DueMessage) IsBehindOffers() bool { return d.round.isBehindOffers }
 
@@ -132,7 +136,9 @@ const maxDueBytes = 1 << 20
 // take takes messages whose time has come. The replica keeps them until the transaction that moves them.
 // Unless it takesLarge, it stops atLarge.
 func (s mover) take(now int64, takesLarge bool) (batch []DueMessage, atLarge bool) {
-	round := &dueRound{isBehindHeld: s.Replica.Delays.HasHeld(), isBehindOffers: s.Replica.Delays.HasOffers(), resumed: s.resumed}
+	round := &dueRound{
+		isBehindHeld: s.Replica.Delays.HasHeld(), isBehindOffers: s.Replica.Delays.HasOffers(), resumed: s.resumed, deposed: s.WatchLeadership(),
+	}
 	for size := 0; s.IsLeader() && len(batch) < delay.MaxBatch && size < maxDueBytes; {
 		atLarge = !takesLarge && s.Replica.Delays.DueBytes(now) >= budget.Large
 		if atLarge {

@@ -222,6 +222,10 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 		return
 	}
 	defer d.host.awaitTurn(bytes)()
+	var deposed func() bool // nil for a queue without a shard
+	if s := d.queue.Shard(); s != nil {
+		deposed = s.WatchLeadership() // before Load, which leaves out the letters of earlier leaderships
+	}
 	dead, memoryFull := make([]Dead, len(letters)), d.host.State.Memory().Full()
 	for i, m := range d.queue.Unwrap().DeadLetters().Load(letters) {
 		switch {
@@ -239,22 +243,22 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	letters, dead = byEncoding(letters, dead)
 	for len(letters) > 0 {
 		n, encoding := sameEncoding(dead)
-		d.sendAlike(letters[:n], dead[:n], encoding, moves)
+		d.sendAlike(letters[:n], dead[:n], encoding, moves, deposed)
 		letters, dead = letters[n:], dead[n:]
 	}
 }
 
 // sendAlike is the part of send for the letters of one encoding.
-func (d *deadLetter) sendAlike(letters []deadletter.Letter, dead []Dead, e message.Encoding, moves bool) {
+func (d *deadLetter) sendAlike(letters []deadletter.Letter, dead []Dead, e message.Encoding, moves bool, deposed func() bool) {
 	for outcome := homeLeft; outcome == homeLeft; {
 		if letters, dead = d.park(letters, dead, e); len(letters) == 0 {
 			return
 		}
 		if outcome = notMoved; moves {
-			outcome = d.move(letters, dead, e)
+			outcome = d.move(letters, dead, e, deposed)
 		}
 		if outcome == notMoved {
-			d.submit(letters, dead, e)
+			d.submit(letters, dead, e, deposed)
 		}
 	}
 }
@@ -325,7 +329,7 @@ func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e messag
 
 // submit publishes dead letters as a client does. Their queue settles them afterwards. If a home goes away before it has them, submit
 // returns, and the letters wait in the stream to that home.
-func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.Encoding) {
+func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.Encoding, deposed func() bool) {
 	var refused []batch.Refusal
 	confirmed := make(chan struct{}) // is closed also when the broker stops
 	p, _ := d.routeAll(letters, dead, e, func(c batch.Confirmation) {
@@ -336,16 +340,12 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 		d.report(letters)
 		return
 	}
-	var deposed func() bool
-	if s := d.queue.Shard(); s != nil {
-		deposed = s.WatchLeadership()
-		if err := s.CheckLeader(); err != nil {
-			postpone(letters, err) // the next leader has them
-			d.report(letters)
-			return
-		}
-		p.batch.SendAsLeader(deposed)
+	if deposed != nil && deposed() {
+		postpone(letters, shard.ErrNotMoving) // the next leader has them
+		d.report(letters)
+		return
 	}
+	p.batch.SendAsLeader(deposed)
 	forget := p.batch.ForgetMoved()
 	p.batch.OutlastHomes()
 	p.Submit()
@@ -376,7 +376,7 @@ const (
 )
 
 // move publishes and settles dead letters in one transaction.
-func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding) moveOutcome {
+func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.Encoding, deposed func() bool) moveOutcome {
 	p, _ := d.routeAll(letters, dead, e, nil)
 	if slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return errors.Is(l.Err, batch.ErrBacklogFull) }) {
 		p.batch.Discard()
@@ -384,7 +384,7 @@ func (d *deadLetter) move(letters []deadletter.Letter, dead []Dead, e message.En
 		return notMoved
 	}
 	taken := false
-	err := p.batch.MoveDead(d.queue.Shard(), func(id record.TransactionID, deadline time.Time) (err error) {
+	err := p.batch.MoveDead(d.queue.Shard(), deposed, func(id record.TransactionID, deadline time.Time) (err error) {
 		taken, err = d.queue.DecideMove(id, deadline, letters)
 		return err
 	})

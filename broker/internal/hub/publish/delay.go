@@ -175,7 +175,7 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) (waits map[int
 // offerDue precedes the move of a shard's due messages, and returns those that must wait.
 func (h *Host) offerDue(from *client.Shard, run []shard.DueMessage, r *dueRouting) (map[int]batch.Stall, error) {
 	if run[0].Passes { // later messages may have stalled their queues
-		return r.batch.OfferDue(from, run, r.series, new(batch.Stalls))
+		return r.batch.OfferDue(run, r.series, new(batch.Stalls))
 	}
 	stalls := h.stallsOf(from)
 	stalls.DropEnded() // first, so that MayOvertake sees the end of each
@@ -185,7 +185,7 @@ func (h *Host) offerDue(from *client.Shard, run []shard.DueMessage, r *dueRoutin
 	if len(r.waits) > 0 {
 		return r.waits, nil
 	}
-	waits, err := r.batch.OfferDue(from, run, r.series, stalls)
+	waits, err := r.batch.OfferDue(run, r.series, stalls)
 	for i := range run {
 		_, isStalled := waits[i]
 		run[i].Passes = err == nil && !isStalled

@@ -31,6 +31,8 @@ type Letter struct {
 	queue.Dead
 	// IsSetAside means that the attempt has published the letter to a sub-queue.
 	IsSetAside bool
+	// Deposals is how often the node had lost the leadership of the queue's shard when the attempt began.
+	Deposals uint64
 
 	epoch  uint32   // of the backlog when it was sent
 	again  bool     // it was pending before this attempt

@@ -92,18 +92,19 @@ func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
 // aside does without it.
 //
 // The result has the messages that must wait, by their indexes: a home is away or has no memory, or they are behind such a message.
-func (b *Batch) OfferDue(from *client.Shard, run []shard.DueMessage, series Series, stalls *Stalls) (map[int]Stall, error) {
-	b.SendAsLeader(from.WatchLeadership())
-	if err := from.CheckLeader(); err != nil { // a successor may have moved them while this node waited for its lease
-		return nil, err
+func (b *Batch) OfferDue(run []shard.DueMessage, series Series, stalls *Stalls) (map[int]Stall, error) {
+	deposed := run[0].Deposed()
+	if deposed() { // a successor may have moved them while this node waited for its lease
+		return nil, shard.ErrNotMoving
 	}
+	b.SendAsLeader(deposed)
 	earlier := func(message int32) *state.Offer { return run[series.of(message)].Offer }
 	b.unstageIf(func(message int32) bool { return earlier(message) != nil }) // a later message may have replaced it
 	if err := b.RetainAll(); err != nil {
 		return nil, err
 	}
-	if err := from.CheckLeader(); err != nil { // or for the retained messages
-		return nil, err
+	if deposed() { // or for the retained messages
+		return nil, shard.ErrNotMoving
 	}
 	b.moveLocal(func(it entry) bool { return earlier(it.message) != nil })
 	if err := b.offerRemote(earlier, stalls); err != nil {

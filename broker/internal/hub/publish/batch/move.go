@@ -151,12 +151,12 @@ func (b *Batch) offerDead() error {
 }
 
 // MoveDead puts the batch's dead letters into their queues, and has their own shard decide the transaction. A full queue
-// fails the move. After an error the batch is void; otherwise Submit handles its rest.
-func (b *Batch) MoveDead(from *client.Shard, decide transaction.Decision) error {
-	b.SendAsLeader(from.WatchLeadership())
-	if err := from.CheckLeader(); err != nil {
-		return err
+// fails the move. After an error the batch is void; otherwise Submit handles its rest. Deposed reports whether another leader may have had them.
+func (b *Batch) MoveDead(from *client.Shard, deposed func() bool, decide transaction.Decision) error {
+	if deposed() {
+		return shard.ErrNotMoving
 	}
+	b.SendAsLeader(deposed)
 	forget := b.ForgetMoved()
 	keyed := len(b.once.offered)+len(b.homes) > 0
 	if err := b.offerDead(); err != nil || len(b.shard) == 0 && !keyed {
