@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -15,7 +16,10 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
 
-const groups = 3
+const (
+	groups      = 3
+	budgetBytes = 64 << 20
+)
 
 // stage is a cluster of three members with a roster that only the test changes. Nothing happens but by its methods.
 type stage struct {
@@ -102,6 +106,7 @@ type node struct {
 	process  uint64
 	disk     *vfstest.Crash
 	journal  *journal.Journal
+	budget   *budget.Budget
 	groups   []*raftgroup.Group
 	inbox    []func() // of the groups' owners
 	expelled error
@@ -128,7 +133,8 @@ func (n *node) start(disk *vfstest.Crash) {
 		n.s.Fatal(err)
 	}
 	id.Cluster, id.Member = n.cluster, n.member
-	store := must(raftgroup.Open(raftgroup.Options{FS: disk, Dir: "log", Journal: n.journal, Seed: n.process}))
+	n.budget = budget.New(func() int64 { return budgetBytes })
+	store := must(raftgroup.Open(raftgroup.Options{FS: disk, Dir: "log", Journal: n.journal, Seed: n.process, Budget: n.budget}))
 	send := func(address string, m replication.Message) {
 		if n.s.cut != [2]string{n.address, address} && n.s.cut != [2]string{address, n.address} {
 			n.s.queue = append(n.s.queue, letter{address, m})
