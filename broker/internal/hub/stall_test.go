@@ -110,6 +110,46 @@ func TestDueMessagesPassAnAbsentNode(t *testing.T) {
 	})
 }
 
+func TestDueMessagesPassAnAbsentNodeWhoseStreamIsFull(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		c := newCrossing(f)
+		f.nodes[2].listener("flooded", nil, "flood")
+		c.delayAll(f)
+		f.pause(f.nodes[2], longestPause, func() {
+			f.clients.Go(func() {
+				p := f.nodes[0].publisher(message.MQTT)
+				for range 3 {
+					p.send("amq.topic", "flood", message.Message{Payload: make([]byte, 900<<10)})
+					p.Flush()
+				}
+			})
+			time.Sleep(7 * time.Second)
+			c.separate.expectNow(f.T, "c1", "c2", "c3")
+		})
+		f.clients.Wait()
+		c.expectAllOnce(f)
+	})
+}
+
+func TestParkedDeadLettersOutlastAStop(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		leader, n := f.nodes[0], f.nodes[1]
+		_, absent := f.nodes[2].listener("absent", nil, "in")
+		n.queue("in", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.topic", "x-message-ttl": int64(1)}})
+		f.isolate(2)
+		time.Sleep(fenceTime)
+		p := n.publisher(message.AMQP091)
+		p.send("", "in", durable("m"))
+		p.settle()
+		time.Sleep(time.Second)
+		f.takes(5*time.Second, "the stop", leader.close)
+		f.heal()
+		absent.expect(f.T, "m")
+		time.Sleep(time.Minute)
+		absent.expectNow(f.T, "m")
+	})
+}
+
 func TestHeldMessagesOutlastTheirLeader(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		c := newCrossing(f)
