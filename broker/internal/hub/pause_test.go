@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -190,6 +191,32 @@ func TestRightTakenDuringAPauseHoldsAtTheReturn(t *testing.T) {
 			f.Errorf("the client has got %d messages without its right", len(got))
 		}
 	})
+}
+
+// The leader of a delayed message or a dead letter is cut off just before it sends the message. It loses its shard, but keeps its lease.
+func TestMovesOfALeaderThatPausesBrieflyArriveOnce(t *testing.T) {
+	for _, length := range []time.Duration{1800 * time.Millisecond, 2600 * time.Millisecond} {
+		withMembers(t, 3, func(f *failover) {
+			n := f.nodes[1]
+			n.hub.Node().HandOver(false)
+			n.queue("u", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.topic"}})
+			v := n.subscriber("c", "t", 1)
+			_, exclusive := n.listener("mine", nil, "u")
+			p, dying := n.publisher(message.MQTT), durable("dead")
+			p.later(time.Second, "amq.topic", "t", durable("due"))
+			dying.Expiry = time.Now().Add(500 * time.Millisecond).UnixMilli()
+			p.send("", "u", dying)
+			p.settle()
+			f.loseOf(replication.Parcels, 100)
+			time.Sleep(900 * time.Millisecond)
+			f.isolate(0)
+			f.loses.Store(nil)
+			f.pause(f.nodes[0], length, func() {})
+			time.Sleep(time.Minute)
+			v.expectNow(f.T, "due")
+			exclusive.expectNow(f.T, "dead")
+		})
+	}
 }
 
 // The leader of a delayed message is cut off just before it sends the message to a clean session and an exclusive queue.

@@ -3,11 +3,13 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A shard of a node with peers starts as a follower. A follower applies the leader's entries and nothing else: it refuses requests, has
@@ -33,6 +35,19 @@ func (s *Shard) WatchLeadership() (deposed func() bool) {
 	before := s.deposals.Load()
 	leads := s.IsLeader()
 	return func() bool { return !leads || s.deposals.Load() != before }
+}
+
+// successionTimeout is for how long after a takeover the former leader's lease may still be unfenced.
+const successionTimeout = 5 * time.Second
+
+// AfterSuccession calls fn when the former leader's messages for other nodes have arrived or are void: at once, unless this node has just
+// taken over. It is safe for concurrent use.
+func (s *Shard) AfterSuccession(fn func()) {
+	if end := s.succession.Load(); end != nil && time.Now().Before(*end) {
+		crash.AfterFunc(time.Until(*end), fn)
+	} else {
+		fn()
+	}
 }
 
 func (s *Shard) errNotLeading() error {
@@ -84,6 +99,9 @@ func (s leadership) awaitCatalogue() {
 // takeOver makes a follower the leader. Wills stay as they are: their clients may be connected to another node.
 func (s leadership) takeOver(now int64) {
 	s.followHosts()
+	if n := s.store.Replication(); n != nil {
+		s.succession.Store(new(time.Now().Add(n.Stretch(successionTimeout))))
+	}
 	s.following.Store(false)
 	s.Replica.Delays.DropIndex()
 	s.followFeatureLevel(now)

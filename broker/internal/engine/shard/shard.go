@@ -23,6 +23,7 @@ package shard
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/body"
@@ -43,13 +44,14 @@ type Shard struct {
 	// Safe for concurrent use.
 	*commit.Pipeline[*Shard]
 	// Handle is the value that package client keeps for the shard.
-	Handle    any
-	store     *Store
-	started   atomic.Bool   // the goroutine runs
-	following atomic.Bool   // see leadership.go; the pipeline's goroutine changes it
-	deposals  atomic.Uint64 // how often it has ceased to lead
-	resumes   atomic.Uint64 // counts the calls of ResumeDue
-	nextDue   *delay.Timer
+	Handle     any
+	store      *Store
+	started    atomic.Bool               // the goroutine runs
+	following  atomic.Bool               // see leadership.go; the pipeline's goroutine changes it
+	deposals   atomic.Uint64             // how often it has ceased to lead
+	succession atomic.Pointer[time.Time] // the end of the wait of AfterSuccession; nil before the first takeover
+	resumes    atomic.Uint64             // counts the calls of ResumeDue
+	nextDue    *delay.Timer
 
 	// The goroutine that recovers the store owns the rest, and then the pipeline's goroutine.
 	Replica     *state.Replica

@@ -346,7 +346,7 @@ func (d *deadLetter) submit(letters []deadletter.Letter, dead []Dead, e message.
 		return
 	}
 	p.batch.SendAsLeader(deposed)
-	forget := p.batch.ForgetMoved()
+	forget := p.batch.ForgetMoved(d.queue.Shard())
 	p.batch.OutlastHomes()
 	p.Submit()
 	finish := func() {

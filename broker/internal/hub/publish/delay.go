@@ -154,7 +154,7 @@ func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) (waits map[int
 		r.discard()
 		r = h.routeDue(nil, run, r.waits)
 	}
-	forget := r.batch.ForgetMoved()
+	forget := r.batch.ForgetMoved(from)
 	if from != nil {
 		if waits, err := h.offerDue(from, run, r); err != nil || len(waits) > 0 {
 			r.discard()

@@ -37,8 +37,10 @@ func (b *Batch) SendAsLeader(deposed func() bool) {
 }
 
 // ForgetMoved returns a function that has the homes forget the keys of the batch. The caller calls it when the shard has given the
-// messages up. Otherwise a sweep removes the keys when their producer has ended.
-func (b *Batch) ForgetMoved() (forget func()) {
+// messages up. Otherwise a sweep removes the keys when their producer has ended. From is that shard. Messages from elsewhere have no keys.
+//
+// A former leader that has paused for less than its lease may still send the same messages, so a new leader's keys stay for a while.
+func (b *Batch) ForgetMoved(from *client.Shard) (forget func()) {
 	keys := slices.Clone(b.once.offered)
 	for _, h := range b.homes {
 		for i := range h.items {
@@ -47,16 +49,17 @@ func (b *Batch) ForgetMoved() (forget func()) {
 			}
 		}
 	}
+	if len(keys) == 0 {
+		return func() {}
+	}
+	homes := b.host.Store().Ephemerals()
 	return func() {
-		if len(keys) == 0 {
-			return
-		}
 		ids := make([]record.MessageID, len(keys))
 		for i, key := range keys {
 			ids[i] = key.MessageID
 		}
-		homes := b.host.Store().Ephemerals()
-		homes.Forget(nil, keys[0].Producer, ids, func(error) {}) // under no claim: no later message has these keys
+		producer := keys[0].Producer
+		from.AfterSuccession(func() { homes.Forget(nil, producer, ids, func(error) {}) }) // under no claim: no later message has these keys
 	}
 }
 
@@ -157,7 +160,7 @@ func (b *Batch) MoveDead(from *client.Shard, deposed func() bool, decide transac
 		return shard.ErrNotMoving
 	}
 	b.SendAsLeader(deposed)
-	forget := b.ForgetMoved()
+	forget := b.ForgetMoved(from)
 	keyed := len(b.once.offered)+len(b.homes) > 0
 	if err := b.offerDead(); err != nil || len(b.shard) == 0 && !keyed {
 		return err
