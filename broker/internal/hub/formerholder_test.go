@@ -2,13 +2,16 @@ package hub_test
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // These tests are about what a node that has lost its lease does to clean sessions, whose messages pass no log and so no fence.
@@ -160,5 +163,121 @@ func TestTakeoverWaitsForCompletions(t *testing.T) {
 			f.Errorf("the next connection has the session after %v, while a completion is on its way", waited)
 		}
 		check(f.T, <-completed)
+	})
+}
+
+// TestLateRecordsOfALostLease: the subscriber's node lacks the fence in one shard, and gets a parcel or a completion of the lost lease
+// after those of the node that has continued the client.
+func TestLateRecordsOfALostLease(t *testing.T) {
+	for _, late := range []string{"parcel", "completion"} {
+		t.Run(late, func(t *testing.T) {
+			withMembers(t, 3, func(f *failover) {
+				next, home, lost := f.nodes[0], f.nodes[1], f.nodes[2]
+				v, first := home.subscriber("subscriber", "t", 2), lost.linger("c")
+				defer first.end()
+				p := first.publisher(lost)
+				if p.once(first.Session, 1, "t", "first"); late == "completion" {
+					p.settle()
+				}
+				var arrives atomic.Bool
+				process := lost.hub.Process()
+				f.loses.Store(new(func(m replication.Message) bool {
+					return m.Process == process && m.PeerMessage != nil && (m.PeerMessage.Service != replication.Parcels || !arrives.Load())
+				}))
+				f.starved.Store(&replica{address(home.number), uint32(1 + next.hub.GroupFor("/", "c")%2)})
+				if p.Flush(); late == "completion" {
+					release(first.Session, 1)
+				}
+
+				second := next.visit("c", hub.NeverExpires, nil)
+				p = second.publisher(next)
+				publish := func(body string) {
+					p.once(second.Session, 1, "t", body)
+					p.settle()
+				}
+				publish("first")
+				check(f.T, <-release(second.Session, 1))
+				if late == "completion" {
+					publish("second")
+				}
+				arrives.Store(true)
+				time.Sleep(time.Second)
+				publish("second")
+				v.expectNow(f.T, "first", "second")
+				f.loses.Store(nil)
+				f.heal()
+			})
+		})
+	}
+}
+
+func TestParcelsAreNotRepeatedForAHomeWithoutALease(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		home, p := f.nodes[2], f.nodes[1].publisher(message.MQTT)
+		v, process := home.subscriber("c", "t", 1), home.hub.Process()
+		var copies atomic.Int32
+		var isDenied atomic.Bool
+		isDenied.Store(true)
+		f.loses.Store(new(func(m replication.Message) bool {
+			if m.PeerMessage != nil && m.PeerMessage.Service == replication.Parcels && len(m.PeerMessage.Data) > 1000 {
+				copies.Add(1)
+			}
+			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases && m.To == process && isDenied.Load()
+		}))
+		eventually(f.T, "the lease runs out", func() bool { return !home.hub.Node().HasLease() })
+		p.send("amq.topic", "t", message.Message{QoS: 1, Payload: make([]byte, 1000)})
+		p.Flush()
+		time.Sleep(time.Second)
+		isDenied.Store(false)
+		if refused := p.await(); len(refused) > 0 || len(v.all()) != 1 || copies.Load() != 2 {
+			f.Errorf("the session has %d messages from %d copies: %v", len(v.all()), copies.Load(), refused)
+		}
+	})
+}
+
+// slowFormats has the routing of due messages and dead letters wait until a channel is closed.
+type slowFormats struct {
+	bodyFormats
+	until <-chan struct{}
+}
+
+func (s slowFormats) Attributes(*message.Message) router.Attributes {
+	<-s.until
+	return nil
+}
+
+func (s slowFormats) DeadLetter(m *message.Message, _ hub.Death) hub.Dead {
+	<-s.until
+	return hub.Dead{Message: m}
+}
+
+// TestMovesOfALeaderThatIsElectedAgain: a leader takes due messages and dead letters, and is held up, as by a wait for its lease. Its
+// successor has moved them when it leads again and goes on.
+func TestMovesOfALeaderThatIsElectedAgain(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		goesOn := make(chan struct{})
+		former := f.replace(f.nodes[2], f.powerOff(f.nodes[2]), func(o *hub.Options) { o.Formats = slowFormats{until: goesOn} })
+		former.enter()
+		n := f.nodes[0]
+		n.queue("dead", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": "amq.topic"}})
+		_, due := n.listener("first", nil, "due")
+		_, dead := n.listener("second", nil, "dead")
+		f.lead(former)
+		p := n.publisher(message.AMQP091)
+		p.later(time.Second, "amq.topic", "due", durable("m"))
+		for i, body := range []string{"is routed", "waits behind it"} {
+			m := durable(body)
+			m.Expiry = time.Now().Add(time.Duration(1+i) * time.Second).UnixMilli()
+			p.send("", "dead", m)
+		}
+		p.settle()
+		time.Sleep(3 * time.Second)
+		f.lead(n)
+		time.Sleep(10 * time.Second)
+		f.lead(former)
+		close(goesOn)
+		time.Sleep(10 * time.Second)
+		due.expectNow(f.T, "m")
+		dead.expectNow(f.T, "is routed", "waits behind it")
 	})
 }

@@ -36,11 +36,13 @@ func (s *Stream) SetAway(away bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case away == s.awayLocked():
+	case away == s.awayLocked(), s.open.Err() != nil:
 	case away:
 		s.leave()
+		s.absent, s.come = context.WithCancel(s.open)
 		syncs.Offer(s.ready, struct{}{})
 	default:
+		s.come()
 		s.present, s.leave = context.WithCancel(s.open)
 		s.voidObsoleteLocked()
 	}
@@ -53,11 +55,27 @@ func (s *Stream) Away() <-chan struct{} {
 	return s.present.Done()
 }
 
+// Return returns a channel that is closed when the peer returns, or the stream is closed; nil unless the peer is away.
+func (s *Stream) Return() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.awayLocked() {
+		return nil
+	}
+	return s.absent.Done()
+}
+
 // Accept has the stream take only the packets that the peer sends under a lease; with zero, none.
 func (s *Stream) Accept(lease uint64) {
 	if now := *s.accepted.Load(); now.Peer != lease {
 		s.accepted.Store(&Leases{Own: now.Own, Peer: lease})
 	}
+}
+
+// AwaitAccept returns when no packet is being handled that the last Accept has excluded. An Applier of the stream must not call it.
+func (s *Stream) AwaitAccept() {
+	s.applying.Lock()
+	defer s.applying.Unlock()
 }
 
 // Renew has all packets name a new lease of this side, also the packets of earlier records. The peer can then tell them from the copies that

@@ -39,6 +39,17 @@ func (p *Peer) Away() bool { return p != nil && p.presence.away.Load() }
 // AnyAway reports whether a peer is away.
 func (n *Node) AnyAway() bool { return slices.ContainsFunc(n.view.Load().peers, (*Peer).Away) }
 
+// Departure returns a channel that is closed when the peer is away, or either tenure has ended.
+func (p *Peer) Departure() <-chan struct{} { return p.parcels.Away() }
+
+// Return returns a channel that is closed when the peer returns, or either tenure ends; nil unless the peer is away.
+func (p *Peer) Return() <-chan struct{} { return p.parcels.Return() }
+
+// AwaitAbsence waits until one of some peers is away. It returns false if ended is closed before.
+func (n *Node) AwaitAbsence(among []*Peer, ended <-chan struct{}) bool {
+	return n.decided.Await(func() bool { return slices.ContainsFunc(among, (*Peer).Away) }, ended, nil)
+}
+
 // follow finds out whether the peer is away.
 func (p *Peer) follow(leases visibility.Leases, fences Fences) {
 	p.presence.mu.Lock()
@@ -66,9 +77,7 @@ func (p *Peer) setPresenceLocked(lease uint64, away bool) {
 	if lease == before && away == p.Away() {
 		return
 	}
-	accepted := lease
 	if away {
-		accepted = 0
 		p.node.clock.Add(absenceStep)
 	}
 	p.presence.away.Store(away)
@@ -77,8 +86,17 @@ func (p *Peer) setPresenceLocked(lease uint64, away bool) {
 	}
 	p.changes.SetAway(away)
 	p.parcels.SetAway(away)
-	p.parcels.Accept(accepted)
+	p.acceptLocked()
 	p.node.decided.Broadcast()
+}
+
+// acceptLocked has the stream of messages take the packets of the peer's newest lease, unless any node is known to have its fence.
+func (p *Peer) acceptLocked() {
+	lease := p.presence.lease
+	if p.Away() || !p.node.fencing.admits(p.lease.Member, lease) {
+		lease = 0
+	}
+	p.parcels.Accept(lease)
 }
 
 // Seize ends the proxy of an object on all nodes if its home is away, and reports whether it has. The home ends the object before it
