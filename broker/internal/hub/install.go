@@ -120,7 +120,6 @@ func (r runtime) removeHost(name string) error {
 // end removes all objects of a deleted virtual host.
 func (v *VirtualHost) end() {
 	queues := v.Queues.Append(nil)
-	v.state.DropTransientDelays()
 	for _, q := range queues {
 		v.Queues.remove(q)
 	}

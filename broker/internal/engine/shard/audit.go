@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -25,10 +24,6 @@ func (st *Store) Audit(queues []*Queue) error {
 		})
 	}
 	var memory, bodies, states, unlogged int64
-	st.transientDelays.Each(func(f delay.Message[*Host]) {
-		waiting[f.Host.Host]++
-		memory += f.Size()
-	})
 	for _, h := range st.replicas.Hosts() {
 		if n := int64(h.Delayed()); n != waiting[h] {
 			errs = append(errs, fmt.Errorf("vhost %q counts %d delayed messages and has %d", h.Name(), n, waiting[h]))

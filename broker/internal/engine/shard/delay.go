@@ -7,20 +7,18 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/delay"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// A message can be published now and routed later. Until then a durable one waits in the log of a shard, which keeps
-// its position and time; others wait in memory. When its time comes, it is routed, and the move is a transaction:
+// A message can be published now and routed later. Until then it waits in the log of a shard, which keeps
+// its position and time. When its time comes, it is routed, and the move is a transaction:
 // out of the log's delayed messages and into the durable queues, wherever those are, as a whole. So it is there
 // once, whatever crashes. Parts that are not durable, such as deliveries of QoS 0 and transient queues, follow the
 // transaction; a retained message is set before it, as setting it twice does no harm.
@@ -37,9 +35,9 @@ type DueMessage struct {
 	// Passes is set by an attempt that has found no reason for the message to wait.
 	Passes bool
 
-	entry state.DelayedEntry // without a reference if the message waited in memory
+	entry state.DelayedEntry
 	host  *state.Host
-	round *dueRound // nil if the message waited in memory
+	round *dueRound
 }
 
 // A dueRound is what the due messages that a mover has taken together have in common. It belongs to the mover's goroutine.
@@ -50,7 +48,7 @@ type dueRound struct {
 	deposed        func() bool // see Deposed
 }
 
-// Key returns a name of a message that waited in a shard, which is the same for every leader of the shard.
+// Key returns a name of the message that is the same for every leader of its shard.
 func (d *DueMessage) Key(shard int) record.DedupKey {
 	ref := d.entry.Value.Ref
 	return record.DedupKey{MessageID: record.MessageID{Tag: string(codec.AppendNumbers(nil, uint64(shard), ref.Index, uint64(ref.At)))}}
@@ -71,9 +69,6 @@ func UncountDelays(items []Enqueue) {
 		}
 	}
 }
-
-// DelayTransient makes messages wait in memory. AdmitDelayed has counted them.
-func (h *Host) DelayTransient(list []TransientDelay) { h.store.transientDelays.Add(list) }
 
 // writeDelay writes a message that waits for its time.
 func (s *Shard) writeDelay(now int64, d journal.Durability, it Enqueue) record.Delay {
@@ -130,8 +125,11 @@ func (s *Shard) MayOvertake(d *DueMessage, hasRoom func() bool) bool {
 	return d.round.isBehindHeld && (hasRoom() || s.resumes.Load() != d.round.resumed)
 }
 
-// maxDueBytes is the size after which a batch of due messages gets no more.
-const maxDueBytes = 1 << 20
+// A batch of due messages gets no more when it has maxDueMessages or maxDueBytes.
+const (
+	maxDueMessages = 256
+	maxDueBytes    = 1 << 20
+)
 
 // take takes messages whose time has come. The replica keeps them until the transaction that moves them.
 // Unless it takesLarge, it stops atLarge.
@@ -139,7 +137,7 @@ func (s mover) take(now int64, takesLarge bool) (batch []DueMessage, atLarge boo
 	round := &dueRound{
 		isBehindHeld: s.Replica.Delays.HasHeld(), isBehindOffers: s.Replica.Delays.HasOffers(), resumed: s.resumed, deposed: s.WatchLeadership(),
 	}
-	for size := 0; s.IsLeader() && len(batch) < delay.MaxBatch && size < maxDueBytes; {
+	for size := 0; s.IsLeader() && len(batch) < maxDueMessages && size < maxDueBytes; {
 		atLarge = !takesLarge && s.Replica.Delays.DueBytes(now) >= budget.Large
 		if atLarge {
 			break
@@ -231,8 +229,7 @@ func (s mover) move(takesLarge bool) dueState {
 	return noneDue
 }
 
-// deliverDue publishes due messages; neighbours with the same virtual host and encoding go together. From is the shard
-// that they waited in; nil when they waited in memory.
+// deliverDue publishes due messages; neighbours with the same virtual host and encoding go together. From is their shard.
 func deliverDue(from *Shard, batch []DueMessage) {
 	for len(batch) > 0 {
 		n := 1
@@ -247,22 +244,3 @@ func deliverDue(from *Shard, batch []DueMessage) {
 func sameEncoding(a, b *message.Message) bool {
 	return a == nil || b != nil && a.Encoding == b.Encoding
 }
-
-// TransientDelay is a message that waits in memory, with its time.
-type TransientDelay = schedule.Entry[delay.Message[*Host]]
-
-// deliverTransient publishes due messages that waited in memory.
-func deliverTransient(due []delay.Message[*Host]) {
-	batch := make([]DueMessage, len(due))
-	for i, m := range due {
-		batch[i] = DueMessage{host: m.Host.Host, Message: m.Message}
-		if m.ExtraKeys != nil {
-			batch[i].ExtraKeys = *m.ExtraKeys
-		}
-		m.Host.CountDelayed(-1)
-	}
-	deliverDue(nil, batch)
-}
-
-// DropTransientDelays drops the delayed messages that are in memory only.
-func (h *Host) DropTransientDelays() { h.CountDelayed(-int64(h.store.transientDelays.Drop(h))) }

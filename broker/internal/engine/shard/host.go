@@ -24,7 +24,7 @@ type Hooks interface {
 	RemoveUnused(q *Queue)
 	// MayPublishWill reports whether the user of a session may publish its will.
 	MayPublishWill(s *state.Session, m *message.Message) bool
-	// DeliverDue publishes messages whose time has come. From is the shard that they waited in; nil when they waited in memory.
+	// DeliverDue publishes messages whose time has come. From is the shard that they waited in.
 	DeliverDue(from *Shard, run []DueMessage)
 }
 

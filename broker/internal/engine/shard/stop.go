@@ -14,7 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
-// A standalone node keeps transient messages only in memory and in scratch files, until an orderly stop logs its durable queues' transient messages. They keep
+// An orderly stop of a standalone node logs the unlogged messages of its durable queues; see unlogged.go. They keep
 // their IDs, and thus their places among the persistent ones. The shard applies these entries from their bytes, as the next start does.
 
 // The stop waits up to deadLetterTimeout for the dead letters that are on their way to other queues.
@@ -23,15 +23,14 @@ const (
 	deadLetterInterval = time.Millisecond
 )
 
-// StoreTransient writes the transient messages of durable queues and the transient delayed messages to the log. No client may be
-// connected. The queues deliver nothing afterwards.
+// StoreTransient writes the transient messages of durable queues to the log. No client may be connected.
+// The queues deliver nothing afterwards.
 func (st *Store) StoreTransient() {
 	if st.logsAll || !st.serving {
 		return
 	}
 	st.stopping.Store(true)
 	st.holdQueues()
-	delays := st.transientDelays.TakeAll()
 	for _, s := range st.shards {
 		var queues []*Queue
 		s.Ask(func(s *Shard) {
@@ -40,11 +39,6 @@ func (st *Store) StoreTransient() {
 		w := stopWriter{shard: s}
 		for _, q := range queues {
 			w.storeQueue(q)
-		}
-		for _, d := range delays {
-			if st.ShardFor(d.Value.Host.Name(), d.Value.Message.Key) == s {
-				w.storeDelay(d)
-			}
 		}
 		w.flush()
 		if w.lost > 0 {
@@ -142,16 +136,6 @@ func (q *Queue) writeTransient(now int64, t *queue.Transient) *[]byte {
 		*entry = record.Append(*entry, &record.SetAside{Queue: q.log.ID, Items: []queue.Aside{{ID: t.ID, Due: t.Due}}})
 	}
 	return entry
-}
-
-func (w *stopWriter) storeDelay(d TransientDelay) {
-	m, h := d.Value.Message, d.Value.Host
-	delay := &Delay{Host: h.Host, Due: d.Due}
-	if d.Value.ExtraKeys != nil {
-		delay.ExtraKeys = *d.Value.ExtraKeys
-	}
-	h.CountDelayed(-1) // the record counts it again
-	w.add(m.Size(), func(now int64) { w.shard.writeDelay(now, journal.Always, Enqueue{Message: m, Delay: delay}) })
 }
 
 // flush writes the added messages as an entry of their own.

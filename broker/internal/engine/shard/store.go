@@ -21,20 +21,19 @@ import (
 type Store struct {
 	// Set before the shards start, and safe for concurrent use.
 	*node.Node
-	Options         Options
-	member          Member
-	logsAll         bool // see Logs
-	shards          []*Shard
-	slots           *slot.Layout
-	replicas        *state.Set
-	clock           *delay.Clock
-	transientDelays *delay.Transient[*Host]
-	movingLarge     chan struct{} // has room for one; see mover.moveLarge
-	outlines        body.Allowance
-	sharedRuns      sharedRuns
-	sources         queue.Sources // of all queues
-	bodies          atomic.Int64  // bytes of durable messages that queues hold in memory
-	unlogged        atomic.Int64  // bytes that an orderly stop has to write; see unlogged.go
+	Options     Options
+	member      Member
+	logsAll     bool // see Logs
+	shards      []*Shard
+	slots       *slot.Layout
+	replicas    *state.Set
+	clock       *delay.Clock
+	movingLarge chan struct{} // has room for one; see mover.moveLarge
+	outlines    body.Allowance
+	sharedRuns  sharedRuns
+	sources     queue.Sources // of all queues
+	bodies      atomic.Int64  // bytes of durable messages that queues hold in memory
+	unlogged    atomic.Int64  // bytes that an orderly stop has to write; see unlogged.go
 
 	stopping atomic.Bool // see StoreTransient
 
@@ -93,7 +92,6 @@ func NewStore(n *node.Node, o Options) *Store {
 	st.movingLarge = make(chan struct{}, 1)
 	st.sources.MaxHeldBytes = func() int64 { return n.Limits().UnackedLimit() }
 	st.outlines.Limit = func() int64 { return n.Budget().Limit() / outlineShare }
-	st.transientDelays = delay.NewTransient(st.clock, deliverTransient)
 	st.replicas = state.NewSet(n.Replication() != nil, st.newHost)
 	return st
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -126,7 +127,7 @@ func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 		if errors.Is(err, errcode.ErrClosed) || h.Node.Stopping() {
 			return // they are still in the log at the next start
 		}
-		if from != nil && (errors.Is(err, shard.ErrNotMoving) || from.CheckLeader() != nil) {
+		if errors.Is(err, shard.ErrNotMoving) || from.CheckLeader() != nil {
 			return // the leader of the shard takes them again
 		}
 		if n := len(run) / 2; n > 0 && errors.Is(err, journal.ErrTooLarge) {
@@ -142,22 +143,16 @@ func (h *Host) DeliverDue(from *client.Shard, run []shard.DueMessage) {
 	}
 }
 
-// tryDue is one attempt of DeliverDue. It moves nothing if messages of a shard must wait, and returns their reasons by their indexes.
+// tryDue is one attempt of DeliverDue. It moves nothing if messages must wait, and returns their reasons by their indexes.
 func (h *Host) tryDue(from *client.Shard, run []shard.DueMessage) (waits map[int]batch.Stall, err error) {
 	if err := h.AwaitLease(nil); err != nil {
 		return nil, err
 	}
-	r := h.routeDue(from, run, nil)
-	if from == nil && len(r.waits) > 0 {
-		r.discard()
-		r = h.routeDue(nil, run, r.waits)
-	}
+	r := h.routeDue(from, run)
 	forget := r.batch.ForgetMoved(from)
-	if from != nil {
-		if waits, err := h.offerDue(from, run, r); err != nil || len(waits) > 0 {
-			r.discard()
-			return waits, err
-		}
+	if waits, err := h.offerDue(from, run, r); err != nil || len(waits) > 0 {
+		r.discard()
+		return waits, err
 	}
 	if err := r.keepUnrouted(r.unrouted); err != nil {
 		return nil, err
@@ -199,9 +194,7 @@ type dueRouting struct {
 	waits    map[int]batch.Stall // for full backlogs, by the indexes of the messages
 }
 
-// routeDue routes due messages. ToLog is nil, or the waits of an earlier call for messages in memory. Those messages go to the log, where
-// they are due at once, and all others pass.
-func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage, toLog map[int]batch.Stall) *dueRouting {
+func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage) *dueRouting {
 	encoding := message.MQTT
 	for _, d := range run {
 		if d.Message != nil {
@@ -214,17 +207,11 @@ func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage, toLog map[in
 	for i := range run {
 		d := &run[i]
 		p.batch.BeginIn(&r.series)
-		if _, ok := toLog[i]; ok {
-			p.batch.DelayInLog(d.Message, h.Node.Now(), d.ExtraKeys)
-			continue
-		}
-		if from != nil {
-			p.batch.BeginMove(d.Key(from.Number()))
-		}
+		p.batch.BeginMove(d.Key(from.Number()))
 		switch p.skip = nil; {
 		case d.IsWill:
 			p.SkipFloodedQueues()
-		case !d.IsNotice && d.Offer == nil && toLog == nil: // a notice was admitted with its edit, and other messages with their offer
+		case !d.IsNotice && d.Offer == nil: // a notice was admitted with its edit, and other messages with their offer
 			p.skip = func(q *client.Queue) bool {
 				if full, ok := p.holdsDue(q, d.Message); ok {
 					r.waits[i] = full

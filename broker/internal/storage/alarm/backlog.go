@@ -300,12 +300,6 @@ func (h *Host) NoteGrowth(bytes int64) { h.memory.backlogs.noteGrowth(bytes) }
 // HasFullBacklog reports whether any backlog of the virtual host is full.
 func (h *Host) HasFullBacklog() bool { return h.full.Load() > 0 }
 
-// IsPressed reports whether transient messages of so many more bytes would fill more than a quarter of their room.
-func (h *Host) IsPressed(bytes int64) bool {
-	m := h.memory
-	return m.Used()+bytes > m.transientRoom()/evictFraction || h.transient.Used()+bytes > h.opened().room()/evictFraction
-}
-
 // room returns how much more memory the backlogs of the virtual host may take. Messages on their way to the log leave by themselves.
 func (h *Host) room() int64 { return h.writes.Room(h.writes.Used()) }
 

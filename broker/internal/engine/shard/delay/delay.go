@@ -1,5 +1,5 @@
-// Package delay has the clock that publishes delayed messages when they are due, and the delayed messages that wait in memory.
-// Durable ones wait in the logs of shards.
+// Package delay has the clock that publishes delayed messages when they are due. The messages
+// wait in the logs of shards.
 package delay
 
 import (

@@ -76,15 +76,14 @@ type Batch struct {
 	room      int                // capacity of the entries of all targets
 	load      int                // see TakeLoad; in parts of which an entry has entryLoad
 
-	full, passed    []*client.Queue // see backlog.go
-	cycling         []cycling       // see cycle.go
-	withheld        withheld        // see withhold.go
-	retries         *client.Retries // see disk.go
-	retain          []retaining
-	retainsOnce     bool                   // one of them is published only once
-	transientDelays []shard.TransientDelay // messages that wait in memory for their time
-	once            onceMessage            // state of the message that is being added; empty for most
-	held            heldMessages           // kept by Hold for Commit
+	full, passed []*client.Queue // see backlog.go
+	cycling      []cycling       // see cycle.go
+	withheld     withheld        // see withhold.go
+	retries      *client.Retries // see disk.go
+	retain       []retaining
+	retainsOnce  bool         // one of them is published only once
+	once         onceMessage  // state of the message that is being added; empty for most
+	held         heldMessages // kept by Hold for Commit
 
 	large       int64 // the bytes of the large messages
 	admitted    int64 // bytes that AwaitDisk has counted for the next Submit
@@ -189,7 +188,7 @@ func (b *Batch) shardEntries(s *client.Shard) *shardEntries {
 // Targets returns about how many Targets the batch keeps until Forget.
 func (b *Batch) Targets() int { return len(b.locals) }
 
-// Empty reports whether the batch has no messages except those that wait in memory.
+// Empty reports whether the batch has no messages.
 func (b *Batch) Empty() bool { return len(b.messages) == 0 }
 
 // Add adds a message and returns its index.
@@ -302,7 +301,7 @@ func (b *Batch) begin() bool {
 	if b.remote != nil {
 		b.remote.sentTo = b.remote.sentTo[:0]
 	}
-	b.hadMessages, b.hadDurable = len(b.messages) > 0 || len(b.transientDelays) > 0, false
+	b.hadMessages, b.hadDurable = len(b.messages) > 0, false
 	return b.hadMessages || b.upTo != 0
 }
 
@@ -316,7 +315,6 @@ func (b *Batch) Submit() {
 	if b.retainsOnce {
 		b.retainFirst()
 	}
-	b.host.DelayTransient(b.transientDelays)
 	b.fenceUnlogged()
 	b.submitLocal(b.host.Store().Now())
 	b.submitShortcuts()
@@ -449,8 +447,7 @@ func (b *Batch) reset() {
 	b.large = 0
 	clear(b.messages)
 	clear(b.clones)
-	clear(b.transientDelays)
-	b.messages, b.clones, b.transientDelays = b.messages[:0], b.clones[:0], b.transientDelays[:0]
+	b.messages, b.clones = b.messages[:0], b.clones[:0]
 	b.local, b.shard, b.retain, b.upTo = b.local[:0], b.shard[:0], b.retain[:0], 0
 	b.homes, b.retainsOnce, b.once.spare, b.once.offered, b.tokens = b.homes[:0], false, nil, nil, 0
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 )
 
-// Delay makes a message wait until due. A message that is logged waits in the shard of its key. So does a transient message while memory is
-// short, because a delayed message is in no queue that could be evicted.
+// Delay makes a message wait in the shard of its key until due. The log gets a transient message too, because a delayed message is in no
+// queue that could be evicted.
 func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) error {
 	if err := b.host.AdmitDelayed(1); err != nil {
 		return err
@@ -30,16 +30,6 @@ func (b *Batch) DelayAgain(m *message.Message, due int64, extraKeys []string) {
 }
 
 func (b *Batch) delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) {
-	b.delayInLog(m, key, due, extraKeys, token)
-}
-
-// DelayInLog is DelayAgain for a message that must leave memory.
-func (b *Batch) DelayInLog(m *message.Message, due int64, extraKeys []string) {
-	b.host.State().CountDelayed(1)
-	b.delayInLog(m, m.Key, due, extraKeys, 0)
-}
-
-func (b *Batch) delayInLog(m *message.Message, key string, due int64, extraKeys []string, token uint64) {
 	b.host.Memory().NoteGrowth(int64(m.Size()))
 	*b.addTo(b.shardEntries(b.delayShard(key))) = entry{
 		message: b.Add(m), dedup: b.once.tag, token: token, delay: &shard.Delay{Host: b.host.State(), Due: due, ExtraKeys: slices.Clone(extraKeys)},
@@ -60,14 +50,12 @@ func (b *Batch) delayShard(key string) *client.Shard {
 	return store.ShardFor(b.host.Name(), key)
 }
 
-// Move moves due messages from their shard to the durable queues that they go to, as one transaction. From is nil for messages that have
-// waited in memory; the others need OfferDue first. Submit handles the rest of the batch.
+// Move moves due messages from their shard to the durable queues that they go to, as one transaction. OfferDue precedes it, and
+// Submit handles the rest of the batch.
 func (b *Batch) Move(from *client.Shard, run []shard.DueMessage) error {
 	var t transaction.Transaction
-	if from != nil {
-		own := t.Part(from) // the first part is the coordinator, which thus knows of its moves until all parts are resolved
-		own.IsMove, own.Due = true, run
-	}
+	own := t.Part(from) // the first part is the coordinator, which thus knows of its moves until all parts are resolved
+	own.IsMove, own.Due = true, run
 	for _, s := range b.shard {
 		part := t.Part(s.shard)
 		part.IsMove = true

@@ -37,7 +37,7 @@ func (b *Batch) SendAsLeader(deposed func() bool) {
 }
 
 // ForgetMoved returns a function that has the homes forget the keys of the batch. The caller calls it when the shard has given the
-// messages up. Otherwise a sweep removes the keys when their producer has ended. From is that shard. Messages from elsewhere have no keys.
+// messages up. Otherwise a sweep removes the keys when their producer has ended. From is that shard.
 //
 // A former leader that has paused for less than its lease may still send the same messages, so a new leader's keys stay for a while.
 func (b *Batch) ForgetMoved(from *client.Shard) (forget func()) {

@@ -17,15 +17,14 @@ import (
 
 // heldMessages holds the messages of a batch for its next Commit.
 type heldMessages struct {
-	local           []shard.Enqueue
-	remote          []shard.Enqueue // for proxies
-	direct          heldDirect
-	parts           transaction.Transaction
-	transientDelays []shard.TransientDelay
-	delays          int64 // delayed messages, in memory and in shards
-	bytes           int64 // of the messages
-	logged          int64 // bytes of the messages for shards
-	memory          int64 // in the account: with the entries that Commit makes
+	local  []shard.Enqueue
+	remote []shard.Enqueue // for proxies
+	direct heldDirect
+	parts  transaction.Transaction
+	delays int64 // delayed messages
+	bytes  int64 // of the messages
+	logged int64 // bytes of the messages for shards
+	memory int64 // in the account: with the entries that Commit makes
 }
 
 // Hold keeps the batch for the next Commit, instead of handing it over. It fails when that becomes too much; then nothing is kept.
@@ -49,11 +48,6 @@ func (b *Batch) Hold() error {
 	for i := range b.messages {
 		h.bytes += int64(b.messages[i].Size()) + 128
 	}
-	for _, f := range b.transientDelays {
-		h.bytes += f.Value.Size()
-	}
-	h.transientDelays = append(h.transientDelays, b.transientDelays...)
-	h.delays += int64(len(b.transientDelays))
 	b.host.CancelDelayed(h.delays - before) // Commit counts them again; without one nothing would uncount them
 	b.reset()
 	if limit := b.host.Store().Limits().MessageBytes; h.bytes > limit {
@@ -147,9 +141,6 @@ func (b *Batch) heldCost() (n int64) {
 	for _, s := range slices.Concat(b.shard, b.homes) {
 		n += b.cost(s.items) * (copies - 1) / copies // the messages themselves are counted above
 	}
-	for _, f := range b.transientDelays {
-		n += f.Value.Size()
-	}
 	return n
 }
 
@@ -189,7 +180,6 @@ func (b *Batch) Commit(settlements []client.Settlement) error {
 		return err
 	}
 	b.commitDirect(&h.direct)
-	b.host.DelayTransient(h.transientDelays)
 	for _, s := range after {
 		s.Apply()
 	}
@@ -207,8 +197,7 @@ func (b *Batch) commitHere(h *heldMessages) error {
 		return err
 	}
 	if err := h.parts.Commit(); err != nil {
-		b.host.CancelDelayed(int64(len(h.transientDelays))) // the shards have uncounted the others
-		local.Release()
+		local.Release() // the shards have uncounted the delayed messages
 		return err
 	}
 	local.Commit()
