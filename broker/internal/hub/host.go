@@ -57,6 +57,9 @@ type (
 	routerBinding = router.Binding[*Queue]
 )
 
+// DiskShare returns how many bytes one backlog may store now.
+func (v *VirtualHost) DiskShare() int64 { return v.state.Memory().DiskShare() }
+
 func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 	v := &VirtualHost{
 		created: created,

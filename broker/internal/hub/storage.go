@@ -5,6 +5,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scratch"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 )
 
@@ -20,8 +21,11 @@ func (s Storage) BodyBytes() int64 { return s.store.BodyBytes() }
 // MemoryBytes returns how many bytes of transient messages the broker holds.
 func (s Storage) MemoryBytes() int64 { return s.store.Pressure().Memory.Used() }
 
-// ScratchBytes returns the size of the files with evicted transient messages.
+// ScratchBytes returns the size of the files with evicted transient messages, and with the messages of stalled links.
 func (s Storage) ScratchBytes() int64 { return s.store.Scratch().Bytes() }
+
+// Scratch returns the store of those files. It writes new runs within a second.
+func (s Storage) Scratch() *scratch.Store { return s.store.Scratch() }
 
 // Alarm returns which resources are short, so that publishers wait; it is empty while there is enough of each.
 func (s Storage) Alarm() string { return s.store.Pressure().Alarm() }

@@ -14,7 +14,7 @@ const (
 	Moving Lane = iota + 1
 	// Stalled is for links that have given their messages back, until their targets take a message.
 	Stalled
-	// Keeping is for links whose sources cannot take messages back without harm.
+	// Keeping is for links whose sources cannot take messages back without harm. They spill their messages when they stall.
 	Keeping
 	// Connected is for the buffers of the connections by which links read from other brokers.
 	Connected
@@ -45,7 +45,8 @@ const keptFraction = 2
 const ModestMessage = 512 << 10
 
 // AwaitKept takes n bytes for a large message that a link is about to read from another broker. Such a link cannot give the message back.
-// So the lane may exceed its share by far before a stalled link delays others. AwaitKept returns false if a channel signals first.
+// So the lane may exceed its share by far before a link that has yet to spill delays others.
+// AwaitKept returns false if a channel signals first.
 func (a *Account) AwaitKept(n int64, done, stop <-chan struct{}) bool {
 	for !a.TryTakeKept(n) {
 		if !a.owner.budget.Wait(func() bool { return a.mayKeep(n) }, done, stop) {

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scratch"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -41,6 +42,7 @@ type flow struct {
 	userIDs  userIDs     // that it takes
 	shelf    *shelf      // nil for a flow that sets aside only at its source
 	budget   *budget.Budget
+	scratch  *scratch.Store
 	vhost    string
 	stall    stall
 	logger   *slog.Logger
@@ -67,6 +69,7 @@ type flow struct {
 func (r *run) newFlow(key flowKey, from, to end.End) *flow {
 	f := &flow{key: key, spec: &r.spec, from: from, to: to, mayAct: r.mayAct, budget: r.Hub.Budget(), logger: r.Logger, wake: end.NewSignal(), quiet: end.NewSignal(), remaining: -1}
 	f.vhost, f.stall.countsAttempts = r.object.VirtualHost, r.spec.MaxAttempts > 0
+	f.scratch, f.stall.diskShare = r.Hub.Storage().Scratch(), r.host.DiskShare
 	if federated := key.exchange + key.queue; federated != "" {
 		f.logger = f.logger.With("federated", federated)
 	}
@@ -107,12 +110,23 @@ func (f *flow) start(ctx context.Context) {
 // pump runs a pump to its end. It returns false after a panic, and if the pump has given its messages back.
 func (f *flow) pump(ctx, draining context.Context) (ended bool) {
 	defer crash.Contain(f)
-	moving, settling, stop := f.stall.interruptible(ctx, draining)
-	defer stop()
 	p := newPump(f)
 	defer p.close()
+	for p.runUntilStall(ctx, draining) {
+		if p.source == nil || p.account.Lane() != budget.Keeping {
+			return false
+		}
+		p.spillWindow(draining)
+	}
+	return true
+}
+
+// runUntilStall is run, and reports whether a stall has interrupted it.
+func (p *pump) runUntilStall(ctx, draining context.Context) (interrupted bool) {
+	moving, settling, stop := p.stall.interruptible(ctx, draining)
+	defer stop()
 	p.run(moving, settling)
-	return settling.Err() == nil || ctx.Err() != nil
+	return settling.Err() != nil && ctx.Err() == nil
 }
 
 // awaitOpposite keeps a flow that stops from closing a connection on which the opposite flow still settles.

@@ -18,7 +18,7 @@ import (
 // probe closes the source, and keeps the messages in flight and the first one that waits.
 func (p *pump) probe() {
 	if p.remaining >= 0 {
-		p.remaining += int64(len(p.entries))
+		p.remaining += int64(p.unsettled())
 	}
 	isFirst := true
 	for i := range p.entries {
@@ -35,6 +35,9 @@ func (p *pump) probe() {
 		p.entries[n], p.entries = entry{}, p.entries[:n]
 	}
 	p.next = min(p.next, len(p.entries))
+	if p.spill != nil {
+		p.spill.truncate(len(p.entries))
+	}
 	p.blocked = slices.ContainsFunc(p.entries, func(e entry) bool { return e.state == unreadable })
 	source := p.source
 	p.source, p.stopped, p.probing = gone{}, true, true

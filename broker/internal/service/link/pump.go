@@ -21,7 +21,7 @@ import (
 //   - Deliveries are settled in their order. Messages are sent in that order, also when they are sent again.
 //   - The source is opened only while the target is open. When the target fails, the source stays open, and its messages wait in the
 //     window. Giving them back would count against the source queue's delivery limit with each attempt, and end in their loss.
-//     Only a queue of this broker takes them back for free, which the flow uses when memory is short; see stall.go.
+//     Only a queue of this broker takes them back for free, which the flow uses when memory is short; see stall.go and spill.go.
 //   - When the source ends that wait, as after its consumer timeout, it stays closed until the target has taken a copy of the first
 //     message; see probe.go.
 //   - When a volatile source fails, its messages are still sent. It opens again after the last of them.
@@ -44,6 +44,7 @@ type pump struct {
 	outcomes *end.Outcomes
 	letters  *deadLetters
 	copies   copies
+	spill    *spill   // nil while the window has all deliveries
 	dropper  *dropper // nil unless the peer is away
 
 	pause   end.Backoff
@@ -96,8 +97,11 @@ func (p *pump) run(ctx, draining context.Context) {
 	defer p.takeAnswers(draining)
 	var lastSend time.Time // of a pump that ends; it leaves time for the answers
 	p.stopping = ctx.Done()
-	for stop := p.stopping; draining.Err() == nil; {
+	for stop := p.stopping; ; {
 		ending := ctx.Err() != nil || p.isDone()
+		if draining.Err() != nil { // a stall ends it before ctx, and must not stop the source
+			return
+		}
 		if ending && lastSend.IsZero() {
 			lastSend = time.Now().Add(drainTimeout / 2)
 		}
@@ -114,6 +118,7 @@ func (p *pump) run(ctx, draining context.Context) {
 			if !ending {
 				p.open(ctx)
 			}
+			p.load(draining)
 			p.divert(draining)
 			p.send(draining)
 		}
@@ -176,7 +181,7 @@ func (p *pump) trim() {
 
 // isDone reports whether a flow of mode object.LinkOnce has taken its messages, and settled them.
 func (p *pump) isDone() bool {
-	return p.spec.Mode == object.LinkOnce && !p.spec.Paused && len(p.entries) == 0 && (p.remaining == 0 || p.spec.MaxMessages == 0 && p.drained.Load())
+	return p.spec.Mode == object.LinkOnce && !p.spec.Paused && p.unsettled() == 0 && (p.remaining == 0 || p.spec.MaxMessages == 0 && p.drained.Load())
 }
 
 // fail records a failed attempt, and begins a pause.
@@ -214,7 +219,7 @@ func (p *pump) open(ctx context.Context) {
 	switch {
 	case err != nil:
 		p.fail(what, err)
-	case len(p.entries) == 0:
+	case p.unsettled() == 0:
 		p.failing = false
 	}
 }
@@ -291,6 +296,7 @@ func (p *pump) openSource(ctx context.Context) error {
 		return err
 	}
 	p.source, p.inbox, p.account, p.buffers = source, inbox, account, buffers
+	p.stall.watch(account, inbox)
 	if p.opposite != nil && p.spec.DropWhileAway != "" {
 		p.opposite.peerIsBack.Store(true)
 		p.opposite.wake.Raise()
@@ -328,12 +334,12 @@ func (p *pump) takeDeliveries(ctx context.Context) {
 	}
 }
 
-// admit moves the deliveries that were taken into the window.
+// admit moves the deliveries that were taken into the window, or into the spill if there is one.
 func (p *pump) admit() {
-	if len(p.deliveries) > 0 {
-		p.stall.received()
+	if len(p.deliveries) == 0 {
+		return
 	}
-	loops := 0
+	loops, first := 0, len(p.entries)
 	for _, d := range p.deliveries {
 		if p.remaining == 0 {
 			break // the source gets the others back
@@ -359,6 +365,12 @@ func (p *pump) admit() {
 	}
 	if clear(p.deliveries); loops > 0 {
 		p.progress.loop(loops)
+	}
+	if p.spill != nil {
+		p.spillFrom(first)
+		p.inbox.Spill()
+	} else {
+		p.stall.received()
 	}
 }
 
@@ -486,8 +498,11 @@ func (p *pump) settle(ctx context.Context) {
 			}
 		}
 		p.remove(len(done))
-		p.inbox.Release(len(done), bytes)
 		p.stall.settled(len(p.entries) > 0)
+		if p.spill != nil {
+			p.settleSpilled(len(done))
+		}
+		p.inbox.Release(len(done), bytes)
 		if len(p.skips) > 0 {
 			keeper.Skip(p.skips)
 		}
@@ -499,13 +514,13 @@ func (p *pump) settle(ctx context.Context) {
 
 // report brings the flow's progress up to date.
 func (p *pump) report() {
-	if p.moved > 0 || p.inFlight != len(p.entries) || p.remaining >= 0 {
+	if p.moved > 0 || p.inFlight != p.unsettled() || p.remaining >= 0 {
 		p.progress.update(func(c *client.LinkProgress) {
-			if c.Moved, c.InFlight = c.Moved+uint64(p.moved), len(p.entries); p.remaining >= 0 {
-				c.Remaining = new(p.remaining + int64(len(p.entries)))
+			if c.Moved, c.InFlight = c.Moved+uint64(p.moved), p.unsettled(); p.remaining >= 0 {
+				c.Remaining = new(p.remaining + int64(p.unsettled()))
 			}
 		})
-		p.moved, p.inFlight = 0, len(p.entries)
+		p.moved, p.inFlight = 0, p.unsettled()
 	}
 	switch {
 	case p.failing || p.blocked || p.hasOrphans() || p.stall.lasts():
@@ -538,9 +553,9 @@ func (gone) Settle(context.Context, []uint64, end.Settlement) error { return nil
 func (gone) Stop(context.Context) error                             { return nil }
 func (gone) Close()                                                 {}
 
-// hasOrphans reports whether the window has messages that can still be sent, and whose source is gone.
+// hasOrphans reports whether the pump has messages that can still be sent, and whose source is gone.
 func (p *pump) hasOrphans() bool {
-	return p.source == gone{} && len(p.entries) > 0 && p.entries[0].state != unreadable
+	return p.source == gone{} && p.unsettled() > 0 && (len(p.entries) == 0 || p.entries[0].state != unreadable)
 }
 
 // closeSource closes the source, which delivers the window's messages again.
@@ -549,11 +564,13 @@ func (p *pump) closeSource() {
 		return
 	}
 	if p.remaining >= 0 && !p.probing {
-		p.remaining += int64(len(p.entries))
+		p.remaining += int64(p.unsettled())
 	}
 	source := p.source
 	p.source, p.stopped, p.blocked, p.probing = nil, false, false, false
 	p.remove(len(p.entries))
+	p.closeSpill()
+	p.stall.watch(p.account, nil)
 	defer p.buffers.Close()
 	defer p.account.Close()
 	if source.Close(); p.demand != nil {

@@ -17,6 +17,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/scratch"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -175,7 +177,10 @@ func (m *model) isEmpty() bool {
 
 func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 	const messages = 300
-	for _, faults := range [][]string{{"target"}, {"full"}, {"bursts"}, {"source", "target"}, {"source", "target", "full"}, {"source", "target", "forgetting"}} {
+	for _, faults := range [][]string{
+		{"target"}, {"full"}, {"bursts"}, {"source", "target"}, {"source", "target", "full"}, {"source", "target", "forgetting"},
+		{"spilling", "target"}, {"spilling", "source", "target", "full"}, {"spilling", "source", "target", "forgetting"},
+	} {
 		t.Run(fmt.Sprint(faults), func(t *testing.T) {
 			random := seed.Rand(t)
 			for range 10 {
@@ -184,23 +189,39 @@ func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 					for n := range messages {
 						m.ready = append(m.ready, n)
 					}
+					spills := slices.Contains(faults, "spilling")
 					memory := budget.New(func() int64 { return 1 << 30 })
+					if spills { // another link fills the lane
+						memory.OpenLane(budget.Keeping, "").Add(1 << 28)
+					}
+					others := memory.Used()
+					disk, err := scratch.Open(vfs.NewMemory(), "scratch")
+					if err != nil {
+						t.Fatal(err)
+					}
 					f := &flow{
 						spec: &object.LinkSpec{MaxInFlight: m.limit, DropRefused: true}, from: m, to: m, wake: end.NewSignal(), remaining: -1,
 						mayAct: func() bool { return true }, budget: memory, logger: slog.New(slog.DiscardHandler), prepare: func(*message.Message, bool) verdict { return send },
 					}
+					f.scratch, f.stall.diskShare = disk, func() int64 { return 1 << 30 }
 					f.progress.begin(f.logger, "link")
 					f.start(t.Context())
-					for steps := 0; (!m.isEmpty() || memory.Used() > 0) && steps < 100*messages; steps++ {
+					for steps := 0; (!m.isEmpty() || memory.Used() > others || f.progress.snapshot().InFlight > 0) && steps < 100*messages; steps++ {
 						m.step(faults)
 						time.Sleep(100 * time.Millisecond) // of the bubble's clock
+						if spills && random.IntN(10) == 0 {
+							time.Sleep(3 * minStallTimeout)
+						}
+						if err := disk.Flush(); err != nil {
+							t.Fatal(err)
+						}
 					}
 					p := f.progress.snapshot()
 					f.stop(nil)
 					f.running.Wait()
 					m.verify(faults, p, messages)
-					if memory.Used() != 0 {
-						t.Errorf("%d bytes are still counted", memory.Used())
+					if memory.Used() != others {
+						t.Errorf("%d bytes are still counted", memory.Used()-others)
 					}
 				})
 			}

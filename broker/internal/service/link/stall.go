@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/local"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 )
 
 // A flow stalls when it settles none of its messages for some time. It keeps them while its lane of the budget has room. Otherwise its
-// pump ends, and the messages go back to their queue, which counts no failed delivery for that.
+// pump ends, and the messages go back to their queue, which counts no failed delivery for that. If the source cannot take them back, they
+// go to the disk; see spill.go.
 //
 // The next pump takes one message at a time, in the lane budget.Stalled. So stalled flows take turns with each other, and delay no other
 // flow. With its first settlement the flow returns to the lane budget.Moving.
@@ -26,15 +28,18 @@ const (
 	keptBytes = 1 << 10
 )
 
-var errStalled = errors.New("the target takes no message while the memory for links and rules is short: the messages wait in their queue")
+var errStalled = errors.New("the target takes no message while the memory for links and rules is short: the messages wait in their queue or on the disk")
 
 // A stall watches a flow for a lack of progress. Its methods are safe for concurrent use.
 type stall struct {
 	// countsAttempts means that the flow gives a message up after some attempts, for which it needs the time.
 	countsAttempts bool
+	// diskShare returns how many bytes the flow may spill.
+	diskShare func() int64
 
 	mu          sync.Mutex      // guards the rest
-	account     *budget.Account // of the last source
+	account     *budget.Account // of the window
+	inbox       *end.Inbox      // nil while the source is closed
 	stopPump    func()
 	since       time.Time // of the wait for a settlement; zero without messages
 	timeout     time.Duration
@@ -70,8 +75,14 @@ func (f *flow) openAccount() *budget.Account {
 	case s.isStalled:
 		lane = budget.Stalled
 	}
-	s.account, s.since = f.budget.OpenLane(lane, f.vhost), time.Time{}
-	return s.account
+	return f.budget.OpenLane(lane, f.vhost)
+}
+
+// watch names the account of an empty window, and the source's inbox.
+func (s *stall) watch(account *budget.Account, inbox *end.Inbox) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.account, s.inbox, s.since = account, inbox, time.Time{}
 }
 
 // takeBuffers returns an account with the memory of the connection by which the flow reads from another broker; nil for a source in this
@@ -88,7 +99,7 @@ func (f *flow) takeBuffers() (*budget.Account, error) {
 	return buffers, nil
 }
 
-// currentAccount returns the account of the open source.
+// currentAccount returns the account of the window.
 func (s *stall) currentAccount() *budget.Account {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,10 +157,18 @@ func (s *stall) end() bool {
 	return was
 }
 
-// check ends the pump if the flow must give its messages back. It returns errStalled if the flow's status has no other cause for that.
+// check interrupts the pump if the flow must give its messages back, or spill them. It returns errStalled if the flow's status has no other
+// cause for that.
 func (s *stall) check() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.inbox == nil {
+		return nil
+	}
+	if s.inbox.Unspilled() > keptBytes && s.inbox.Account().IsCrowded() {
+		s.stopPump() // it waits for its target or its turn, and so has not spilled the deliveries that came late
+		return nil
+	}
 	timeout, isVain := max(s.timeout, minStallTimeout), s.hasFailed && !s.countsAttempts
 	if isVain {
 		timeout = minStallTimeout
@@ -157,7 +176,7 @@ func (s *stall) check() error {
 	if s.since.IsZero() || s.isComputing || time.Since(s.since) < timeout {
 		return nil
 	}
-	if s.account.Used() <= keptBytes || s.account.Lane() == budget.Keeping || !s.account.IsCrowded() {
+	if !s.account.IsCrowded() || !s.canFreeLocked() {
 		return nil
 	}
 	if !isVain {
@@ -169,4 +188,14 @@ func (s *stall) check() error {
 		return nil
 	}
 	return errStalled
+}
+
+// canFreeLocked reports whether an interruption of the pump frees memory.
+func (s *stall) canFreeLocked() bool {
+	held := s.account.Used()
+	if s.account.Lane() != budget.Keeping {
+		return held > keptBytes
+	}
+	hasReadAhead := !s.inbox.HasRoom() // the source may have further messages
+	return (held > keptBytes || hasReadAhead) && held <= s.diskShare()
 }

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
@@ -35,6 +37,13 @@ type site struct {
 	ann          *inproc.Client
 	web          *webService
 	hasRecovered atomic.Bool
+	taken        sync.Map                          // has each request that the web service has answered
+	peer         atomic.Pointer[endpoint.FrontEnd] // serves all ports but that of the web service
+}
+
+type request struct {
+	path  string
+	bytes int64
 }
 
 const siteBudget = 16 << 20
@@ -45,27 +54,32 @@ func withSite(t *testing.T, test func(*site)) {
 	withSiteOf(t, c, test)
 }
 
+// openSite returns a site that runs no links. The caller closes its hub.
+func openSite(t *testing.T, c config.Config) *site {
+	s := &site{T: t, web: &webService{conns: make(chan net.Conn), requests: make(map[string]int)}}
+	var err error
+	s.hub, err = hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Formats: mapping.Formats{Logger: slog.Default()}})
+	s.check(err)
+	s.put(object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
+	s.put(object.KindPermission, "/", "ann", `{"configure": ".*", "write": ".*", "read": ".*"}`)
+	access, err := s.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "secret", VirtualHost: "/"})
+	s.check(err)
+	s.ann, err = inproc.Connect(s.hub, access)
+	s.check(err)
+	return s
+}
+
 func withSiteOf(t *testing.T, c config.Config, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &site{T: t, web: &webService{conns: make(chan net.Conn), requests: make(map[string]int)}}
-		var err error
-		s.hub, err = hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Formats: mapping.Formats{Logger: slog.Default()}})
-		s.check(err)
+		s := openSite(t, c)
 		defer func() { s.check(s.hub.Close(context.Background())) }()
-		s.put(object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
-		s.put(object.KindPermission, "/", "ann", `{"configure": ".*", "write": ".*", "read": ".*"}`)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		access, err := s.hub.Authority().Authenticate(ctx, auth.Credentials{User: "ann", Password: "secret", VirtualHost: "/"})
-		s.check(err)
-		s.ann, err = inproc.Connect(s.hub, access)
-		s.check(err)
-
 		server := &http.Server{Handler: s}
 		var serving, linking sync.WaitGroup
 		serving.Go(func() { server.Serve(s.web) }) //nolint:errcheck // it ends with Close
 		linking.Go(func() {
-			New(Options{Hub: s.hub, Logger: slog.New(slog.DiscardHandler), Network: dial.Guard{Connect: s.web.connect}}).Run(ctx)
+			New(Options{Hub: s.hub, Logger: slog.New(slog.DiscardHandler), Network: dial.Guard{Connect: s.connect}}).Run(ctx)
 		})
 		defer serving.Wait()
 		defer server.Close() //nolint:errcheck // its listener cannot fail
@@ -75,8 +89,23 @@ func withSiteOf(t *testing.T, c config.Config, test func(*site)) {
 	})
 }
 
+func (s *site) connect(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	peer := s.peer.Load()
+	if peer == nil || to.Port() == 80 {
+		return s.web.connect(ctx, to)
+	}
+	near, far := net.Pipe()
+	go (*peer).Serve(loopback{far}, "", func() {}) // ends with the connection
+	return near, nil
+}
+
+// loopback is a pipe with the address of this machine.
+type loopback struct{ net.Conn }
+
+func (loopback) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+
 func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	io.Copy(io.Discard, r.Body) //nolint:errcheck // only the request counts
+	size, _ := io.Copy(io.Discard, r.Body) // a request that is cut short gets no answer
 	answer := time.After(0)
 	if strings.HasPrefix(r.URL.Path, "/stalled") {
 		answer = nil
@@ -87,6 +116,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	select {
 	case <-answer:
 		s.web.ServeHTTP(w, r)
+		s.taken.Store(request{r.URL.Path, size}, true)
 	case <-r.Context().Done():
 	}
 }
@@ -108,11 +138,12 @@ func (s *site) put(kind object.Kind, vhost, name, spec string) {
 	}
 }
 
+func payloadOf(bytes int) []byte { return fmt.Appendf(nil, `{"a": "%s"}`, strings.Repeat("a", bytes)) }
+
 func (s *site) publish(topic string, qos uint8, bytes int) {
 	s.Helper()
-	payload := fmt.Appendf(nil, `{"a": "%s"}`, strings.Repeat("a", bytes))
 	_, err := s.ann.Publish(s.Context(), &inproc.Outgoing{Message: message.Message{
-		Encoding: message.MQTT, Exchange: "amq.topic", Key: topic, QoS: qos, Durable: qos > 0, Payload: payload,
+		Encoding: message.MQTT, Exchange: "amq.topic", Key: topic, QoS: qos, Durable: qos > 0, Payload: payloadOf(bytes),
 	}})
 	s.check(err)
 }

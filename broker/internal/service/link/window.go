@@ -9,13 +9,14 @@ import (
 
 // An entry is a delivery that is not settled yet.
 type entry struct {
-	message  message.Message  // as it is sent
-	original *message.Message // as it has come
-	tag      uint64
-	size     int64
-	state    entryState
-	attempts int
-	reason   error // for which it is set aside
+	message     message.Message  // as it is sent
+	original    *message.Message // as it has come
+	tag         uint64
+	size        int64 // in the inbox's count; zero for the copy of a spilled delivery
+	state       entryState
+	redelivered bool
+	attempts    int
+	reason      error // for which it is set aside
 }
 
 type entryState uint8
@@ -60,7 +61,7 @@ func (w *window) add(d end.Delivery) *entry {
 		w.entries = w.memory[:copy(w.memory, w.entries)]
 		clear(w.memory[n:])
 	}
-	w.entries = append(w.entries, entry{message: *d.Message, original: d.Message, tag: d.Tag, size: d.Size()})
+	w.entries = append(w.entries, entry{message: *d.Message, original: d.Message, tag: d.Tag, size: d.Size(), redelivered: d.Redelivered})
 	return &w.entries[len(w.entries)-1]
 }
 

@@ -42,6 +42,13 @@ func TooLarge(maxBytes int64) error {
 // Size returns the memory for which the delivery counts.
 func (d Delivery) Size() int64 { return int64(d.Message.Size() + message.Overhead) }
 
+func sizeOf(deliveries []Delivery) (bytes int64) {
+	for _, d := range deliveries {
+		bytes += d.Size()
+	}
+	return bytes
+}
+
 // An Inbox carries the deliveries of one Source to the engine, and counts them until they are settled. Its methods are safe for
 // concurrent use, and only AwaitRoom and Reserve block.
 type Inbox struct {
@@ -57,6 +64,8 @@ type Inbox struct {
 	unsettled int
 	bytes     int64
 	full      bool
+	spills    bool // see Spill
+	onSpill   func()
 	err       error
 	warning   error
 	oldest    *message.Message // see Watch
@@ -78,10 +87,7 @@ func (in *Inbox) Account() *budget.Account { return in.account }
 // Put adds deliveries. If it returns false, it has taken them all the same, and the source puts no more until there is room. A peer that
 // keeps to Limit fills an inbox only with large messages, or while the broker's memory is short.
 func (in *Inbox) Put(deliveries ...Delivery) (hasRoom bool) {
-	var bytes int64
-	for _, d := range deliveries {
-		bytes += d.Size()
-	}
+	bytes := sizeOf(deliveries)
 	reserved := in.reserved.Swap(0)
 	in.account.Add(min(0, bytes-reserved))
 	more := max(0, bytes-reserved)
@@ -218,10 +224,59 @@ func (in *Inbox) Release(deliveries int, bytes int64) {
 	defer in.mu.Unlock()
 	in.unsettled, in.bytes, in.oldest = in.unsettled-deliveries, in.bytes-bytes, nil
 	in.locks.release(deliveries)
-	if in.full && !in.overLimitLocked() && (in.unsettled == 0 || in.account.Fits(in.bytes)) {
+	if in.full && !in.spills && !in.overLimitLocked() && (in.unsettled == 0 || in.account.Fits(in.bytes)) {
 		in.full = false
 		in.room.Raise()
 	}
+}
+
+// Spill ends the count of the bytes of all deliveries that were taken, because they have left memory. The inbox has no room until the first
+// Release after EndSpill.
+func (in *Inbox) Spill() {
+	in.mu.Lock()
+	spilled := in.bytes - sizeOf(in.waiting)
+	in.bytes, in.oldest, in.full, in.spills = in.bytes-spilled, nil, true, true
+	onSpill := in.onSpill
+	in.mu.Unlock()
+	in.account.Add(-spilled)
+	if onSpill != nil {
+		onSpill()
+	}
+}
+
+// EndSpill follows the settlement of the last delivery that has left memory.
+func (in *Inbox) EndSpill() {
+	in.mu.Lock()
+	in.spills = false
+	onSpill := in.onSpill
+	in.mu.Unlock()
+	if onSpill != nil {
+		onSpill()
+	}
+}
+
+// Spills reports whether the engine moves deliveries out of memory. A source then puts those that it has read ahead, and reads no further.
+func (in *Inbox) Spills() bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.spills
+}
+
+// OnSpill sets the function that Spill and EndSpill call. It may call the inbox.
+func (in *Inbox) OnSpill(f func()) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.onSpill = f
+}
+
+// Unspilled returns the bytes of the deliveries that have come during a spill, and wait for Take.
+func (in *Inbox) Unspilled() int64 {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if !in.spills {
+		return 0
+	}
+	return sizeOf(in.waiting)
 }
 
 // A Signal wakes one goroutine, which receives from it. Signals that are raised meanwhile count as one.

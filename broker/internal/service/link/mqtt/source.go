@@ -22,6 +22,7 @@ import (
 //     behind which nothing is delivered. Once all before the gap is settled, the connection ends, and the peer sends the rest again.
 //
 // While the memory for links is short, the backlog is full with its first batch. A large message takes steps 2 and 3 before it is read.
+// While the inbox spills, it takes the backlog, which then counts as full.
 const (
 	maxBacklogBytes = 4 << 20
 	stallTimeout    = 2 * time.Second
@@ -91,7 +92,15 @@ func (c *connection) emptyBacklogLocked() {
 func (c *connection) isShort() bool { return !c.account.Fits(0) }
 
 func (c *connection) isBacklogFullLocked() bool {
-	return c.in.backlogBytes >= maxBacklogBytes || c.in.backlogBytes > 0 && c.isShort()
+	return c.in.backlogBytes >= maxBacklogBytes || c.in.backlogBytes > 0 && c.isShort() || c.spillsLocked()
+}
+
+func (c *connection) spillsLocked() bool { return c.in.inbox != nil && c.in.inbox.Spills() }
+
+// followSpill hands the backlog over at the beginning of a spill, and wakes the reader at its end.
+func (c *connection) followSpill() {
+	c.moveBacklog()
+	c.in.moved.Raise()
 }
 
 // reserve waits for the memory of a large packet. It returns false for a message that is shed.
@@ -161,6 +170,7 @@ func (c *connection) attachSource(inbox *end.Inbox) bool {
 		return false
 	}
 	c.in.inbox = inbox
+	inbox.OnSpill(c.followSpill)
 	c.endAtGapLocked()
 	c.in.waiting.Raise()
 	return true
@@ -258,9 +268,8 @@ func (c *connection) enqueue(batch []end.Delivery) (full bool) {
 		return !in.shedding && !in.gap
 	}
 	in.unsettled += len(batch)
-	if in.inbox != nil && len(in.backlog) == 0 && in.inbox.HasRoom() {
-		in.inbox.Put(batch...)
-		return false
+	if in.inbox != nil && len(in.backlog) == 0 && (in.inbox.HasRoom() || in.inbox.Spills()) {
+		return !in.inbox.Put(batch...) && in.inbox.Spills()
 	}
 	in.backlog = append(in.backlog, batch...)
 	var bytes int64
