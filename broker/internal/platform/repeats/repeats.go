@@ -4,6 +4,9 @@
 // A refusal is a line with the attribute error or reason, and with peer or vhost. The first refusal is written at once. Equal ones are counted, and
 // the count is written once in each interval. A peer's port makes no difference.
 //
+// An object, such as a link, has a logger with the attribute vhost. Its counts are also written before each of its lines that is no refusal,
+// so that they never follow the line about its recovery.
+//
 // A peer can vary its topics, its client id or its name, so its different refusals have quotas too. The quotas are nested, and only a
 // written line uses them. So a client uses up its own quota long before the quota that it shares with the other clients at its address.
 package repeats
@@ -55,12 +58,12 @@ type table struct {
 	written map[scope]int
 	counts  map[scope]*count
 	order   []scope     // of counts
-	timer   *time.Timer // nil while counts is empty
+	timer   *time.Timer // nil until the interval has a count
 }
 
 // A count stands for the refusals of a scope that were not written.
 type count struct {
-	handler slog.Handler
+	handler *Handler
 	example slog.Record
 	n       int
 }
@@ -124,6 +127,9 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	if isRefusal && !h.next.Enabled(ctx, slog.LevelDebug) && !h.admit(&r, &f) {
 		return nil
 	}
+	if !isRefusal && h.bound.hasHost && h.bound.address == "" {
+		write(h.takeOwnCounts())
+	}
 	return h.next.Handle(ctx, r)
 }
 
@@ -178,7 +184,7 @@ func (t *table) beginLocked() {
 func (h *Handler) countLocked(s scope, r *slog.Record) {
 	c := h.counts[s]
 	if c == nil {
-		c = &count{handler: h.next, example: exampleOf(r)}
+		c = &count{handler: h, example: exampleOf(r)}
 		h.counts[s], h.order = c, append(h.order, s)
 	}
 	c.n++
@@ -210,12 +216,30 @@ func shorten(text string) string {
 }
 
 // Flush writes the counts, and begins a new interval. The handler's owner calls it after the last line.
-func (t *table) Flush() {
-	for _, c := range t.takeCounts() {
+func (t *table) Flush() { write(t.takeCounts()) }
+
+func write(counts []*count) {
+	for _, c := range counts {
 		c.example.Time = time.Now()
 		c.example.AddAttrs(slog.Int("repeated", c.n))
-		c.handler.Handle(context.Background(), c.example) //nolint:errcheck // as for any line of a slog.Logger
+		c.handler.next.Handle(context.Background(), c.example) //nolint:errcheck // as for any line of a slog.Logger
 	}
+}
+
+// takeOwnCounts removes the counts of the loggers with the handler's attributes.
+func (h *Handler) takeOwnCounts() (own []*count) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.order = slices.DeleteFunc(h.order, func(s scope) bool {
+		c := h.counts[s]
+		if c.handler.bound != h.bound {
+			return false
+		}
+		own = append(own, c)
+		delete(h.counts, s)
+		return true
+	})
+	return own
 }
 
 // takeCounts ends the interval. A refusal that was repeated in it is only counted in the next interval too.

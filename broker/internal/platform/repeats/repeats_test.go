@@ -89,3 +89,21 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestCountPrecedesTheNextLineOfItsObject(t *testing.T) {
+	withLog(t, func(log *slog.Logger, h *Handler, out *output) {
+		recovers, fails := log.With("vhost", "/", "link", "a"), log.With("vhost", "/", "link", "b")
+		for range 3 {
+			recovers.Warn("link fails", "error", "refused")
+			fails.Warn("link fails", "error", "refused")
+		}
+		recovers.Info("link works again")
+		if out.count("link=a error=refused repeated=2\n") != 1 || out.count("repeated") != 1 || !strings.HasSuffix(out.text.String(), "again\" vhost=/ link=a\n") {
+			t.Error(out.text.String())
+		}
+		h.Flush()
+		if out.count("link=b error=refused repeated=2\n") != 1 || out.count("repeated") != 2 {
+			t.Error(out.text.String())
+		}
+	})
+}
