@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
@@ -16,7 +15,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/schedule"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
 // A message can be published now and routed later. Until then a durable one waits in the log of a shard, which keeps
@@ -180,9 +178,8 @@ func (s mover) moveLarge() dueState {
 	case <-s.store.Done():
 		return noneDue
 	}
-	release := sync.OnceFunc(func() { <-s.store.movingLarge })
-	defer release()
-	defer crash.AfterFunc(largeMoveTimeout, release).Stop()
+	turn := syncs.BeginTurn(largeMoveTimeout, func() { <-s.store.movingLarge })
+	defer turn.End()
 	return s.move(true)
 }
 

@@ -1,5 +1,5 @@
 // Package syncs adds to package sync a mutex for each name, a condition variable that can be part of a select, a timeout
-// that many waits share, and the common forms of select.
+// that many waits share, a turn that ends by itself, and the common forms of select.
 package syncs
 
 import "time"

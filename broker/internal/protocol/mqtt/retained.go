@@ -147,12 +147,12 @@ func (r *replay) run() {
 			if !r.await() || p.lacks > 0 && !r.conn.Account().AwaitPromise(p.lacks, r.conn.End.Done()) {
 				return
 			}
-			endTurn, ok := r.conn.endpoint.heavyPages.enter(&p, r.conn.End.Done())
+			turn, ok := r.conn.endpoint.heavyPages.enter(&p, r.conn.End.Done())
 			if !ok {
 				return
 			}
 			more = r.sendPage(filter, &p)
-			endTurn()
+			turn.End()
 		}
 	}
 }

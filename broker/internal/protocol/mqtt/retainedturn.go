@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A page for a session's queue is copied several times, in a cluster on every node, and its connection counts only one copy. So the heavy
@@ -27,11 +27,10 @@ type pageTurns struct {
 // needsTurn reports whether a page of a size must wait for pageTurns.enter.
 func (p *replaying) needsTurn(bytes int64) bool { return p.qos > 0 && bytes >= heavyPage }
 
-// enter waits for the turn of the page that a replay lacks, and returns the function that ends the turn. It returns false if ended is
-// closed first.
-func (t *pageTurns) enter(p *replaying, ended <-chan struct{}) (leave func(), ok bool) {
+// enter waits for the turn of the page that a replay lacks. The caller ends the turn. It returns false if ended is closed first.
+func (t *pageTurns) enter(p *replaying, ended <-chan struct{}) (_ *syncs.Turn, ok bool) {
 	if !p.needsTurn(p.lacks) {
-		return func() {}, true
+		return nil, true
 	}
 	t.once.Do(func() { t.heavy, t.large = make(chan struct{}, maxHeavyPages), make(chan struct{}, 1) })
 	places := t.heavy
@@ -43,10 +42,5 @@ func (t *pageTurns) enter(p *replaying, ended <-chan struct{}) (leave func(), ok
 	case <-ended:
 		return nil, false
 	}
-	release := sync.OnceFunc(func() { <-places })
-	timer := crash.AfterFunc(pageTurnTimeout, release)
-	return func() {
-		timer.Stop()
-		release()
-	}, true
+	return syncs.BeginTurn(pageTurnTimeout, func() { <-places }), true
 }

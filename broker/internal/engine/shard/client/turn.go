@@ -1,11 +1,10 @@
 package client
 
 import (
-	"sync"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A message is in the memory of every node until it is committed, and a node cannot refuse what another one has admitted. So the large
@@ -20,27 +19,11 @@ const (
 	turnTimeout = 5 * time.Second
 )
 
-// A Turn lets large messages leave the node. A nil Turn is valid.
-type Turn struct {
-	release func()
-	timer   *time.Timer
-}
-
 // AwaitTurn waits until messages of a size may leave the node. Only large messages in a cluster need a turn.
 // The caller ends it when they have arrived.
-func (st *Store) AwaitTurn(bytes int64) *Turn {
+func (st *Store) AwaitTurn(bytes int64) *syncs.Turn {
 	if bytes < budget.Large || !st.Forwards() || !st.cluster.turns.AwaitTurn(bytes, st.Done()) {
 		return nil
 	}
-	turns := st.cluster.turns
-	release := sync.OnceFunc(func() { turns.Add(-bytes) })
-	return &Turn{release: release, timer: crash.AfterFunc(turnTimeout, release)}
-}
-
-// End ends the turn.
-func (t *Turn) End() {
-	if t != nil {
-		t.timer.Stop()
-		t.release()
-	}
+	return syncs.BeginTurn(turnTimeout, func() { st.cluster.turns.Add(-bytes) })
 }

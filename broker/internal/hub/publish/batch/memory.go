@@ -36,7 +36,7 @@ func (b *Batch) cost(entries []entry) int64 {
 type part struct {
 	*submission
 	loan budget.Loan
-	turn *client.Turn
+	turn *syncs.Turn
 }
 
 // newPart waits until the virtual host has memory for entries.
@@ -64,7 +64,7 @@ func sizeIfLarge(m *message.Message) int64 {
 }
 
 // awaitTurn waits until the batch's large messages, if it has any, may leave the node.
-func (b *Batch) awaitTurn() *client.Turn { return b.host.Store().AwaitTurn(b.large) }
+func (b *Batch) awaitTurn() *syncs.Turn { return b.host.Store().AwaitTurn(b.large) }
 
 // Done records that the shard has finished the part.
 func (p *part) Done() {
