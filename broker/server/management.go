@@ -24,7 +24,7 @@ func (s *Server) startManagement(ctx context.Context) error {
 		return s.management.Cluster.IsConsumed(ctx, queue)
 	}})
 	s.management = management.New(management.Options{
-		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.Node().NodeName(), Node: s.node, Memory: residentMemory, Reach: s.peers.reach,
+		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Name: s.hub.Node().NodeName(), Node: s.node, Memory: anonymousMemory, Reach: s.peers.reach,
 		Connections: s.frontEnds.live, Links: s.links.Status, Rules: s.links.Rules, AllowDiscard: s.links.AllowDiscard,
 		MergeKeys: s.encryption.merge, Fleets: s.fleets, ForceNewCluster: func() { s.end(errForced) }, Stuck: s.isStuck,
 		Draining: func() bool { return s.phase.Load() == serving && s.admin.Draining() }, // until then there is no admin API
@@ -65,12 +65,13 @@ func openFiles(sockets int64) int64 {
 	return max(int64(len(entries)), sockets)
 }
 
-// residentMemory returns the resident bytes of the process; without /proc, the bytes that the Go runtime has mapped.
-func residentMemory() int64 {
-	var size, pages int64
+// anonymousMemory returns the resident bytes of the process without those of mapped files, such as the program. The kernel can drop those,
+// and may count them for another container. Without /proc, it returns the bytes that the Go runtime has mapped.
+func anonymousMemory() int64 {
+	var size, resident, ofFiles int64
 	statm, _ := os.ReadFile("/proc/self/statm") // empty without /proc
-	if _, err := fmt.Sscan(string(statm), &size, &pages); err == nil {
-		return pages * int64(os.Getpagesize())
+	if _, err := fmt.Sscan(string(statm), &size, &resident, &ofFiles); err == nil {
+		return (resident - ofFiles) * int64(os.Getpagesize())
 	}
 	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(samples)

@@ -328,7 +328,7 @@ func (m *monitor) newExporter() *exporter.Exporter {
 		Connections: m.server.frontEnds.live,
 		Node: func() client.Node {
 			n := m.server.node()
-			n.Memory = residentMemory()
+			n.Memory = anonymousMemory()
 			return n
 		},
 	})

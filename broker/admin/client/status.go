@@ -88,7 +88,7 @@ type Node struct {
 	PID                int        `json:"pid"`
 	Processors         int        `json:"processors"`
 	Goroutines         int        `json:"goroutines"`
-	Memory             int64      `json:"memory"`               // resident
+	Memory             int64      `json:"memory"`               // resident, without mapped files such as the program
 	MemoryLimit        int64      `json:"memoryLimit"`          // of the container, or else of the machine
 	MessageMemory      int64      `json:"messageMemory"`        // of transient messages
 	MessageMemoryLimit int64      `json:"messageMemoryLimit"`   // beyond which the memory alarm blocks publishers
@@ -125,7 +125,7 @@ type Sample struct {
 	Ready        int64     `json:"ready"`
 	Unacked      int64     `json:"unacked"`
 	Connections  int64     `json:"connections"`
-	Memory       int64     `json:"memory"` // resident bytes
+	Memory       int64     `json:"memory"` // as in Node
 	Received     float64   `json:"received"`
 	Confirmed    float64   `json:"confirmed"`
 	Unroutable   float64   `json:"unroutable"`

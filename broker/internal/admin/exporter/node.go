@@ -56,7 +56,7 @@ var nodeTable = table[node]{
 		{"global_messages_redelivered_total", counter, "", "Deliveries and gets of messages that were delivered before.", func(n *node) float64 { return float64(n.Redelivered) }},
 		{"global_messages_acknowledged_total", counter, "", "Acknowledgements of consumers, one for each message.", func(n *node) float64 { return float64(n.Acknowledged) }},
 
-		{"process_resident_memory_bytes", gauge, "node_coarse_metrics", "Resident memory of the process.", func(n *node) float64 { return float64(n.resources.Memory) }},
+		{"process_resident_memory_bytes", gauge, "node_coarse_metrics", "Resident memory of the process, without mapped files.", func(n *node) float64 { return float64(n.resources.Memory) }},
 		{"resident_memory_limit_bytes", gauge, "node_metrics", "Resident memory at which publishers would block, if transient messages alone grew.", func(n *node) float64 { return float64(n.memoryLimit()) }},
 		{"disk_space_available_bytes", gauge, "node_coarse_metrics", "Free space in the file system of the data directory.", func(n *node) float64 { return float64(n.resources.DiskFree) }},
 		{"process_open_fds", gauge, "node_coarse_metrics", "File descriptors of the process.", func(n *node) float64 { return float64(n.resources.Files) }},

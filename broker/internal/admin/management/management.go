@@ -39,7 +39,7 @@ type Options struct {
 	Fleets *fleet.Service
 	// Node returns the resources that the hub does not know: listeners, files, disk, and the limit of the process's memory.
 	Node func() client.Node
-	// Memory returns the resident bytes of the process.
+	// Memory returns the resident bytes of the process, without mapped files.
 	Memory func() int64
 	// Reach returns why the node at a peer address cannot be reached; nil if no reason is known. A member of a cluster needs it.
 	Reach func(address string) error
