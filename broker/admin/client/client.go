@@ -83,8 +83,9 @@ type QueueState struct {
 	OperatorPolicy string `json:"operatorPolicy,omitempty"`
 	Ready          int    `json:"ready"`
 	Unacked        int    `json:"unacked"`
-	DeadLetters    int    `json:"deadLetters,omitempty"` // that wait, because no other queue takes them
-	Bytes          int64  `json:"bytes"`
+	DeadLetters    int    `json:"deadLetters,omitempty"`  // that wait, because no other queue takes them
+	Bytes          int64  `json:"bytes"`                  // of the bodies of ready and unacknowledged messages
+	UnackedBytes   int64  `json:"unackedBytes,omitempty"` // the unacknowledged part of Bytes
 	Consumers      int    `json:"consumers"`
 	Published      uint64 `json:"published"` // messages enqueued since the queue was opened
 	Delivered      uint64 `json:"delivered"`

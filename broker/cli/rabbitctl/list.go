@@ -101,20 +101,22 @@ func cell(value any) string {
 }
 
 var queueColumns = columns[client.Queue]{
-	"name":                    func(q client.Queue) any { return q.Name },
-	"durable":                 func(q client.Queue) any { return q.Spec.Durable },
-	"auto_delete":             func(q client.Queue) any { return q.Spec.AutoDelete },
-	"exclusive":               func(q client.Queue) any { return q.Exclusive },
-	"arguments":               func(q client.Queue) any { return pairs(q.Spec.Arguments) },
-	"policy":                  func(q client.Queue) any { return q.Policy },
-	"operator_policy":         func(q client.Queue) any { return q.OperatorPolicy },
-	"type":                    func(q client.Queue) any { return q.Type },
-	"state":                   func(client.Queue) any { return "running" },
-	"messages":                func(q client.Queue) any { return q.Messages },
-	"messages_ready":          func(q client.Queue) any { return q.Ready },
-	"messages_unacknowledged": func(q client.Queue) any { return q.Unacked },
-	"message_bytes_ready":     func(q client.Queue) any { return q.Bytes },
-	"consumers":               func(q client.Queue) any { return q.Consumers },
+	"name":                         func(q client.Queue) any { return q.Name },
+	"durable":                      func(q client.Queue) any { return q.Spec.Durable },
+	"auto_delete":                  func(q client.Queue) any { return q.Spec.AutoDelete },
+	"exclusive":                    func(q client.Queue) any { return q.Exclusive },
+	"arguments":                    func(q client.Queue) any { return pairs(q.Spec.Arguments) },
+	"policy":                       func(q client.Queue) any { return q.Policy },
+	"operator_policy":              func(q client.Queue) any { return q.OperatorPolicy },
+	"type":                         func(q client.Queue) any { return q.Type },
+	"state":                        func(client.Queue) any { return "running" },
+	"messages":                     func(q client.Queue) any { return q.Messages },
+	"messages_ready":               func(q client.Queue) any { return q.Ready },
+	"messages_unacknowledged":      func(q client.Queue) any { return q.Unacked },
+	"message_bytes":                func(q client.Queue) any { return q.Bytes },
+	"message_bytes_ready":          func(q client.Queue) any { return q.Bytes - q.UnackedBytes },
+	"message_bytes_unacknowledged": func(q client.Queue) any { return q.UnackedBytes },
+	"consumers":                    func(q client.Queue) any { return q.Consumers },
 }
 
 func listQueues(ctx context.Context, c *call, args []string) error {

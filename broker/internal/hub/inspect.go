@@ -9,21 +9,21 @@ import (
 
 // QueueInfo is the state of a queue for administrators.
 type QueueInfo struct {
-	VirtualHost, Name             string
-	Spec                          object.QueueSpec
-	Policy, OperatorPolicy        string // that apply to the queue; empty for none
-	Leader                        string // see member.Node.LeaderOf
-	Led                           bool   // by this node
-	Exclusive                     bool
-	Logged                        bool // its messages outlive the process
-	Session                       bool // it is the queue of an MQTT session
-	Ready, Unacked, Consumers     int
-	Scheduled, Deferred, Retrying int
-	SubQueueMessages              int
-	DeadLetters                   int // pending ones, since no queue takes them
-	Bytes, StateBytes             int64
-	Published, Delivered, Settled uint64
-	Fates                         fate.Counts
+	VirtualHost, Name               string
+	Spec                            object.QueueSpec
+	Policy, OperatorPolicy          string // that apply to the queue; empty for none
+	Leader                          string // see member.Node.LeaderOf
+	Led                             bool   // by this node
+	Exclusive                       bool
+	Logged                          bool // its messages outlive the process
+	Session                         bool // it is the queue of an MQTT session
+	Ready, Unacked, Consumers       int
+	Scheduled, Deferred, Retrying   int
+	SubQueueMessages                int
+	DeadLetters                     int // pending ones, since no queue takes them
+	Bytes, UnackedBytes, StateBytes int64
+	Published, Delivered, Settled   uint64
+	Fates                           fate.Counts
 }
 
 // SubQueueMessages returns how many messages the sub-queue of a queue has, in any state. It does not wait.
@@ -63,7 +63,7 @@ type QueueTotals struct {
 	Queues, Ready, Unacked, Consumers int
 	DeadLetters                       int // pending ones, since no queue takes them
 	SetAside                          int // messages in sub-queues
-	Bytes                             int64
+	Bytes, UnackedBytes               int64
 }
 
 // Totals returns the sums over all queues, without a list of them.
@@ -103,6 +103,7 @@ func (t *QueueTotals) add(q *Queue) {
 	t.Consumers += m.Consumers
 	t.DeadLetters += m.DeadLetters
 	t.Bytes += m.Bytes
+	t.UnackedBytes += m.UnackedBytes
 }
 
 // SessionCount returns how many MQTT sessions there are.

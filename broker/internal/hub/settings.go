@@ -106,7 +106,7 @@ func (qs *Queues) info(q *Queue) QueueInfo {
 	m := q.Metrics()
 	info := QueueInfo{
 		VirtualHost: qs.host.Name(), Name: q.Name(), Spec: q.Spec(), Exclusive: q.Exclusive(), Logged: q.Durable(), Session: q.IsSession(), Leader: qs.hub.node.LeaderOf(q), Led: qs.hub.node.Leads(q),
-		Ready: m.Ready, Unacked: m.Unacked, Consumers: m.Consumers, DeadLetters: m.DeadLetters, Bytes: m.Bytes,
+		Ready: m.Ready, Unacked: m.Unacked, Consumers: m.Consumers, DeadLetters: m.DeadLetters, Bytes: m.Bytes, UnackedBytes: m.UnackedBytes,
 		Published: m.Published, Delivered: m.Delivered, Settled: m.Settled, Fates: m.Fates,
 		Scheduled: m.Scheduled, Deferred: m.Deferred, Retrying: m.Retrying, SubQueueMessages: SubQueueMessages(q), StateBytes: m.StateBytes,
 	}

@@ -32,7 +32,7 @@ var queueTable = table[queue]{
 // sumQueues returns the totals. Those of published messages include deleted queues, since a counter must not fall.
 func sumQueues(s *scrape) queue {
 	t := s.queueTotals()
-	return queue{ready: t.Ready, unacked: t.Unacked, consumers: t.Consumers, bytes: t.Bytes, published: s.options.Counters().Routed}
+	return queue{ready: t.Ready, unacked: t.Unacked, consumers: t.Consumers, bytes: t.Bytes - t.UnackedBytes, published: s.options.Counters().Routed}
 }
 
 // readQueues returns the queues of the wanted virtual hosts that this node leads, by virtual host and name.
@@ -49,7 +49,7 @@ func readQueues(s *scrape) (rows []queue) {
 		m := q.Metrics()
 		rows[i] = queue{
 			vhost: validUTF8(q.VirtualHost()), name: validUTF8(q.Name()),
-			ready: m.Ready, unacked: m.Unacked, consumers: m.Consumers, bytes: m.Bytes, published: m.Published,
+			ready: m.Ready, unacked: m.Unacked, consumers: m.Consumers, bytes: m.ReadyBytes(), published: m.Published,
 		}
 	}
 	slices.SortFunc(rows, func(a, b queue) int {

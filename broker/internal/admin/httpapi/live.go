@@ -18,7 +18,7 @@ func (s *Server) queues(w http.ResponseWriter, r *http.Request) error {
 		out = append(out, client.QueueState{
 			VirtualHost: q.VirtualHost, Name: q.Name, Spec: q.Spec, Policy: q.Policy, OperatorPolicy: q.OperatorPolicy, Exclusive: q.Exclusive, Leader: q.Leader,
 			Owner: s.Hub.OwnerOf(object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost, Name: q.Name}),
-			Ready: q.Ready, Unacked: q.Unacked, DeadLetters: q.DeadLetters, Bytes: q.Bytes, Consumers: q.Consumers,
+			Ready: q.Ready, Unacked: q.Unacked, DeadLetters: q.DeadLetters, Bytes: q.Bytes, UnackedBytes: q.UnackedBytes, Consumers: q.Consumers,
 			Published: q.Published, Delivered: q.Delivered, Settled: q.Settled, Fates: management.FatesOf(q.Fates),
 			Scheduled: q.Scheduled, Deferred: q.Deferred, Retrying: q.Retrying, SubQueueMessages: q.SubQueueMessages, StateBytes: q.StateBytes,
 		})

@@ -61,7 +61,7 @@ func (s *sampler) takeCensusLocked(onQueue func(*hub.Queue, *hub.QueueMetrics), 
 			t.Unacked += int64(m.Unacked)
 			t.Consumers += int64(m.Consumers)
 			t.DeadLetters += int64(m.DeadLetters)
-			t.Bytes += m.Bytes
+			t.Bytes += m.ReadyBytes()
 			onQueue(q, &m)
 		}
 		c.hosts[v.Name()] = t

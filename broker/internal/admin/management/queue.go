@@ -72,6 +72,7 @@ func queueNumbers(t *tracks) map[string]func(*hub.Queue) float64 {
 		"unacked":       func(r row) float64 { return float64(r.Stats().Unacked) },
 		"consumers":     func(r row) float64 { return float64(r.Stats().Consumers) },
 		"bytes":         func(r row) float64 { return float64(r.Metrics().Bytes) },
+		"readyBytes":    func(r row) float64 { return float64(r.Metrics().ReadyBytes()) },
 		"published":     func(r row) float64 { return float64(r.Metrics().Published) },
 		"delivered":     func(r row) float64 { return float64(r.Metrics().Delivered) },
 		"settled":       func(r row) float64 { return float64(r.Metrics().Settled) },
@@ -92,7 +93,7 @@ func (s *Service) describeQueue(v *hub.VirtualHost, q *hub.Queue, history bool) 
 	out := client.Queue{
 		QueueState: client.QueueState{
 			VirtualHost: v.Name(), Name: q.Name(), Spec: spec, Exclusive: q.Exclusive(), Leader: s.hub.Node().LeaderOf(q),
-			Ready: m.Ready, Unacked: m.Unacked, DeadLetters: m.DeadLetters, Bytes: m.Bytes, Consumers: m.Consumers,
+			Ready: m.Ready, Unacked: m.Unacked, DeadLetters: m.DeadLetters, Bytes: m.Bytes, UnackedBytes: m.UnackedBytes, Consumers: m.Consumers,
 			Published: m.Published, Delivered: m.Delivered, Settled: m.Settled, Fates: FatesOf(m.Fates),
 			Scheduled: m.Scheduled, Deferred: m.Deferred, Retrying: m.Retrying, SubQueueMessages: hub.SubQueueMessages(q), StateBytes: m.StateBytes,
 		},

@@ -33,15 +33,16 @@ type queue struct {
 	Definition     fields   `json:"effective_policy_definition"`
 	DeliveryLimit  any      `json:"delivery_limit,omitzero"`
 
-	Consumers   int        `json:"consumers"`
-	Messages    int        `json:"messages"`
-	Ready       int        `json:"messages_ready"`
-	Unacked     int        `json:"messages_unacknowledged"`
-	Bytes       int64      `json:"message_bytes"`
-	ReadyBytes  int64      `json:"message_bytes_ready"`
-	Stats       queueStats `json:"message_stats"`
-	DeadLetters int        `json:"messages_dlx"`
-	Retrying    int        `json:"messages_delayed,omitzero"`
+	Consumers    int        `json:"consumers"`
+	Messages     int        `json:"messages"`
+	Ready        int        `json:"messages_ready"`
+	Unacked      int        `json:"messages_unacknowledged"`
+	Bytes        int64      `json:"message_bytes"`
+	ReadyBytes   int64      `json:"message_bytes_ready"`
+	UnackedBytes int64      `json:"message_bytes_unacknowledged"`
+	Stats        queueStats `json:"message_stats"`
+	DeadLetters  int        `json:"messages_dlx"`
+	Retrying     int        `json:"messages_delayed,omitzero"`
 
 	MessagesDetails details `json:"messages_details"`
 	ReadyDetails    details `json:"messages_ready_details"`
@@ -67,7 +68,7 @@ type queueStats struct {
 
 var queueSorts = map[string]string{
 	"name": "name", "vhost": "vhost", "type": "type", "policy": "policy", "durable": "spec.durable", "consumers": "consumers",
-	"messages": "messages", "messages_ready": "ready", "messages_unacknowledged": "unacked", "message_bytes": "bytes", "message_bytes_ready": "bytes",
+	"messages": "messages", "messages_ready": "ready", "messages_unacknowledged": "unacked", "message_bytes": "bytes", "message_bytes_ready": "readyBytes",
 	"message_stats.publish": "published", "message_stats.publish_details.rate": "rates.publish",
 	"message_stats.deliver_get": "delivered", "message_stats.deliver_get_details.rate": "rates.deliver",
 	"message_stats.ack": "settled", "message_stats.ack_details.rate": "rates.settle",
@@ -78,7 +79,8 @@ func (a *API) queueOf(q client.Queue) *queue {
 		Name: q.Name, VirtualHost: q.VirtualHost, Type: q.Type, Durable: q.Spec.Durable, AutoDelete: q.Spec.AutoDelete, Exclusive: q.Exclusive,
 		Arguments: fieldsOf(declaredArguments(q.Spec)), Node: a.options.Node, State: "running",
 		Policy: orNil(q.Policy), OperatorPolicy: orNil(q.OperatorPolicy), Definition: fieldsOf(q.Definition), DeliveryLimit: deliveryLimit(q),
-		Consumers: q.Consumers, Messages: q.Messages, Ready: q.Ready, Unacked: q.Unacked, Bytes: q.Bytes, ReadyBytes: q.Bytes,
+		Consumers: q.Consumers, Messages: q.Messages, Ready: q.Ready, Unacked: q.Unacked,
+		Bytes: q.Bytes, ReadyBytes: q.Bytes - q.UnackedBytes, UnackedBytes: q.UnackedBytes,
 		Stats: queueStats{q.Published, details{q.Rates.Publish}, q.Delivered, details{q.Rates.Deliver}, q.Fates.Acknowledged, details{q.Rates.Settle}},
 	}
 	out.DeadLetters, out.Retrying = q.DeadLetters, q.Retrying

@@ -60,8 +60,14 @@ func (st *Store) Audit(queues []*Queue) error {
 
 // auditSizes compares the size of a queue, and the parts of its scratch.Set, with its items.
 func (q *Queue) auditSizes() error {
-	var size int64
-	q.Items().Each(func(it *queue.Item) { size += int64(it.Size) })
+	var size, bodies int64
+	q.Items().Each(func(it *queue.Item) {
+		size += int64(it.Size)
+		bodies += int64(it.BodySize())
+	})
+	if bodies != q.Items().BodyBytes() {
+		return fmt.Errorf("%d bytes of bodies are counted, there are %d", q.Items().BodyBytes(), bodies)
+	}
 	if size != q.Items().Size() {
 		return fmt.Errorf("%d bytes of messages are counted, there are %d", q.Items().Size(), size)
 	}

@@ -173,8 +173,10 @@ func (q *Queue) publishState() {
 	totals := &q.Items().Totals
 	dead, _ := q.log.Dead.Waiting()
 	q.setAside(q.Items().Aside())
+	q.setDeadLetters(dead)
+	bytes := q.Items().BodyBytes()
 	q.live.Set(tally.QueueMetrics{
-		QueueStats: stats, DeadLetters: dead, Bytes: q.log.BytesOf(stats.Ready),
+		QueueStats: stats, Bytes: bytes, UnackedBytes: bytes - q.log.BytesOf(stats.Ready),
 		Published: totals.Published, Delivered: totals.Delivered, Settled: totals.Settled,
 	})
 	q.ephemeral.NoteCounts()

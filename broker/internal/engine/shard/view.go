@@ -31,9 +31,10 @@ type view struct {
 	live         liveState
 }
 
-// A workView is the part of a view that only work queues and large queues have. The queue's owner replaces it to change it.
+// A workView is the part of a view that only work queues, large queues and those with dead letters have. The queue's owner replaces it to change it.
 type workView struct {
 	aside   queue.AsideCounts
+	dead    int            // pending dead letters
 	states  int64          // bytes of the kind budget.States that are counted for the queue
 	related *Queue         // its sub-queue, or the parent of a sub-queue; nil for none
 	backlog *alarm.Backlog // nil while the queue has always been small
@@ -56,6 +57,12 @@ func (q *view) changeWorkView(change func(*workView)) {
 func (q *view) setAside(counts queue.AsideCounts) {
 	if q.workView().aside != counts {
 		q.changeWorkView(func(w *workView) { w.aside = counts })
+	}
+}
+
+func (q *view) setDeadLetters(n int) {
+	if q.workView().dead != n {
+		q.changeWorkView(func(w *workView) { w.dead = n })
 	}
 }
 
@@ -102,12 +109,17 @@ func (q *view) Stats() tally.QueueStats { return q.live.Stats() }
 func (q *view) Metrics() tally.QueueMetrics {
 	m := q.live.Metrics()
 	w := q.workView()
-	m.AsideCounts, m.StateBytes, m.Fates = w.aside, w.states, q.log.Fates.Load()
+	m.AsideCounts, m.DeadLetters, m.StateBytes, m.Fates = w.aside, w.dead, w.states, q.log.Fates.Load()
 	return m
 }
 
-// SetMetrics gives a proxy the counts of its home.
+// SetMetrics gives a proxy the counts of its home. The home sends only the sum of the bytes, so the unacknowledged part is an estimate,
+// which is exact for none and for all of the messages.
 func (q *view) SetMetrics(m tally.QueueMetrics) {
+	if m.Unacked > 0 {
+		m.UnackedBytes = m.Bytes - m.Bytes/int64(m.Ready+m.Unacked)*int64(m.Ready)
+	}
+	q.setDeadLetters(m.DeadLetters)
 	q.live.Set(m)
 	if m.Fates != (fate.Counts{}) {
 		q.log.Fates.SetUnlogged(m.Fates)

@@ -37,7 +37,7 @@ func (s *Session) LoadRetained(page []*message.Message) []*message.Message {
 }
 
 // BacklogBytes returns about how many bytes wait in the session's queue.
-func (s *Session) BacklogBytes() int64 { return s.state.Queue().Metrics().Bytes }
+func (s *Session) BacklogBytes() int64 { return s.state.Queue().Metrics().ReadyBytes() }
 
 // NextID returns the ID that the session's queue gives to its next message, in a cluster.
 func (s *Session) NextID() (uint64, error) { return s.state.Queue().NextID() }

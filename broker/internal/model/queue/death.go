@@ -12,8 +12,8 @@ const maxDeaths = 4096
 type Deaths struct {
 	unfinished int32
 	gone       int32 // see TakeCount
-	granted    int32 // deaths that are allowed beyond the limit
 	skips      int32 // calls of dropOverLimit that drop nothing: they share the cost of passing the items that must stay
+	granted    uint8 // deaths that are allowed beyond the limit
 	postponed  bool  // an item would have died if there had been room
 }
 

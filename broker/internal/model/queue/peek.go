@@ -195,7 +195,7 @@ func (q *Queue) peekLocked(v View, examine examiner) {
 
 // eachUnlocked calls fn for the items that consumers hold without a lock.
 func (q *Queue) eachUnlocked(fn func(*Item)) {
-	if q.work != nil && q.work.locks.byID.Len() == q.unacked {
+	if q.work != nil && q.work.locks.byID.Len() == q.Unacked() {
 		return
 	}
 	for c := range q.Consumers.all() {

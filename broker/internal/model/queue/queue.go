@@ -35,13 +35,14 @@ type Queue struct {
 
 	more      bool     // a consumer got as much as Effects.Take passes on at a time
 	favoured  favoured // with FairPriority
+	unacked   int32
 	options   Options
 	levels    levels // nil while there was no item
 	ready     int    // in levels
 	bytes     int64  // of ready items
 	held      int64  // of items that are in memory only: ready and unacked ones that are not stored
 	size      int64  // of all items, with their heads
-	unacked   int
+	bodies    int64  // of all items, without their heads
 	next      uint64 // ID of the next item
 	selection selection
 	refusals  refusals
@@ -95,7 +96,7 @@ func (q *Queue) Ready() int {
 }
 
 // Unacked returns how many items are with consumers, or locked.
-func (q *Queue) Unacked() int { return q.unacked }
+func (q *Queue) Unacked() int { return int(q.unacked) }
 
 // Bytes returns the size of the items that are ready or aside.
 func (q *Queue) Bytes() int64 {
@@ -103,20 +104,25 @@ func (q *Queue) Bytes() int64 {
 	return q.bytes + aside
 }
 
+// BodyBytes is Bytes with the items that are with consumers, or locked.
+func (q *Queue) BodyBytes() int64 { return q.bodies }
+
 // MemoryBytes returns how much memory the items take that are in memory only, waiting or with consumers.
 func (q *Queue) MemoryBytes() int64 { return q.held }
 
 // Size returns the size of all messages that the queue keeps, waiting or with consumers, including their keys and properties.
 func (q *Queue) Size() int64 { return q.size }
 
-// count adds an item to Size and MemoryBytes; uncount is the reverse.
+// count adds an item to Size, BodyBytes and MemoryBytes; uncount is the reverse.
 func (q *Queue) count(it *Item) {
 	q.size += int64(it.Size)
+	q.bodies += int64(it.BodySize())
 	q.held += it.held()
 }
 
 func (q *Queue) uncount(it *Item) {
 	q.size -= int64(it.Size)
+	q.bodies -= int64(it.BodySize())
 	q.held -= it.held()
 }
 
@@ -302,6 +308,7 @@ func (q *Queue) admit(it *Item) {
 // ones. [MQTT-4.6.0-5], [MQTT-4.6.0-6]
 func (q *Queue) put(it Item) {
 	if q.options.CountHeads {
+		q.bodies += int64(it.Head)
 		it.Head = 0
 	}
 	if it.Has(Scheduled|Deferred) || q.HasExclusiveGroups() {

@@ -99,7 +99,8 @@ func (q *Queue) Metrics() tally.QueueMetrics {
 	m := q.Unwrap().Metrics()
 	if second := q.Companion(); second != nil {
 		o := second.Unwrap().Metrics()
-		m.Ready, m.Unacked, m.Bytes = m.Ready+o.Ready, m.Unacked+o.Unacked, m.Bytes+o.Bytes
+		m.Ready, m.Unacked = m.Ready+o.Ready, m.Unacked+o.Unacked
+		m.Bytes, m.UnackedBytes = m.Bytes+o.Bytes, m.UnackedBytes+o.UnackedBytes
 		m.Published, m.Delivered, m.Settled = m.Published+o.Published, m.Delivered+o.Delivered, m.Settled+o.Settled
 		m.Fates.Add(o.Fates)
 	}

@@ -17,16 +17,27 @@ type QueueMetrics struct {
 	queue.AsideCounts                         // a Board does not have them
 	StateBytes                    int64       // its memory of the kind budget.States; not in a Board
 	Fates                         fate.Counts // not in a Board
-	DeadLetters                   int         // pending ones, since no queue takes them
-	Bytes                         int64
+	DeadLetters                   int         // pending ones, since no queue takes them; not in a Board
+	Bytes                         int64       // of the bodies of all messages
+	UnackedBytes                  int64       // the part of Bytes that is with consumers
 	Published, Delivered, Settled uint64
 }
 
+// ReadyBytes returns the part of Bytes that waits in the queue.
+func (m QueueMetrics) ReadyBytes() int64 { return m.Bytes - m.UnackedBytes }
+
+// Every queue has a Board, so two counts share a word. A count that exceeds its bits shows as their highest value.
+const (
+	consumerBits    = 24
+	maxConsumers    = 1<<consumerBits - 1
+	maxUnackedBytes = 1<<(64-consumerBits) - 1
+)
+
 // A Board holds the latest counts of a queue. One goroutine at a time sets them. A reader may get counts of different moments.
 type Board struct {
-	bytes                         atomic.Int64
+	readyBytes                    atomic.Int64
 	ready, unacked                atomic.Uint32
-	consumers, dead               atomic.Int32
+	consumption                   atomic.Uint64 // the unacknowledged bytes, above consumerBits for the consumers
 	published, delivered, settled atomic.Uint64
 }
 
@@ -34,9 +45,8 @@ type Board struct {
 func (b *Board) Set(m QueueMetrics) {
 	b.ready.Store(uint32(m.Ready))
 	b.unacked.Store(uint32(m.Unacked))
-	b.bytes.Store(m.Bytes)
-	b.dead.Store(int32(m.DeadLetters))
-	b.consumers.Store(int32(m.Consumers))
+	b.readyBytes.Store(m.ReadyBytes())
+	b.consumption.Store(uint64(min(m.UnackedBytes, maxUnackedBytes))<<consumerBits | uint64(min(m.Consumers, maxConsumers)))
 	b.published.Store(m.Published)
 	b.delivered.Store(m.Delivered)
 	b.settled.Store(m.Settled)
@@ -44,13 +54,14 @@ func (b *Board) Set(m QueueMetrics) {
 
 // Stats returns the counts that clients can ask for.
 func (b *Board) Stats() QueueStats {
-	return QueueStats{int(b.ready.Load()), int(b.unacked.Load()), int(b.consumers.Load())}
+	return QueueStats{int(b.ready.Load()), int(b.unacked.Load()), int(b.consumption.Load() & maxConsumers)}
 }
 
 // Metrics returns all counts.
 func (b *Board) Metrics() QueueMetrics {
+	unackedBytes := int64(b.consumption.Load() >> consumerBits)
 	return QueueMetrics{
-		QueueStats: b.Stats(), DeadLetters: int(b.dead.Load()), Bytes: b.bytes.Load(),
+		QueueStats: b.Stats(), Bytes: b.readyBytes.Load() + unackedBytes, UnackedBytes: unackedBytes,
 		Published: b.published.Load(), Delivered: b.delivered.Load(), Settled: b.settled.Load(),
 	}
 }
