@@ -286,7 +286,7 @@ func (m *monitor) exposeBudget() {
 	})
 	m.Group(m.byOwner())
 	m.Group(m.byBacklog())
-	m.Gauge("turnstone_scratch_bytes", "The size of the files with transient messages that have left memory.", func() float64 { return float64(m.hub.Storage().ScratchBytes()) })
+	m.Gauge("turnstone_scratch_bytes", "The size of the files with transient messages and messages of stalled links that have left memory.", func() float64 { return float64(m.hub.Storage().ScratchBytes()) })
 }
 
 // byBacklog returns the metrics of the large backlogs.
