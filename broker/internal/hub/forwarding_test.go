@@ -250,7 +250,8 @@ func TestEveryNodeShowsTheCounts(t *testing.T) {
 			f.Helper()
 			time.Sleep(time.Second)
 			for _, n := range f.nodes {
-				if m := n.host.Queues.Lookup("q").Metrics(); m.QueueStats != want || m.Published != 5 || m.Bytes != size*int64(want.Ready) {
+				m := n.host.Queues.Lookup("q").Metrics()
+				if m.QueueStats != want || m.Published != 5 || m.Bytes != 5*size || m.UnackedBytes != size*int64(want.Unacked) {
 					f.Errorf("node %d shows %+v, want %+v", n.number, m, want)
 				}
 			}
