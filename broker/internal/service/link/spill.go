@@ -68,7 +68,7 @@ func (p *pump) spillWindow(ctx context.Context) {
 		p.remove(len(p.entries))
 		p.spill.unload()
 	case len(p.entries) > 0:
-		p.spill = &spill{set: p.scratch.NewSet(), closed: make(chan struct{})}
+		p.spill = &spill{set: p.scratch.NewSet(nil), closed: make(chan struct{})}
 		p.spillFrom(0)
 	}
 	p.trim()
