@@ -108,9 +108,9 @@ func TestClientThatDoesNotReadStaysWhileNobodyWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newSmallBroker(t)
 		p := b.connectedByPipe("p", 0)
-		p.send(&packet.Subscribe{PacketID: 1, Subscriptions: []packet.Subscription{{Filter: "t", QoS: 0}}})
+		p.send(&packet.Subscribe{PacketID: 1, Subscriptions: []packet.Subscription{{Filter: "t", QoS: 1}}})
 		p.next()
-		b.connectedByPipe("publisher", 0).send(&packet.Publish{Topic: []byte("t"), Payload: make([]byte, 700<<10)})
+		b.connectedByPipe("publisher", 0).send(&packet.Publish{Topic: []byte("t"), QoS: 1, PacketID: 1, Payload: make([]byte, 700<<10)})
 		time.Sleep(25 * time.Second)
 		if got := p.next(); !strings.HasPrefix(got, "publish") {
 			t.Errorf("got %.40s", got)
