@@ -259,3 +259,60 @@ func TestDeadLettersPassAnAbsentNode(t *testing.T) {
 		})
 	}
 }
+
+func TestNewLeaderKeepsTheKeysOfFewMessages(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		const messages = 18_000
+		_, exclusive := f.nodes[1].listener("mine", nil, "t")
+		p := f.nodes[1].publisher(message.MQTT)
+		due := time.Now().Add(time.Minute)
+		for range messages / 1000 {
+			for range 1000 {
+				p.later(time.Until(due), "amq.topic", "t", durable("due"))
+			}
+			if refused := p.settle(); len(refused) > 0 {
+				f.Fatal(refused[0].Err)
+			}
+		}
+		time.Sleep(time.Until(due) - time.Second)
+		f.pause(f.nodes[0], longestPause, func() {
+			for len(exclusive.all()) == 0 {
+				time.Sleep(100 * time.Millisecond)
+			}
+			time.Sleep(time.Second)
+			if len(exclusive.all()) == messages {
+				f.Error("all messages have moved soon after the takeover")
+			}
+		})
+		time.Sleep(time.Minute)
+		if n := len(exclusive.all()); n != messages {
+			f.Errorf("%d messages have moved, and %d wait", n, f.nodes[1].hub.DelayedCount())
+		}
+	})
+}
+
+// The messages are routed twice, because a message that is due with them waits for the absent node.
+func TestDueMessagesChooseTheSameRandomQueueInEachAttempt(t *testing.T) {
+	withMembers(t, 3, func(f *failover) {
+		n, keys := f.nodes[1], f.nodes[0].namesInOneShard("k", 2)
+		check(t, n.host.Exchanges.Declare(f.Context(), n.access, hub.ExchangeDeclaration{Name: "r", Spec: object.ExchangeSpec{Type: "x-random", Durable: true}}))
+		_, exclusive := f.nodes[0].listener("exclusive", nil, "none")
+		f.nodes[0].bind("r", "exclusive", "")
+		stored := n.boundQueue("stored")
+		n.bind("r", "stored", "")
+		f.nodes[2].listener("absent", nil, keys[0])
+		p, want := n.publisher(message.AMQP091), []string(nil)
+		for i := range 40 {
+			want = append(want, fmt.Sprintf("%02d", i))
+			p.later(5*time.Second, "r", keys[1], durable(want[i]))
+		}
+		p.later(5*time.Second, "amq.topic", keys[0], durable("held"))
+		p.settle()
+		f.pause(f.nodes[2], longestPause, func() {})
+		time.Sleep(time.Minute)
+		got := slices.Sorted(slices.Values(slices.Concat(exclusive.all(), stored.all())))
+		if !slices.Equal(got, want) || len(exclusive.all()) == 0 || len(stored.all()) == 0 {
+			f.Errorf("the queues have got %q and %q", exclusive.all(), stored.all())
+		}
+	})
+}

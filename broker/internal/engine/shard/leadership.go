@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/bugs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
@@ -40,13 +41,23 @@ func (s *Shard) WatchLeadership() (deposed func() bool) {
 // successionTimeout is for how long after a takeover the former leader's lease may still be unfenced.
 const successionTimeout = 5 * time.Second
 
-// AfterSuccession calls fn when the former leader's messages for other nodes have arrived or are void: at once, unless this node has just
-// taken over. It is safe for concurrent use.
-func (s *Shard) AfterSuccession(fn func()) {
-	if end := s.succession.Load(); end != nil && time.Now().Before(*end) {
-		crash.AfterFunc(time.Until(*end), fn)
-	} else {
-		fn()
+// maxSuccessionKeys is how many keys of moved messages the new leaders of a node keep for that time. Each takes memory on every node.
+const maxSuccessionKeys = 1 << 14
+
+// AfterSuccession calls forget for a number of keys when the former leader's messages for other nodes have arrived or are void: at once,
+// unless this node has just taken over. The caller waits for that only while the node keeps too many keys. It is safe for concurrent use.
+func (s *Shard) AfterSuccession(keys int, forget func()) {
+	end, kept := s.succession.Load(), &s.store.successionKeys
+	if end == nil || !time.Now().Before(*end) {
+		forget()
+		return
+	}
+	crash.AfterFunc(time.Until(*end), func() {
+		kept.Add(-int64(keys))
+		forget()
+	})
+	if kept.Add(int64(keys)) > maxSuccessionKeys {
+		syncs.Sleep(time.Until(*end), s.store.Done())
 	}
 }
 

@@ -21,19 +21,20 @@ import (
 type Store struct {
 	// Set before the shards start, and safe for concurrent use.
 	*node.Node
-	Options     Options
-	member      Member
-	logsAll     bool // see Logs
-	shards      []*Shard
-	slots       *slot.Layout
-	replicas    *state.Set
-	clock       *delay.Clock
-	movingLarge chan struct{} // has room for one; see mover.moveLarge
-	outlines    body.Allowance
-	sharedRuns  sharedRuns
-	sources     queue.Sources // of all queues
-	bodies      atomic.Int64  // bytes of durable messages that queues hold in memory
-	unlogged    atomic.Int64  // bytes that an orderly stop has to write; see unlogged.go
+	Options        Options
+	member         Member
+	logsAll        bool // see Logs
+	shards         []*Shard
+	slots          *slot.Layout
+	replicas       *state.Set
+	clock          *delay.Clock
+	movingLarge    chan struct{} // has room for one; see mover.moveLarge
+	outlines       body.Allowance
+	sharedRuns     sharedRuns
+	sources        queue.Sources // of all queues
+	bodies         atomic.Int64  // bytes of durable messages that queues hold in memory
+	successionKeys atomic.Int64  // see AfterSuccession
+	unlogged       atomic.Int64  // bytes that an orderly stop has to write; see unlogged.go
 
 	stopping atomic.Bool // see StoreTransient
 

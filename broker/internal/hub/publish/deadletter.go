@@ -319,8 +319,9 @@ func (d *deadLetter) routeAll(letters []deadletter.Letter, dead []Dead, e messag
 		if confirmed == nil {
 			token = 0
 		}
+		p.seed = 0
 		if letters[i].Durable {
-			p.batch.BeginMove(letters[i].MoveKey(d.queue.Identity()))
+			p.beginMove(letters[i].MoveKey(d.queue.Identity()))
 		}
 		letters[i].Err = d.route(p, &letters[i], dead[i], token)
 	}

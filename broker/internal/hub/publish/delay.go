@@ -207,7 +207,7 @@ func (h *Host) routeDue(from *client.Shard, run []shard.DueMessage) *dueRouting 
 	for i := range run {
 		d := &run[i]
 		p.batch.BeginIn(&r.series)
-		p.batch.BeginMove(d.Key(from.Number()))
+		p.beginMove(d.Key(from.Number()))
 		switch p.skip = nil; {
 		case d.IsWill:
 			p.SkipFloodedQueues()

@@ -44,6 +44,7 @@ type Publisher struct {
 	onceFor     *session.Session              // the session whose messages of QoS 2 are in the batch; nil for none
 	rateLimiter *throttle.Limiter             // nil: there are no rate limits
 	delayUntil  int64                         // when the next message is routed; zero is at once
+	seed        uint64                        // see beginMove; zero for none
 	byClient    bool                          // no-local compares the client id of the message
 	undelayed   bool                          // see IgnoreDelays
 	unstamped   bool                          // see KeepSenders

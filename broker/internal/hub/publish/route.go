@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
@@ -309,7 +312,7 @@ func (p *Publisher) ask(exchange string, r *Route, m *message.Message, a router.
 		Key: r.Key, ExtraKeys: r.extraKeys, Form: p.form(), Attributes: a, Mapping: p.host.Mapping(), Content: m, Read: p.host.ReadFields,
 	}
 	if r.perMessage {
-		p.asked.Random = rand.Uint64()
+		p.asked.Random = cmp.Or(p.seed, rand.Uint64())
 	}
 	p.match, effects, err = p.host.Router.RouteWithEffects(exchange, &p.asked, p.match[:0])
 	if p.asked.Attributes, p.asked.Content = nil, nil; len(effects.Failed) > 0 {
@@ -336,4 +339,10 @@ func (p *Publisher) destination(q *client.Queue, o router.Options) destination {
 		return destination{Target: batch.Target{Queue: q}, options: o}
 	}
 	return destination{Target: p.batch.Target(q), options: o}
+}
+
+// beginMove is batch.Batch.BeginMove. Each attempt routes the message again, so the key also decides the choices of random exchanges.
+func (p *Publisher) beginMove(key record.DedupKey) {
+	p.batch.BeginMove(key)
+	p.seed = slot.Hash(key.Tag)
 }

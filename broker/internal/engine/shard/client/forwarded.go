@@ -345,10 +345,13 @@ func (forwarded) decideWill(s Session, o *shard.WillOp) error {
 	return own.change(context.Background(), s.Claim(), r)
 }
 
-func (forwarded) awaitDue(_ context.Context, s *Shard) {
+func (forwarded) awaitDue(ctx context.Context, s *Shard) {
 	published := make(chan struct{})
 	s.rpc.Start(shardrpc.Call{Operation: shardrpc.AwaitWills}, func(*shardrpc.Result) { close(published) }) // after an error the client goes on without its will
-	<-published
+	select {
+	case <-published:
+	case <-ctx.Done():
+	}
 }
 
 // under returns a request that takes effect only while a claim is not lost; without a claim, the request itself.

@@ -23,6 +23,8 @@ type Delays struct {
 // An Offer says that the leader has retained a due message, and has given it to the clean sessions and exclusive queues.
 type Offer struct {
 	Lacking []uint64 // the members whose objects may still lack the message
+	// HasObjects is false if the message has had no clean session or exclusive queue so far. Later bindings may then give it to one.
+	HasObjects bool
 }
 
 // Delayed is a message that waits in the log of a shard.

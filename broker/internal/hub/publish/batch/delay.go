@@ -85,11 +85,18 @@ func (b *Batch) OfferDue(run []shard.DueMessage, series Series, stalls *Stalls) 
 	if deposed() { // or for the retained messages
 		return nil, shard.ErrNotMoving
 	}
-	b.moveLocal(func(it entry) bool { return earlier(it.message) != nil })
-	if err := b.offerRemote(earlier, stalls); err != nil {
+	offers, waits := make([]state.Offer, len(run)), make(map[int]Stall)
+	toObjects := func(message int32) *state.Offer { // the earlier offer that an object of the message has to follow
+		offers[series.of(message)].HasObjects = true
+		if o := earlier(message); o != nil && o.HasObjects {
+			return o
+		}
+		return nil
+	}
+	b.moveLocal(func(it entry) bool { return toObjects(it.message) != nil })
+	if err := b.offerRemote(toObjects, stalls); err != nil {
 		return nil, err
 	}
-	offers, waits := make([]state.Offer, len(run)), make(map[int]Stall)
 	for _, h := range b.homes {
 		why, isStalled := stalls.homes[h.home]
 		for k := 0; isStalled && k < len(h.items); k++ {
@@ -100,6 +107,9 @@ func (b *Batch) OfferDue(run []shard.DueMessage, series Series, stalls *Stalls) 
 		}
 	}
 	for i := range run {
+		if o := run[i].Offer; o != nil && o.HasObjects {
+			offers[i].HasObjects = true
+		}
 		run[i].Offer = &offers[i]
 	}
 	b.dropHomes()

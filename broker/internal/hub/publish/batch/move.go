@@ -59,7 +59,7 @@ func (b *Batch) ForgetMoved(from *client.Shard) (forget func()) {
 			ids[i] = key.MessageID
 		}
 		producer := keys[0].Producer
-		from.AfterSuccession(func() { homes.Forget(nil, producer, ids, func(error) {}) }) // under no claim: no later message has these keys
+		from.AfterSuccession(len(ids), func() { homes.Forget(nil, producer, ids, func(error) {}) }) // under no claim: no later message has these keys
 	}
 }
 

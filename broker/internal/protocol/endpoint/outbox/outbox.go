@@ -50,7 +50,7 @@ type Outbox struct {
 	bodies  *bodies // that belong between those frames
 	pooled  *[]byte // came from the pool with buf, and takes a buffer back without an allocation
 	memory  memory
-	last    time.Duration // when the last write ended, or the writer began its present one; after epoch
+	last    time.Duration // when the last write ended, after epoch
 	err     error
 	idle    *sync.Cond // signalled when the writer ends; nil until Close waits for that
 	writing bool
@@ -262,19 +262,6 @@ func (b *Outbox) count(n int) {
 // IsWaiting reports whether any bytes wait to be written.
 func (b *Outbox) IsWaiting() bool { return b.waiting.Load() > 0 }
 
-// StuckBytes returns the memory of the waiting frames if one write has taken longer than a timeout so far, and otherwise zero.
-func (b *Outbox) StuckBytes(timeout time.Duration) int {
-	if !b.IsWaiting() {
-		return 0
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if !b.writing || time.Since(epoch)-b.last < timeout {
-		return 0
-	}
-	return b.memory.counted
-}
-
 // BytesWritten returns the count of bytes that reached the socket.
 func (b *Outbox) BytesWritten() uint64 { return b.written.Load() }
 
@@ -304,7 +291,6 @@ func (b *Outbox) writeLoop() {
 	for len(b.buf) > 0 && b.err == nil {
 		out, bodies := b.buf, b.bodies
 		b.buf, b.bodies, b.memory.flushing = spare, nil, cap(out)+bodies.size()
-		b.last = time.Since(epoch)
 		b.mu.Unlock()
 
 		err := b.flush(out, bodies)
@@ -386,9 +372,6 @@ func (b *Outbox) put(chunk []byte) (n int, err error) {
 
 // withinTimeout makes a write that may block.
 func (b *Outbox) withinTimeout(write func() (int, error)) (int, error) {
-	b.mu.Lock()
-	b.last = time.Since(epoch)
-	b.mu.Unlock()
 	if b.timeout <= 0 {
 		return write()
 	}
