@@ -1,6 +1,8 @@
 package hub
 
 import (
+	"errors"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -65,3 +67,6 @@ func (s Storage) NewScrubber(totals *scrub.Totals) *scrub.Scrubber {
 
 // IsDamage reports whether Open has failed because the data directory lacks data that it once had.
 func IsDamage(err error) bool { return node.IsDamage(err) }
+
+// IsDiskFull reports whether the log has refused something for lack of room.
+func IsDiskFull(err error) bool { return errors.Is(err, journal.ErrFull) }

@@ -116,6 +116,15 @@ func (p *Publisher) discard() {
 	p.batch.Discard()
 }
 
+// DiscardAtFullDisk drops the messages of the batch if a full disk might refuse them, and reports whether it has.
+func (p *Publisher) DiscardAtFullDisk() bool {
+	full := p.batch.NeedsFullDisk()
+	if full {
+		p.discard()
+	}
+	return full
+}
+
 // SkipFloodedQueues precedes the publication of a will.
 func (p *Publisher) SkipFloodedQueues() { p.skip = p.isFlooded }
 

@@ -108,3 +108,37 @@ func TestPingsAreAnsweredDuringASecurityRequest(t *testing.T) {
 		}
 	})
 }
+
+func TestWillsWaitForAFullDisk(t *testing.T) {
+	for _, will := range []packet.Will{{Topic: "w", QoS: 1}, {Topic: "w"}, {Topic: "$delayed/1/w"}} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBroker(t)
+			b.stop()
+			disk := vfstest.NewFaulty(b.fs)
+			b.fs = disk
+			b.start()
+			b.queue("filler", "t")
+			b.queue("wills", "w")
+			device, p := b.pipe("device"), b.connectedByPipe("p", 0)
+			device.send(&packet.Connect{Version: packet.V311, ClientID: "device", CleanStart: true, Will: &will})
+			device.next()
+			synctest.Wait()
+			disk.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
+			for b.hub.Storage().Alarm() == "" {
+				p.send(&packet.Publish{Topic: []byte("t"), Payload: make([]byte, 900<<10)})
+				time.Sleep(2 * time.Second)
+			}
+			device.Close() //nolint:errcheck // a pipe closes without an error
+			time.Sleep(10 * time.Second)
+			disk.Clear()
+			time.Sleep(time.Minute)
+			host, err := b.hub.VirtualHost("/")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if n := host.Queues.Lookup("wills").Count().Ready; n != 1 {
+				t.Errorf("the will %+v has arrived %d times", will, n)
+			}
+		})
+	}
+}

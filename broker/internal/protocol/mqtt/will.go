@@ -2,6 +2,7 @@ package mqtt
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -194,9 +195,11 @@ func (c *connection) composeWill(w *will) (*hub.Route, *message.Message, error) 
 
 // publishWill publishes the will without rate limits, and returns when its queues have it. The reader has ended.
 func (c *connection) publishWill(w *will) {
-	in, stored := c.publishing(), make(chan struct{})
+	const token = 1
+	in, outcome := c.publishing(), make(chan error, 1)
 	in.publisher = c.Host.NewPublisher(hub.PublisherOptions{
-		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Peer: c, Confirmed: func(hub.Confirmation) { close(stored) },
+		Access: c.Access.ForWill(), Origin: c.Origin, Encoding: message.MQTT, HasModes: true, Peer: c,
+		Confirmed: func(done hub.Confirmation) { outcome <- refusalOfLog(done) },
 	})
 	in.publisher.SkipFloodedQueues()
 	route, m, err := c.composeWill(w)
@@ -207,7 +210,7 @@ func (c *connection) publishWill(w *will) {
 		if w.wait > 0 {
 			in.publisher.Delay(w.wait)
 		}
-		_, err = in.publisher.Publish(route, m, nil, 0)
+		_, err = in.publisher.Publish(route, m, nil, token)
 	}
 	if errors.Is(err, budget.ErrExhausted) && c.kept != nil && c.kept.Publish() == nil { // it waits in the log until there is memory
 		return
@@ -216,13 +219,33 @@ func (c *connection) publishWill(w *will) {
 		c.logLostWill("cannot publish will", w, err)
 		return
 	}
-	if c.kept != nil && in.publisher.Retain() != nil { // the disk is full
-		err = c.kept.Publish()
+	if c.kept != nil && in.publisher.DiscardAtFullDisk() {
+		c.leaveWillToLog(w, nil)
+		return
 	}
-	if err != nil {
-		c.logLostWill("cannot retain will", w, err)
-	}
-	in.publisher.Confirm(1)
+	unretained := in.publisher.Retain() // it fails if the disk is full
 	in.publisher.Submit()
-	<-stored // is closed also when the broker stops
+	if err := cmp.Or(<-outcome, unretained); err != nil { // the outcome comes also when the broker stops
+		c.leaveWillToLog(w, err)
+	}
+}
+
+// leaveWillToLog has the will published when the disk has room. Cause is the failure of an attempt, if there was one.
+func (c *connection) leaveWillToLog(w *will, cause error) {
+	if c.kept != nil {
+		cause = c.kept.Publish()
+	}
+	if cause != nil {
+		c.logLostWill("cannot publish will", w, cause)
+	}
+}
+
+// refusalOfLog returns why the log has refused a message; nil if it has not. A queue may have refused it for its own limit.
+func refusalOfLog(done hub.Confirmation) error {
+	for _, r := range done.Refused {
+		if hub.IsDiskFull(r.Err) {
+			return r.Err
+		}
+	}
+	return nil
 }

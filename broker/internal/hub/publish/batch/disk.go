@@ -80,3 +80,8 @@ func (b *Batch) awaitDisk() bool {
 	defer b.Blockage.Set(counters.NoLimit)
 	return store.Pressure().Disk.Wait(store.Done(), b.Ended)
 }
+
+// NeedsFullDisk reports whether the batch has messages for shards while the disk is full.
+func (b *Batch) NeedsFullDisk() bool {
+	return len(b.shard) > 0 && b.host.Store().Pressure().DiskIsFull()
+}
