@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 )
 
 // A heartbeat tracks the traffic of one connection for a caller that checks it at equal intervals. Times are in intervals.
@@ -52,9 +51,9 @@ func (e *Endpoint) tick(generation uint64) {
 	defer e.closePoller()
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
-	var stuck int64
-	defer func() { e.Hub.Budget().AddStuck(-stuck) }()
-	for last := time.Now(); ; {
+	var stuck stuckWatch
+	defer stuck.declare(e.Hub.Budget(), 0)
+	for {
 		select {
 		case <-e.stopping:
 			return
@@ -67,11 +66,8 @@ func (e *Endpoint) tick(generation uint64) {
 			e.wire.OnTick()
 		}
 		e.Shedder.shed(e)
+		stuck.check(e)
 		now := time.Now()
-		if now.Sub(last) < stuckTimeout { // otherwise the process has stood still, and not its peers
-			stuck = e.endStuck(stuck)
-		}
-		last = now
 		e.eachLive(func(c *Conn) { c.tick(generation != before, now) })
 		e.stopBanned()
 	}
@@ -97,6 +93,8 @@ func (c *Conn) tick(revised bool, now time.Time) {
 		c.Stop(errStalled)
 	case ignored && c.mayAwaitPong():
 		c.Out.Write(c.endpoint.wire.Pong)
+	case ignored && c.mustProbe():
+		c.probe()
 	case c.beatInterval == EverySecond, c.beatInterval > 0 && c.traffic.due(c.Out.BytesWritten(), c.beatInterval):
 		c.Out.Write(c.endpoint.wire.Heartbeat)
 	}
@@ -109,16 +107,14 @@ func (c *Conn) tick(revised bool, now time.Time) {
 
 // isBlockedAndSilent reports whether a publisher waits for memory, disk or a backlog, and has sent nothing that the broker has yet to read.
 func (c *Conn) isBlockedAndSilent() bool {
-	limit := c.Blockage.Limit()
-	return limit != counters.NoLimit && limit != counters.RateLimit && !c.In.mayHaveInput()
+	return c.isBlocked() && !c.In.mayHaveInput()
 }
 
 // mayAwaitPong reports whether a client that waits for memory, disk or its request may have sent a ping, and is due for an answer. Some clients
 // wait only three seconds for the answer, and none longer than its keep-alive.
 func (c *Conn) mayAwaitPong() bool {
 	const shortTimeout = 3
-	limit := c.Blockage.Limit()
-	if c.endpoint.wire.Pong == nil || c.silenceTimeout == 0 || limit == counters.NoLimit || limit == counters.RateLimit {
+	if c.endpoint.wire.Pong == nil || c.silenceTimeout == 0 || !c.isBlocked() {
 		return false
 	}
 	return (c.silenceTimeout <= shortTimeout || c.endpoint.Seconds()%2 == 0) && c.In.mayHaveInput()

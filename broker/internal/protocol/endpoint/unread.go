@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -15,15 +14,19 @@ import (
 )
 
 // The data for a client that does not read cannot leave memory, because a part of a frame has been sent. Such a client has writeTimeout, but
-// only stuckTimeout while other clients wait for the memory of its data.
+// only stuckSeconds while other clients wait for the memory of its data.
 
-// stuckTimeout is how long a peer may take to receive 256 KiB before its unsent data counts as stuck.
-const stuckTimeout = 3 * time.Second
+// The unsent data of a connection is stuck if its peer has taken less than minProgress bytes in stuckSeconds.
+const (
+	stuckSeconds = 3
+	minProgress  = 64 << 10
+)
 
 var (
-	errNotReading = fmt.Errorf("the client has read less than 256 KiB in %v", writeTimeout)
+	errNotReading = fmt.Errorf("the client has not taken its data for %v", writeTimeout)
 	errStuck      = errcode.Wrapf(errcode.TooMany, budget.ErrExhausted,
-		"the client has read less than 256 KiB in %v, while other clients wait for the memory of its unsent data: read faster, or lower its prefetch", stuckTimeout)
+		"the client has taken less than %d KiB in %d s, while other clients wait for the memory of its unsent data: read faster, or lower its prefetch",
+		minProgress>>10, stuckSeconds)
 )
 
 // onWriteError ends the connection.
@@ -34,37 +37,81 @@ func (c *Conn) onWriteError(err error) {
 	c.Stop(err)
 }
 
+// A stuckWatch follows the connections of an endpoint that have unsent data while others wait for memory. It belongs to the endpoint's tick.
+type stuckWatch struct {
+	progress map[*Conn]progress
+	bytes    int64 // that it has declared with budget.Budget.AddStuck
+}
+
+// A progress is the last time that a peer has taken minProgress bytes.
+type progress struct {
+	taken  uint64 // bytes until then
+	second uint32 // of the endpoint; these do not pass while the process stands still
+}
+
 // A stuckConn is a connection with so many bytes of stuck data.
 type stuckConn struct {
 	*Conn
 	bytes int64
 }
 
-// endStuck ends the connections with the most stuck data, while that data keeps others waiting. It returns how many bytes of the endpoint
-// are stuck afterwards, and gets the result of its last call.
-func (e *Endpoint) endStuck(before int64) (left int64) {
-	b := e.Hub.Budget()
-	var all []stuckConn
-	if b.HasWaiters() {
-		e.eachLive(func(c *Conn) {
-			if n := int64(c.Out.StuckBytes(stuckTimeout)); n > 0 {
-				all = append(all, stuckConn{c, n})
-				left += n
-			}
-		})
+// check ends the connections with the most stuck data, while that data keeps others waiting.
+func (w *stuckWatch) check(e *Endpoint) {
+	b, all := e.Hub.Budget(), w.findStuck(e)
+	var bytes int64
+	for _, c := range all {
+		bytes += c.bytes
 	}
-	b.AddStuck(left - before)
+	w.declare(b, bytes)
 	slices.SortFunc(all, func(a, b stuckConn) int { return cmp.Compare(b.bytes, a.bytes) })
 	for _, c := range all {
 		if !b.HasMuchStuck() {
-			break
+			return
 		}
 		c.Log(slog.LevelWarn, "closing a connection that does not read", "vhost", c.Host.Name(), "user", c.Access.User(), "unsentBytes", c.bytes, "error", errStuck)
 		c.Stop(errStuck)
 		socket.Discard(c.In.conn)
 		socket.Unwrap(c.In.conn).Close() //nolint:errcheck // the peer would not read a last frame, and others wait
-		b.AddStuck(-c.bytes)
-		left -= c.bytes
+		w.declare(b, w.bytes-c.bytes)
 	}
-	return left
+}
+
+func (w *stuckWatch) declare(b *budget.Budget, bytes int64) {
+	b.AddStuck(bytes - w.bytes)
+	w.bytes = bytes
+}
+
+func (w *stuckWatch) findStuck(e *Endpoint) (all []stuckConn) {
+	before, now := w.progress, e.Seconds()
+	w.progress = nil
+	if !e.Hub.Budget().HasWaiters() {
+		return nil
+	}
+	w.progress = make(map[*Conn]progress)
+	e.eachLive(func(c *Conn) {
+		if !c.Out.IsWaiting() {
+			return
+		}
+		last, known := before[c]
+		if taken := c.bytesTaken(); !known || taken >= last.taken+minProgress {
+			last = progress{taken, now}
+		}
+		w.progress[c] = last
+		if now-last.second >= stuckSeconds {
+			all = append(all, stuckConn{c, c.Out.MemoryBytes()})
+		}
+	})
+	return all
+}
+
+// bytesTaken returns how many bytes the peer has taken. It prefers the kernel's count, because the kernel lets a blocked write go on
+// only when a third of the socket's buffer is free.
+func (c *Conn) bytesTaken() uint64 {
+	var acknowledged uint64
+	var known bool
+	c.control(func(fd uintptr) { acknowledged, known = socket.Acknowledged(fd) })
+	if known {
+		return acknowledged
+	}
+	return c.Out.BytesWritten()
 }

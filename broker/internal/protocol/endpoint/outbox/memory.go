@@ -32,6 +32,13 @@ func (b *Outbox) SetAccount(a *budget.Account) {
 	b.memory.account, b.memory.counted = a, 0
 }
 
+// MemoryBytes returns the memory that the box has counted.
+func (b *Outbox) MemoryBytes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int64(b.memory.counted)
+}
+
 // fullAt returns from how many waiting bytes the box is full.
 func (b *Outbox) fullAt() int64 {
 	switch {
