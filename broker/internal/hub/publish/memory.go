@@ -40,7 +40,6 @@ func (p *Publisher) forget() {
 // The publisher of an account that is closed needs no Close.
 func (p *Publisher) Close() {
 	p.batch.Rollback()
-	p.batch.ForgetWithheld()
 	p.forget()
 }
 

@@ -118,6 +118,9 @@ func (b *Blockage) AddWithheld(n int32) {
 	}
 }
 
+// Withheld returns the count of AddWithheld.
+func (b *Blockage) Withheld() int { return int(b.state.Load() / oneWithheld) }
+
 // Limit returns the limit for which the publishers wait now.
 func (b *Blockage) Limit() Limit {
 	state := b.state.Load()

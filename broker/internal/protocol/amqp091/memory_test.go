@@ -325,3 +325,32 @@ func TestConsumerThatFeedsAFullBacklogIsServed(t *testing.T) {
 		t.Errorf("got %+v, and the message is confirmed: %v", got, confirm.Acked())
 	}
 }
+
+func TestChannelsThatFeedAFullBacklogAreBounded(t *testing.T) {
+	c := defaults()
+	c.Limits.BacklogBytes = 100_000
+	b := start(t, c)
+	conn, ch := b.client()
+	for _, name := range []string{"work", "full"} {
+		must(ch.QueueDeclare(name, true, false, false, false, nil))
+	}
+	check(t, ch.Confirm(false))
+	must(ch.PublishWithDeferredConfirm("", "full", false, false, amqp.Publishing{Body: make([]byte, 200_000), DeliveryMode: amqp.Persistent})).Wait()
+	must(ch.Consume("work", "", false, false, false, false, nil))
+	must(ch.QueueDeclarePassive("full", true, false, false, false, nil)) // the queue has counted the message by then
+	blocked, done := conn.NotifyBlocked(make(chan amqp.Blocking, 100)), make(chan struct{})
+	go func() { // ends after the purge
+		defer close(done)
+		for range 200 {
+			one := must(conn.Channel())
+			check(t, one.Publish("", "full", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent}))
+			check(t, one.Close())
+		}
+	}()
+	receive(t, "connection.blocked", blocked)
+	_, other := b.client()
+	if n := must(other.QueuePurge("full", false)); n > 1+64 {
+		t.Errorf("the full queue has taken %d messages", n)
+	}
+	<-done
+}

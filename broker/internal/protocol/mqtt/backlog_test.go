@@ -57,6 +57,21 @@ func TestSubscriberThatFeedsAFullBacklogIsServed(t *testing.T) {
 	})
 }
 
+func TestClientMayGreetAFullBacklogBeforeItSubscribes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := withFullBacklog(t)
+		late := b.connectedByPipe("late", 0)
+		late.send(&packet.Publish{Topic: []byte("telemetry"), QoS: 1, PacketID: 1, Payload: []byte("online")})
+		synctest.Wait()
+		go late.Write((&packet.Subscribe{PacketID: 2, Subscriptions: []packet.Subscription{{Filter: "commands"}}}).Append(nil, packet.V311)) //nolint:errcheck // the test reads the answer
+		if got := late.next(); !strings.HasPrefix(got, "suback") {
+			t.Errorf("got %s", got)
+		}
+		b.purge("full")
+		late.expect("puback 1")
+	})
+}
+
 func TestSubscriberAddsLittleToAFullBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, device := withFullBacklog(t)

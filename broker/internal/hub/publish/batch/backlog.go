@@ -95,7 +95,7 @@ func (e *entry) isQueued() bool { return e.queue != nil && (e.qos > 0 || !e.queu
 
 // AwaitBacklogs precedes Submit. It waits until the full queues that the batch feeds have room, or refuses their messages.
 func (b *Batch) AwaitBacklogs() {
-	if refusing := b.awaitFull(); len(refusing) > 0 {
+	if refusing := b.awaitFull(mayWithhold); len(refusing) > 0 {
 		b.refuseFor(refusing)
 	}
 	b.awaitGates()
@@ -103,7 +103,7 @@ func (b *Batch) AwaitBacklogs() {
 
 // AwaitBacklogsToHold is AwaitBacklogs before Hold. After an error nothing is kept.
 func (b *Batch) AwaitBacklogsToHold() error {
-	refusing := b.awaitFull()
+	refusing := b.awaitFull(!mayWithhold) // a commit has no confirmation that could wait
 	if len(refusing) == 0 {
 		return nil
 	}
@@ -120,8 +120,11 @@ func (b *Batch) Discard() {
 	b.Rollback()
 }
 
+// mayWithhold lets the confirmations of a batch wait in its place.
+const mayWithhold = true
+
 // awaitFull waits for the full queues of the batch, and returns the queues that refuse its messages.
-func (b *Batch) awaitFull() (refusing []*client.Queue) {
+func (b *Batch) awaitFull(withholds bool) (refusing []*client.Queue) {
 	full := b.takeFull()
 	switch {
 	case len(full) == 0 || b.Patience == Fails:
@@ -131,11 +134,11 @@ func (b *Batch) awaitFull() (refusing []*client.Queue) {
 	case b.Ended == nil:
 		return nil
 	}
-	return slices.DeleteFunc(full, b.awaitQueue)
+	return slices.DeleteFunc(full, func(q *client.Queue) bool { return b.awaitQueue(q, withholds) })
 }
 
 // awaitQueue reports whether a full queue takes the batch's messages, now or after a wait.
-func (b *Batch) awaitQueue(q *client.Queue) bool {
+func (b *Batch) awaitQueue(q *client.Queue, withholds bool) bool {
 	over := b.FullUntil(q)
 	if over == nil {
 		return true
@@ -149,7 +152,7 @@ func (b *Batch) awaitQueue(q *client.Queue) bool {
 		return true
 	case isOwn || syncs.Closed(b.Ended):
 		return !overrun
-	case b.passWithheld(q, over):
+	case withholds && b.passWithheld(q, over):
 		return true
 	case b.Account.HasPartial() && !overrun: // the user's other large messages need that memory
 		b.passed = append(b.passed, q)

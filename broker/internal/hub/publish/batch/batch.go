@@ -38,7 +38,8 @@ type Batch struct {
 	// OnFull is for a front end that holds messages back by itself, and nil for others. It gets a channel of alarm.Backlog.Full, and the
 	// batch that has met the full backlog does not wait.
 	OnFull func(over <-chan struct{})
-	// HasConsumers reports whether the publisher's connection consumes any queue; see withhold.go. It may be nil.
+	// HasConsumers reports whether the publisher's connection consumes any queue; see withhold.go. It may be nil, and otherwise
+	// needs Blockage and Account.
 	HasConsumers func() bool
 	// Origin is the publisher's connection; zero for none.
 	Origin uint64
@@ -78,7 +79,7 @@ type Batch struct {
 
 	full, passed []*client.Queue // see backlog.go
 	cycling      []cycling       // see cycle.go
-	withheld     withheld        // see withhold.go
+	gates        []gate          // see withhold.go
 	retries      *client.Retries // see disk.go
 	retain       []retaining
 	retainsOnce  bool         // one of them is published only once
