@@ -28,6 +28,8 @@ type LargeBacklog struct {
 	Queue *Queue
 	// Consumer is this node's consumer with the most unsettled deliveries. Its Tag is empty if the node has no consumer of the queue.
 	Consumer client.ConsumerInfo
+
+	wasFull bool // since it has become large; a backlog that its consumers drain slowly is full again and again
 }
 
 // ConsumerName returns the name of the backlog's consumer for an operator; empty for none.
@@ -51,8 +53,8 @@ func (h *Hub) followBacklogs() {
 	for syncs.Sleep(backlogInterval, h.store.Done()) {
 		before := h.LargeBacklogs()
 		large := h.findLargeBacklogs(before)
-		h.largeBacklogs.Store(&large)
 		h.logBacklogs(before, large)
+		h.largeBacklogs.Store(&large)
 	}
 }
 
@@ -82,14 +84,16 @@ func findBacklog(all []LargeBacklog, q *Queue) *LargeBacklog {
 	return nil
 }
 
-// logBacklogs warns of each backlog that has become large or full.
+// logBacklogs warns of each backlog that has become large, and once more when it is full.
 func (h *Hub) logBacklogs(before, large []LargeBacklog) {
 	for i := range large {
 		b := &large[i]
 		old := findBacklog(before, b.Queue)
+		wasFull := old != nil && old.wasFull
+		b.wasFull = b.Full || wasFull
 		text := "a backlog has used up half of its share: its publishers will wait unless its consumers catch up"
 		switch {
-		case b.Full && (old == nil || !old.Full):
+		case b.Full && !wasFull:
 			text = "a backlog has used up its share: its publishers wait until it is consumed or purged"
 		case old != nil:
 			continue

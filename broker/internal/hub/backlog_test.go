@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -412,5 +413,42 @@ func TestFloodedQueueGoesWithoutWills(t *testing.T) {
 			t.Errorf("the stalled queue has %d wills", n)
 		}
 		expectBodies(t, s.all(), want)
+	})
+}
+
+// A lineCounter counts the lines of a log that have a text.
+type lineCounter struct {
+	text  string
+	count atomic.Int32
+}
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), c.text) {
+		c.count.Add(1)
+	}
+	return len(line), nil
+}
+
+func TestBacklogThatIsFullAgainAndAgainIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &lineCounter{text: "has used up its share"}
+		h, err := hub.Open(hub.Options{Config: limited(), FS: vfs.NewMemory(), Dir: "data", Incarnation: "test", Logger: slog.New(slog.NewTextHandler(log, nil))})
+		check(t, err)
+		defer func() { check(t, h.Close(t.Context())) }()
+		b := &bench{T: t, hub: h}
+		b.host, err = h.VirtualHost("/")
+		check(t, err)
+		b.access = b.login("guest", "", "/")
+		b.queue("q", object.QueueSpec{Durable: true})
+		b.sendAll("q", bulk(110)...)
+		for _, limit := range []int64{1_000_000, 1_500_000, 1_000_000, 1_500_000, 1_000_000} {
+			c := limited()
+			c.Limits.BacklogBytes = limit
+			h.Reconfigure(c)
+			time.Sleep(5 * time.Second)
+		}
+		if n := log.count.Load(); n != 1 {
+			t.Errorf("the log has %d warnings", n)
+		}
 	})
 }

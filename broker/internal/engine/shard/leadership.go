@@ -38,10 +38,7 @@ func (s *Shard) WatchLeadership() (deposed func() bool) {
 	return func() bool { return !leads || s.deposals.Load() != before }
 }
 
-// successionTimeout is for how long after a takeover the former leader's lease may still be unfenced.
-const successionTimeout = 5 * time.Second
-
-// maxSuccessionKeys is how many keys of moved messages the new leaders of a node keep for that time. Each takes memory on every node.
+// maxSuccessionKeys is how many keys of moved messages the new leaders of a node keep for Member.Succession. Each takes memory on every node.
 const maxSuccessionKeys = 1 << 14
 
 // AfterSuccession calls forget for a number of keys when the former leader's messages for other nodes have arrived or are void: at once,
@@ -110,9 +107,7 @@ func (s leadership) awaitCatalogue() {
 // takeOver makes a follower the leader. Wills stay as they are: their clients may be connected to another node.
 func (s leadership) takeOver(now int64) {
 	s.followHosts()
-	if n := s.store.Replication(); n != nil {
-		s.succession.Store(new(time.Now().Add(n.Stretch(successionTimeout))))
-	}
+	s.succession.Store(new(time.Now().Add(s.store.member.Succession())))
 	s.following.Store(false)
 	s.Replica.Delays.DropIndex()
 	s.followFeatureLevel(now)

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"time"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/sequence"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 )
@@ -20,6 +22,8 @@ type Member interface {
 	Fenced(s *Shard, f sequence.Fence, freed []record.Claim)
 	// CatchUp waits until this node's replica of a shard has applied all that was committed before the call.
 	CatchUp(s *Shard) error
+	// Succession returns for how long after a takeover the former leader's lease may still be unfenced.
+	Succession() time.Duration
 }
 
 // standalone is the Member of a node without a cluster. The claims that a former cluster has left in its logs are void.
@@ -32,6 +36,7 @@ func (standalone) Applied(*Shard)                                {}
 func (standalone) Holder(*Shard, record.ClaimName) record.Holder { return record.Holder{} }
 func (standalone) Fenced(*Shard, sequence.Fence, []record.Claim) {}
 func (standalone) CatchUp(*Shard) error                          { return nil }
+func (standalone) Succession() time.Duration                     { return 0 }
 
 // Join makes the node a member of a cluster, before the shards recover.
 func (st *Store) Join(m Member) { st.member, st.logsAll = m, true }

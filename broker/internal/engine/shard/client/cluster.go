@@ -211,3 +211,6 @@ func (st *Store) EndForwarding() {
 	}
 	syncs.Sleep(time.Until(deadline), drained) // after the deadline the peers take the last clients for lost
 }
+
+// Succession implements shard.Member.
+func (c *cluster) Succession() time.Duration { return c.node.Stretch(5 * time.Second) }

@@ -57,6 +57,17 @@ func (n *Node) newPeerLocked(own uint64, l visibility.Lease) *Peer {
 // Member returns the peer's member number.
 func (p *Peer) Member() uint64 { return p.lease.Member }
 
+// IsAmong reports whether the peer is one of some members.
+func (p *Peer) IsAmong(members []uint64) bool { return slices.Contains(members, p.lease.Member) }
+
+// AddTo returns some members with the peer among them.
+func (p *Peer) AddTo(members []uint64) []uint64 {
+	if p.IsAmong(members) {
+		return members
+	}
+	return append(members, p.lease.Member)
+}
+
 // Node returns the node whose peer it is.
 func (p *Peer) Node() *Node { return p.node }
 

@@ -101,9 +101,7 @@ func (b *Batch) OfferDue(run []shard.DueMessage, series Series, stalls *Stalls) 
 		why, isStalled := stalls.homes[h.home]
 		for k := 0; isStalled && k < len(h.items); k++ {
 			i := series.of(h.items[k].message)
-			if waits[i] = why; !slices.Contains(offers[i].Lacking, h.home.Member()) {
-				offers[i].Lacking = append(offers[i].Lacking, h.home.Member())
-			}
+			waits[i], offers[i].Lacking = why, h.home.AddTo(offers[i].Lacking)
 		}
 	}
 	for i := range run {
@@ -124,7 +122,7 @@ func (b *Batch) offerRemote(earlier func(message int32) *state.Offer, stalls *St
 	for _, h := range b.homes {
 		h.items = slices.DeleteFunc(h.items, func(it entry) bool {
 			o := earlier(it.message)
-			return o != nil && !slices.Contains(o.Lacking, h.home.Member())
+			return o != nil && !h.home.IsAmong(o.Lacking)
 		})
 		if _, isStalled := stalls.ofHome(h.home); !isStalled && len(h.items) > 0 {
 			present = append(present, h)
