@@ -382,3 +382,22 @@ func TestReceivedBeforeACrash(t *testing.T) {
 		}
 	})
 }
+
+// A refusal would free the packet identifier. If the client missed that refusal, its next repetition would be stored again.
+func TestRepeatedDelayedMessageIsNotRefusedAtTheLimit(t *testing.T) {
+	c := small()
+	c.Limits.DelayedMessages = 1
+	b := open(t, vfs.NewMemory(), c)
+	s, _ := b.session("publisher", false, newSink())
+	p := b.publisher(message.MQTT)
+	for range 2 {
+		p.Delay(time.Hour)
+		p.once(s, 1, "t", "later")
+		if refused := p.settle(); len(refused) > 0 {
+			t.Fatal(refused[0].Err)
+		}
+	}
+	if n := b.hub.DelayedCount(); n != 1 {
+		t.Errorf("%d messages are delayed", n)
+	}
+}

@@ -88,7 +88,7 @@ func (p *Publisher) publishDelayed(r *Route, m *message.Message, asks demands, t
 	if err == nil && !r.perMessage {
 		err = p.checkDemands(r, demands{deduplication: asks.deduplication})
 	}
-	if err == nil {
+	if err == nil && !p.batch.IsRepeated() {
 		err = r.checkBacklogs(p.batch.Refuses)
 	}
 	if err == nil {

@@ -10,12 +10,17 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
 // Delay makes a message wait in the shard of its key until due. The log gets a transient message too, because a delayed message is in no
 // queue that could be evicted.
 func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) error {
-	if err := b.host.AdmitDelayed(1); err != nil {
+	switch err := b.host.AdmitDelayed(1); {
+	case err == nil:
+	case b.IsRepeated() && errcode.CodeOf(err) == errcode.TooMany: // a refusal would end the deduplication of its first copy
+		b.host.State().CountDelayed(1)
+	default:
 		return err
 	}
 	b.SetToken(token)
