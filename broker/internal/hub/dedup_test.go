@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -399,5 +400,23 @@ func TestRepeatedDelayedMessageIsNotRefusedAtTheLimit(t *testing.T) {
 	}
 	if n := b.hub.DelayedCount(); n != 1 {
 		t.Errorf("%d messages are delayed", n)
+	}
+}
+
+// The client could not release the message without its PUBREC, and so could never free that memory.
+func TestRepetitionNeedsNoMemoryForItsExchange(t *testing.T) {
+	const admittedTogether = 64
+	b := open(t, vfs.NewMemory(), small())
+	s, _ := b.session("publisher", false, newSink())
+	p := b.publisher(message.MQTT)
+	for id := range uint16(admittedTogether) {
+		p.once(s, id+1, "t", "x")
+	}
+	p.settle()
+	ballast := b.hub.Budget().Open(budget.Connections, "other")
+	defer ballast.Close()
+	ballast.Add(2 * b.hub.Budget().Limit())
+	if repeated, fresh := s.BeginPublish(1), s.BeginPublish(admittedTogether+1); repeated != nil || fresh == nil {
+		t.Errorf("a repetition gets %v, and a new message %v", repeated, fresh)
 	}
 }

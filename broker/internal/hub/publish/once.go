@@ -14,7 +14,7 @@ import (
 // taken and not completed since is the same message again, with or without the DUP flag: then it goes only to queues
 // that lack it. The publisher publishes for no other session.
 func (p *Publisher) PublishOnce(r *Route, m *message.Message, a router.Attributes, token uint64, s *session.Session, packet uint16) (routed int, err error) {
-	if err := s.BeginPublish(); err != nil {
+	if err := s.BeginPublish(packet); err != nil {
 		return 0, err
 	}
 	taken, id := &s.State().Unfinished, record.MessageID{Packet: packet}

@@ -37,12 +37,15 @@ func (s *Session) HasPacketID(packet uint16) bool {
 	return s.state.Unfinished.Knows(record.MessageID{Packet: packet})
 }
 
-// BeginPublish precedes a message of QoS 2. It fails if another connection has the session, or its user has no memory for the exchange.
-func (s *Session) BeginPublish() error {
+// BeginPublish precedes a message of QoS 2. It fails if another connection has the session, or its user has no memory for a new exchange.
+func (s *Session) BeginPublish(packet uint16) error {
 	if s.displaced.Load() {
 		return errTakenOver()
 	}
-	return s.state.admitExchange()
+	if err := s.state.admitExchange(); err != nil && !s.HasPacketID(packet) {
+		return err
+	}
+	return nil
 }
 
 // Complete ends the exchange of messages of QoS 2 that their client released or that are refused, and calls done when

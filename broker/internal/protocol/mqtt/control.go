@@ -27,7 +27,7 @@ func (in *incoming) handleSecurityRequest(request packet.Publish, empty message.
 		in.token++
 		token = in.token
 	}
-	repeated := p.QoS == 2 && c.session.HasPacketID(p.PacketID)
+	repeated := in.isRepeated(p)
 	refused := cmp.Or(in.check(p, m), c.Access.ManageSecurity())
 	m.Payload, m.Retain = nil, false
 	switch {
@@ -38,7 +38,7 @@ func (in *incoming) handleSecurityRequest(request packet.Publish, empty message.
 		_, refused = in.publisher.Publish(new(hub.Route), m, nil, token)
 	}
 	const receivers = 1
-	if err := in.answer(p, receivers, refused); err != nil || refused != nil || repeated {
+	if err := in.answer(p, receivers, repeated, refused); err != nil || refused != nil || repeated {
 		return err
 	}
 	c.Blockage.Set(counters.RequestLimit) // its pings are answered meanwhile

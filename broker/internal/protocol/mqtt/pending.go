@@ -9,9 +9,10 @@ import (
 
 // ack is a PUBACK, PUBREC or PUBCOMP.
 type ack struct {
-	id     uint16
-	kind   packet.Type
-	reason packet.ReasonCode
+	id       uint16
+	kind     packet.Type
+	reason   packet.ReasonCode
+	repeated bool // of a PUBREC: an earlier copy of the message may be stored
 }
 
 // pendingAcks is the publishes that wait for PUBACK or PUBREC, in the order of their tokens.

@@ -43,7 +43,7 @@ func (in *incoming) handlePublish(frame []byte) error {
 	if in.isSecurityRequest(p) {
 		return in.handleSecurityRequest(*p, *m)
 	}
-	routed := 0
+	routed, repeated := 0, in.isRepeated(p)
 	wait, topic, err := cutDelay(p.Topic)
 	if p.Topic = topic; err == nil {
 		err = in.check(p, m)
@@ -54,7 +54,7 @@ func (in *incoming) handlePublish(frame []byte) error {
 	if err == nil {
 		routed, err = in.route(p, m, wait)
 	}
-	if err = in.answer(p, routed, err); err != nil {
+	if err = in.answer(p, routed, repeated, err); err != nil {
 		return err
 	}
 	if in.routed += in.publisher.TakeLoad(); in.routed >= endpoint.MaxRouted {
@@ -62,6 +62,11 @@ func (in *incoming) handlePublish(frame []byte) error {
 		in.conn.In.Yield()
 	}
 	return nil
+}
+
+// isRepeated reports whether a message has QoS 2 and the packet identifier of an unfinished exchange. [MQTT-4.3.3-2]
+func (in *incoming) isRepeated(p *packet.Publish) bool {
+	return p.QoS == 2 && in.conn.session.HasPacketID(p.PacketID)
 }
 
 // incoming is the state for receiving messages; a connection that only subscribes has none. Owned by the reader, except for
@@ -263,7 +268,7 @@ func (in *incoming) drops(p *packet.Publish, err error) bool {
 
 // answer reserves the PUBACK or PUBREC of a message; confirmed writes it later. A refused message ends a connection before
 // version 5, unless it is dropped. Version 5 gets the reason code; with QoS 0 the message is dropped. [MQTT-3.3.5-2]
-func (in *incoming) answer(p *packet.Publish, routed int, err error) error {
+func (in *incoming) answer(p *packet.Publish, routed int, repeated bool, err error) error {
 	dropped := false
 	if err != nil {
 		in.conn.AuditRefusal(err)
@@ -287,7 +292,7 @@ func (in *incoming) answer(p *packet.Publish, routed int, err error) error {
 	if p.QoS == 0 {
 		return nil
 	}
-	a := ack{id: p.PacketID, kind: packet.TypePuback}
+	a := ack{id: p.PacketID, kind: packet.TypePuback, repeated: repeated}
 	if p.QoS == 2 {
 		a.kind, in.exchanges = packet.TypePubrec, min(in.exchanges+1, in.conn.Config.Limits.InFlight)
 	}

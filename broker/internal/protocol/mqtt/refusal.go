@@ -94,13 +94,20 @@ func (in *incoming) free(ids []uint16) error {
 // interruption returns why the connection ends instead of refusing messages, or nil. A client takes a refusal for final, so an outage
 // is none. When a part of a cluster fails, the others may have a message of QoS 2. Its exchange stays open, so that the client repeats
 // it and each shard stores it once.
+//
+// The exchange of a repetition also stays open at a limit. A client that missed the refusal would repeat the message under a free packet
+// identifier, and the queues that have the first copy would get a second. A full queue refuses only what it lacks.
 func (in *incoming) interruption(refused []hub.Refusal) error {
 	for _, r := range refused {
+		code, a := errcode.CodeOf(r.Err), in.acks.of(r.Token)
 		switch {
 		case errors.Is(r.Err, hub.ErrClaimLost):
 			return errClaimLost
-		case errcode.CodeOf(r.Err) != errcode.Unavailable || errors.As(r.Err, new(hub.FullError)):
-		case in.conn.Host.IsOutage(r.Err), in.acks.of(r.Token).kind == packet.TypePubrec && in.conn.session.InCluster() && in.conn.session.Resumable():
+		case errors.As(r.Err, new(hub.FullError)):
+		case a.repeated && (code == errcode.TooMany || code == errcode.TooFast):
+			return r.Err
+		case code != errcode.Unavailable:
+		case a.repeated, in.conn.Host.IsOutage(r.Err), a.kind == packet.TypePubrec && in.conn.session.InCluster() && in.conn.session.Resumable():
 			return fmt.Errorf("%w: %w", endpoint.ErrUnavailable, r.Err)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 func (b *Batch) Delay(m *message.Message, key string, due int64, extraKeys []string, token uint64) error {
 	switch err := b.host.AdmitDelayed(1); {
 	case err == nil:
-	case b.IsRepeated() && errcode.CodeOf(err) == errcode.TooMany: // a refusal would end the deduplication of its first copy
+	case b.IsRepeated() && errcode.CodeOf(err) == errcode.TooMany: // its first copy may be what has reached the limit
 		b.host.State().CountDelayed(1)
 	default:
 		return err
