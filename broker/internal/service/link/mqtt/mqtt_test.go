@@ -414,3 +414,26 @@ func TestLargeMessageWithoutMemoryIsShedForTheOtherDirection(t *testing.T) {
 		p.require(err == nil && len(got) == 1 && len(got[0].Message.Payload) == 600<<10 && b.Used() == 0, len(got), err, b.Used())
 	})
 }
+
+func TestBacklogWithoutASourceLeavesShortMemory(t *testing.T) {
+	scripted(t, packet.V5, object.LinkMQTT{}, func(p *peer) {
+		b := budget.New(func() int64 { return 8 << 20 })
+		p.End.(*client).Budget = b
+		defer p.target().Close()
+		p.send(&packet.Publish{QoS: 1, PacketID: 1, Topic: []byte("a"), Payload: make([]byte, 600<<10)})
+		synctest.Sleep(2 * stallTimeout)
+		p.require(b.Used() > 600<<10, "the backlog is shed although its lane has room")
+
+		other := b.OpenLane(budget.Keeping, "")
+		other.Add(1 << 20)
+		synctest.Sleep(stallTimeout)
+		other.Close()
+		p.send(&packet.Publish{QoS: 1, PacketID: 2, Topic: []byte("a")})
+		synctest.Wait()
+		p.require(b.Used() == 0, b.Used())
+
+		defer p.source(10).Close()
+		got, err := p.deliveries()
+		p.require(len(got) == 0 && errors.Is(err, errGap) && len(received[*packet.Puback](p)) == 0, len(got), err)
+	})
+}

@@ -22,7 +22,8 @@ import (
 //     behind which nothing is delivered. Once all before the gap is settled, the connection ends, and the peer sends the rest again.
 //
 // While the memory for links is short, the backlog is full with its first batch. A large message takes steps 2 and 3 before it is read.
-// While the inbox spills, it takes the backlog, which then counts as full.
+// While the inbox spills, it takes the backlog, which then counts as full. A backlog without an inbox cannot spill. So it is shed when it has
+// waited for stallTimeout while the memory for links is short.
 const (
 	maxBacklogBytes = 4 << 20
 	stallTimeout    = 2 * time.Second
@@ -256,14 +257,12 @@ func (c *connection) enqueue(batch []end.Delivery) (full bool) {
 	in := &c.in
 	switch {
 	case in.stopped || in.gap:
-		if slices.ContainsFunc(batch, func(d end.Delivery) bool { return qosOf(d.Tag) > 0 }) {
+		if peerKeepsAny(batch) {
 			in.declined.Raise()
 		}
 		return false
 	case in.shedding:
-		for _, d := range batch {
-			in.gap = in.gap || qosOf(d.Tag) > 0
-		}
+		in.gap = peerKeepsAny(batch)
 		in.shedding = c.out.inFlight() > 0
 		return !in.shedding && !in.gap
 	}
@@ -315,19 +314,44 @@ func (c *connection) mayRead(stalled bool) bool {
 
 // feed moves the backlog into the inbox whenever that has room.
 func (c *connection) feed() {
+	var unclaimed <-chan time.Time // nil unless a backlog waits for a source
 	for {
 		select {
 		case <-c.in.waiting:
+		case <-unclaimed:
+			unclaimed = nil
+			c.shedUnclaimed()
 		case <-c.stream.Done():
 			return
 		}
 		c.mu.Lock()
-		inbox := c.in.inbox
+		inbox, waits := c.in.inbox, len(c.in.backlog) > 0
 		c.mu.Unlock()
-		if inbox != nil && inbox.AwaitRoom(c.stream.Done()) {
+		switch {
+		case inbox == nil && waits && unclaimed == nil:
+			unclaimed = time.After(stallTimeout)
+		case inbox != nil && inbox.AwaitRoom(c.stream.Done()):
 			c.moveBacklog()
 		}
 	}
+}
+
+// shedUnclaimed drops the backlog of a connection that only a target has opened, if the memory for links is short.
+func (c *connection) shedUnclaimed() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	in := &c.in
+	if in.inbox != nil || !c.isShort() {
+		return
+	}
+	in.gap = in.gap || peerKeepsAny(in.backlog)
+	in.unsettled -= len(in.backlog)
+	c.emptyBacklogLocked()
+}
+
+// peerKeepsAny reports whether the peer sends any of the deliveries again, if it gets no acknowledgement.
+func peerKeepsAny(deliveries []end.Delivery) bool {
+	return slices.ContainsFunc(deliveries, func(d end.Delivery) bool { return qosOf(d.Tag) > 0 })
 }
 
 func (c *connection) moveBacklog() {
