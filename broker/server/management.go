@@ -65,7 +65,7 @@ func openFiles(sockets int64) int64 {
 	return max(int64(len(entries)), sockets)
 }
 
-// anonymousMemory returns the resident bytes of the process without those of mapped files, such as the program. The kernel can drop those,
+// anonymousMemory returns the resident bytes of the process without mapped files, such as the program. The kernel can drop their pages,
 // and may count them for another container. Without /proc, it returns the bytes that the Go runtime has mapped.
 func anonymousMemory() int64 {
 	var size, resident, ofFiles int64

@@ -167,7 +167,7 @@ func TestTakeoverWaitsForCompletions(t *testing.T) {
 }
 
 // TestLateRecordsOfALostLease: the subscriber's node lacks the fence in one shard, and gets a parcel or a completion of the lost lease
-// after those of the node that has continued the client.
+// after the records from the client's next node.
 func TestLateRecordsOfALostLease(t *testing.T) {
 	for _, late := range []string{"parcel", "completion"} {
 		t.Run(late, func(t *testing.T) {

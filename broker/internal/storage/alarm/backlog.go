@@ -195,33 +195,31 @@ func (b *Backlog) IsOverrun() bool { return b.Growth() > 1 }
 
 // Growth returns how much the backlog has grown since it became full. It is 0 for a backlog with room, and above 1 for one that is overrun.
 func (b *Backlog) Growth() float64 {
-	if b.Full() == nil {
+	grown, overrun := b.grown()
+	if overrun == 0 {
 		return 0
+	}
+	return float64(grown) / float64(overrun)
+}
+
+// grown returns the bytes that a full backlog has gained, and the bytes that overrun it. Both are zero for a backlog with room.
+func (b *Backlog) grown() (bytes, overrun int64) {
+	if b.Full() == nil {
+		return 0, 0
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f := b.full.Load()
 	if f == nil {
-		return 0
+		return 0, 0
 	}
-	return float64(b.usage.total()-f.least) / float64(f.overrun())
+	return b.usage.total() - f.least, max(f.least/overrunFraction, minOverrun)
 }
-
-// overrun returns by how many bytes the backlog must grow to be overrun.
-func (f *fullness) overrun() int64 { return max(f.least/overrunFraction, minOverrun) }
 
 // Leeway returns how many bytes a full backlog may gain until its Growth is one half. It is zero for a backlog with room.
 func (b *Backlog) Leeway() int64 {
-	if b.Full() == nil {
-		return 0
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	f := b.full.Load()
-	if f == nil {
-		return 0
-	}
-	return f.least + f.overrun()/2 - b.usage.total()
+	grown, overrun := b.grown()
+	return overrun/2 - grown
 }
 
 // Share returns how much memory a backlog of the virtual host may have now.

@@ -13,7 +13,7 @@ import (
 )
 
 // Parcels and completions pass no log, so the fence of a lease stops them only at the nodes whose replicas have it. A node whose replicas lag
-// would take a late one after those of the node that continues the client. So each node tells its peers of the fences that it has, and
+// would take a late parcel after the parcels from the client's next node. So each node tells its peers of the fences that it has, and
 // continues a client only when they have acknowledged that. A peer that is away gets the record before it takes messages again.
 
 // fencing has the leases whose messages the node takes no more.

@@ -79,7 +79,7 @@ func (ds *Delays) IsMoving(d Delayed) bool {
 	return moves
 }
 
-// HasDue reports whether messages are due or moving, apart from those of Hold without an offer.
+// HasDue reports whether messages are due or moving. A held message counts only if it has an offer.
 func (ds *Delays) HasDue(now int64) bool {
 	due, some := ds.Next()
 	return len(ds.moving) > len(ds.held) || ds.HasOffers() || some && due <= now
