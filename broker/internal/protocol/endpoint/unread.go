@@ -89,7 +89,7 @@ func (w *stuckWatch) findStuck(e *Endpoint) (all []stuckConn) {
 	}
 	w.progress = make(map[*Conn]progress)
 	e.eachLive(func(c *Conn) {
-		if !c.Out.IsWaiting() {
+		if !c.Out.IsWriting() {
 			return
 		}
 		last, known := before[c]

@@ -262,6 +262,16 @@ func (b *Outbox) count(n int) {
 // IsWaiting reports whether any bytes wait to be written.
 func (b *Outbox) IsWaiting() bool { return b.waiting.Load() > 0 }
 
+// IsWriting reports whether bytes wait for the peer. Bytes that only wait for Uncork do not count.
+func (b *Outbox) IsWriting() bool {
+	if !b.IsWaiting() {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.writing
+}
+
 // BytesWritten returns the count of bytes that reached the socket.
 func (b *Outbox) BytesWritten() uint64 { return b.written.Load() }
 

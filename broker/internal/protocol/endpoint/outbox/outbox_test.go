@@ -75,7 +75,11 @@ func TestCorkedFramesStay(t *testing.T) {
 		box.Append(nothing)
 		box.Write([]byte("two"))
 		box.Append(nothing)
+		whileCorked := box.IsWriting()
 		box.Uncork()
+		if whileCorked || !box.IsWriting() {
+			t.Errorf("the frames wait for the peer: %v while corked, and %v afterwards", whileCorked, box.IsWriting())
+		}
 		go box.Close(time.Minute) // ends when the pipe was read
 		if got, err := io.ReadAll(there); err != nil || string(got) != "onetwo" {
 			t.Errorf("got %q, %v", got, err)
