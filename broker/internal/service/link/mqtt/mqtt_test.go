@@ -437,3 +437,25 @@ func TestBacklogWithoutASourceLeavesShortMemory(t *testing.T) {
 		p.require(len(got) == 0 && errors.Is(err, errGap) && len(received[*packet.Puback](p)) == 0, len(got), err)
 	})
 }
+
+func TestSheddingEndsWithTheBacklog(t *testing.T) {
+	scripted(t, packet.V5, object.LinkMQTT{}, func(p *peer) {
+		b := budget.New(func() int64 { return 64 << 20 })
+		p.End.(*client).Budget = b
+		target := p.target()
+		defer target.Close()
+		p.publish(target, 1, "unanswered")
+		for range maxBacklogBytes >> 20 {
+			p.send(&packet.Publish{Topic: []byte("a"), Payload: make([]byte, 1<<20)})
+		}
+		synctest.Sleep(2 * stallTimeout)
+		other := b.OpenLane(budget.Keeping, "")
+		other.Add(16 << 20)
+		synctest.Sleep(stallTimeout)
+		other.Close()
+		defer p.source(10).Close()
+		p.send(&packet.Publish{Topic: []byte("a/later")})
+		got, err := p.deliveries()
+		p.require(err == nil && len(got) == 1 && got[0].Message.Key == "a/later", len(got), err)
+	})
+}

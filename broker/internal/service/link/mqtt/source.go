@@ -86,7 +86,7 @@ func (c *connection) emptyBacklogLocked() {
 		in.inbox.Put(in.backlog...)
 	}
 	c.account.Add(-in.backlogBytes)
-	in.backlog, in.backlogBytes = nil, 0
+	in.backlog, in.backlogBytes, in.shedding = nil, 0, false
 	in.moved.Raise()
 }
 
@@ -357,12 +357,9 @@ func peerKeepsAny(deliveries []end.Delivery) bool {
 func (c *connection) moveBacklog() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	in := &c.in
-	if len(in.backlog) == 0 || in.inbox == nil {
-		return
+	if len(c.in.backlog) > 0 && c.in.inbox != nil {
+		c.emptyBacklogLocked()
 	}
-	c.emptyBacklogLocked()
-	in.shedding = false
 }
 
 // appendSettlement writes the PUBACK or the PUBREC of a delivery that needs one.
