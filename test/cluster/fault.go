@@ -139,16 +139,23 @@ func (r *round) pause() error {
 	return r.clients.Outlast(r.ctx, n, func() error { return steps(away, r.recover) })
 }
 
+// latencyWindow is how long a member may still find its disk slow after the delay has ended. It judges by the median of its last five
+// writes, and measures a quiet disk once a second.
+const latencyWindow = 4 * time.Second
+
 // slowDisks delays the syncs of one member, which then gives up its clients, or of all members, whose clients must only wait.
 func (r *round) slowDisks() error {
 	nodes, delay, d := r.cluster.Members(), r.between(20*time.Millisecond, 100*time.Millisecond), r.between(3*time.Second, 20*time.Second)
+	var aftermath time.Duration
 	if r.random.IntN(3) > 0 {
-		nodes, delay = r.some(1), r.between(150*time.Millisecond, 400*time.Millisecond)
+		nodes, delay, aftermath = r.some(1), r.between(150*time.Millisecond, 400*time.Millisecond), latencyWindow
 		r.cluster.Fail(nodes...)
 	}
 	r.note("slow-disk", "%v by %v for %v", nodes, delay, d)
-	defer slowDown(nodes, delay)()
-	return r.sleep(d)
+	end := slowDown(nodes, delay)
+	err := r.sleep(d)
+	end()
+	return errors.Join(err, r.sleep(aftermath))
 }
 
 func slowDown(nodes []*brokers.Node, delay time.Duration) (end func()) {

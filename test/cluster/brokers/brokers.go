@@ -205,7 +205,8 @@ func (c *Cluster) checkHealth(ctx context.Context) error {
 			return fmt.Errorf("members according to %v: %w", n, err)
 		}
 		unwell := func(m client.Member) bool {
-			return !m.Responds || !m.Lease || m.DiskFull || !slices.ContainsFunc(c.members, func(n *Node) bool { return n.Name == m.Name })
+			isKnown := slices.ContainsFunc(c.members, func(n *Node) bool { return n.Name == m.Name })
+			return !m.Responds || !m.Lease || m.DiskFull || m.SlowDisk || !isKnown
 		}
 		if !view.Settled || len(view.Members) != len(c.members) || slices.ContainsFunc(view.Members, unwell) {
 			return fmt.Errorf("members according to %v: %+v", n, view)
