@@ -76,6 +76,9 @@ func IsInDoubt(err error) bool { return transaction.IsInDoubt(err) }
 // ErrClaimLost refuses the requests of a client that another node may serve by now. It must not be answered: the client repeats them there.
 var ErrClaimLost = client.ErrClaimLost
 
+// ErrBacklogFull is the cause of a refusal by a queue that has used up the share of a backlog.
+var ErrBacklogFull = batch.ErrBacklogFull
+
 // ErrQueueGone is the cause of the error of a request by Queue.Work whose queue was deleted.
 var ErrQueueGone = client.ErrGone
 

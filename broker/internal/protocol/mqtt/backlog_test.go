@@ -132,3 +132,55 @@ func TestClientThatDoesNotReadStaysWhileNobodyWaits(t *testing.T) {
 		}
 	})
 }
+
+// The client subscribes to its own messages. Like any library, it repeats its unconfirmed message before it reads.
+func TestClientDrainsItsOwnOverrunBacklog(t *testing.T) {
+	t.Run("at once", func(t *testing.T) { drainOwnBacklog(t, "echo") })
+	t.Run("delayed", func(t *testing.T) { drainOwnBacklog(t, "$delayed/3600/echo") })
+}
+
+// drainOwnBacklog overruns a session's backlog, and then repeats a message to a topic that leads there.
+func drainOwnBacklog(t *testing.T, repeated string) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.config.Limits.BacklogBytes = 100_000
+		b.hub.Reconfigure(b.config)
+		own := &packet.Publish{Topic: []byte("echo"), QoS: 1, PacketID: 1, Payload: make([]byte, 100_000)}
+		connect := func() *peer {
+			p := b.pipe("echo")
+			p.waitTimeout = time.Minute
+			p.send(&packet.Connect{Version: packet.V311, ClientID: "echo"})
+			p.next()
+			return p
+		}
+		// isConfirmed publishes once, and reads until the confirmation or the connection's end.
+		isConfirmed := func(p *peer, onDelivery func(*packet.Publish)) bool {
+			p.send(own)
+			synctest.Wait()
+			for {
+				got, err := p.read()
+				delivery, ok := got.(*packet.Publish)
+				if !ok {
+					return err == nil
+				}
+				onDelivery(delivery)
+			}
+		}
+		p := connect()
+		p.send(&packet.Subscribe{PacketID: 1, Subscriptions: []packet.Subscription{{Filter: "echo", QoS: 1}}})
+		p.next()
+		for n := 0; isConfirmed(p, func(*packet.Publish) {}); n++ {
+			if n > 100 {
+				t.Fatal("the backlog refuses nothing")
+			}
+		}
+		own.Topic = []byte(repeated)
+		acknowledge := func(delivery *packet.Publish) { p.send(&packet.Puback{PacketID: delivery.PacketID}) }
+		if p = connect(); isConfirmed(p, acknowledge) {
+			t.Fatal("the overrun backlog has taken a message")
+		}
+		if p = connect(); !isConfirmed(p, acknowledge) {
+			t.Error("the client cannot make room in its backlog")
+		}
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -40,6 +41,9 @@ func (in *incoming) handlePublish(frame []byte) error {
 			return err
 		}
 	}
+	if p.QoS > 0 && in.draining.Load() { // the client repeats it on its next connection
+		return nil
+	}
 	if in.isSecurityRequest(p) {
 		return in.handleSecurityRequest(*p, *m)
 	}
@@ -70,7 +74,7 @@ func (in *incoming) isRepeated(p *packet.Publish) bool {
 }
 
 // incoming is the state for receiving messages; a connection that only subscribes has none. Owned by the reader, except for
-// acks.
+// acks, postponed and draining.
 type incoming struct {
 	conn       *connection
 	publisher  *hub.Publisher
@@ -89,6 +93,7 @@ type incoming struct {
 
 	acks      pendingAcks
 	postponed postponed
+	draining  atomic.Bool // see interrupt
 }
 
 // publishing returns the connection's incoming, which the first call creates.
@@ -284,6 +289,7 @@ func (in *incoming) answer(p *packet.Publish, routed int, repeated bool, err err
 			dropped = true
 		case errors.Is(err, hub.ErrClaimLost):
 			return errClaimLost
+		case p.QoS > 0 && errors.Is(err, hub.ErrBacklogFull): // see interrupt
 		case code == errcode.Excess, in.conn.version != packet.V5:
 			return err
 		}
@@ -337,7 +343,7 @@ func (in *incoming) acknowledge(done hub.Confirmation) {
 	}
 	if cause != nil {
 		in.conn.Out.Append(func(dst []byte) []byte { return in.acks.append(dst, refused[0].Token-1, true, nil) })
-		in.conn.Stop(cause)
+		in.interrupt(cause)
 		return
 	}
 	in.conn.Out.Append(func(dst []byte) []byte {

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -62,7 +64,7 @@ func (in *incoming) answerPostponed(done hub.Confirmation) {
 
 // freedIDs returns the packet identifiers that refusals free, as far as the session has them.
 func (in *incoming) freedIDs(refused []hub.Refusal) (ids []uint16) {
-	if in.conn.version != packet.V5 || in.interruption(refused) != nil {
+	if in.conn.version != packet.V5 || in.draining.Load() || in.interruption(refused) != nil {
 		return nil
 	}
 	for _, r := range refused {
@@ -96,7 +98,7 @@ func (in *incoming) free(ids []uint16) error {
 // it and each shard stores it once.
 //
 // The exchange of a repetition also stays open at a limit. A client that missed the refusal would repeat the message under a free packet
-// identifier, and the queues that have the first copy would get a second. A full queue refuses only what it lacks.
+// identifier, and the queues that have the first copy would get a second. A queue at its length limit refuses only what it lacks.
 func (in *incoming) interruption(refused []hub.Refusal) error {
 	for _, r := range refused {
 		code, a := errcode.CodeOf(r.Err), in.acks.of(r.Token)
@@ -112,4 +114,22 @@ func (in *incoming) interruption(refused []hub.Refusal) error {
 		}
 	}
 	return nil
+}
+
+// drainTimeout is how long a client may go on consuming after its own backlog has refused its message.
+const drainTimeout = 10 * time.Second
+
+// interrupt ends a connection that acknowledges no further messages. A client whose own backlog has refused a message would repeat that message
+// first on each connection, and its acknowledgements would never be read. So that client gets time to make room.
+func (in *incoming) interrupt(cause error) {
+	switch {
+	case !errors.Is(cause, hub.ErrBacklogFull):
+		in.conn.Stop(cause)
+	case in.draining.CompareAndSwap(false, true):
+		crash.Go(func() { // ends at the latest with the connection
+			if syncs.Sleep(drainTimeout, in.conn.End.Done()) {
+				in.conn.Stop(cause)
+			}
+		})
+	}
 }
