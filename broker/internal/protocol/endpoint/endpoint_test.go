@@ -87,14 +87,17 @@ func (p *peer) send(command string) {
 }
 
 // start returns an endpoint in a bubble of package synctest.
-func start(t *testing.T) *Endpoint {
+func start(t *testing.T) *Endpoint { return startWith(t, nil) }
+
+// startWith is start with a shedder, which may be nil.
+func startWith(t *testing.T, shedder *Shedder) *Endpoint {
 	panics.Watch(t)
 	logger := slog.New(slog.DiscardHandler)
 	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "data", Logger: logger})
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := New(Options{Hub: h, Logger: logger}, Wire{Name: "test", Heartbeat: []byte("♥"), ErrSilent: errSilent})
+	e := New(Options{Hub: h, Logger: logger, Shedder: shedder}, Wire{Name: "test", Heartbeat: []byte("♥"), ErrSilent: errSilent})
 	e.Start()
 	t.Cleanup(func() {
 		if err := errors.Join(e.Shutdown(context.Background()), h.Close(context.Background())); err != nil {
@@ -214,8 +217,7 @@ func TestBackpressure(t *testing.T) {
 func TestFullSocketsAreShedWhileSocketsExceedTheirMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var excess atomic.Int64
-		e := start(t)
-		e.Shedder = &Shedder{Excess: func() int64 { return excess.Swap(0) }}
+		e := startWith(t, &Shedder{Excess: func() int64 { return excess.Swap(0) }})
 		idle, deaf := connect(e, "open"), []*peer{connect(e, "open", "fill"), connect(e, "open", "fill"), connect(e, "open", "fill")}
 		ended := func() (n int) {
 			time.Sleep(5 * time.Second) // of the bubble's clock
