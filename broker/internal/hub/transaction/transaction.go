@@ -89,8 +89,9 @@ func (t Transaction) CommitBy(coordinator *client.Shard, decide Decision) error 
 func (t Transaction) prepare(id record.TransactionID, coordinator *client.Shard) error {
 	began := time.Now()
 	err := t.waitFor(func(p *client.Part) <-chan error {
+		isSmall := p.Bytes() < budget.Large // from Prepare on, the shard owns the part's messages
 		done := p.Prepare(id, coordinator)
-		if p.Bytes() < budget.Large {
+		if isSmall {
 			return done
 		}
 		written := make(chan error, 1)
