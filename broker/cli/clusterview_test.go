@@ -171,9 +171,16 @@ func TestCloseConnectionsOfAllNodes(t *testing.T) {
 
 	last := connect(b, "fifth")
 	c.kill()
-	if answer := a.request("DELETE", "/api/connections/username/guest"); answer != "" {
-		t.Errorf("RabbitMQ's API after the loss of a node: %s", answer)
-	}
+	poll(t, func() error { // the node may only have paused, and keeps its clients for that long
+		answer := a.request("DELETE", "/api/connections/username/guest")
+		if answer == "" {
+			return nil
+		}
+		if !strings.Contains(answer, "try again") {
+			t.Fatalf("RabbitMQ's API after the loss of a node: %s", answer)
+		}
+		return errors.New(answer)
+	})
 	last()
 }
 

@@ -195,6 +195,7 @@ func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 						memory.OpenLane(budget.Keeping, "").Add(1 << 28)
 					}
 					others := memory.Used()
+					pauses := rand.New(rand.NewPCG(random.Uint64(), 0)) // from the start on, the model's lock guards random
 					disk, err := scratch.Open(vfs.NewMemory(), "scratch")
 					if err != nil {
 						t.Fatal(err)
@@ -209,7 +210,7 @@ func TestPumpKeepsItsInvariantsUnderFaults(t *testing.T) {
 					for steps := 0; (!m.isEmpty() || memory.Used() > others || f.progress.snapshot().InFlight > 0) && steps < 100*messages; steps++ {
 						m.step(faults)
 						time.Sleep(100 * time.Millisecond) // of the bubble's clock
-						if spills && random.IntN(10) == 0 {
+						if spills && pauses.IntN(10) == 0 {
 							time.Sleep(3 * minStallTimeout)
 						}
 						if err := disk.Flush(); err != nil {
