@@ -241,6 +241,9 @@ var _ = Describe("The operator", func() {
 		r := &v1alpha1.Rule{}
 		r.Namespace, r.Name = n, "hot"
 		Eventually(func() string { return reread(ctx, r).Status.State }).Should(Equal("disabled"), "the state of a rule follows its Ready")
+		// The first reading may come before a node has taken the link or the rule. The next one follows within 30 seconds.
+		nodes := func() []string { return []string{reread(ctx, l).Status.Node, reread(ctx, r).Status.Node} }
+		Eventually(nodes).WithTimeout(time.Minute).ShouldNot(ContainElement(""))
 
 		o.stop()
 		again := startOperator(n, running, time.Minute)
