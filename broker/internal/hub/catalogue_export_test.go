@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -31,4 +32,11 @@ func (h *Hub) NewDraft() *catalog.Draft {
 	d := catalog.New().Draft(catalog.Passwords{})
 	d.Admit(runtime{h}.Admission())
 	return d
+}
+
+// HoldShards keeps all shards busy until a channel is closed.
+func (h *Hub) HoldShards(until <-chan struct{}) {
+	for _, s := range h.store.Shards() {
+		s.Later(func(*shard.Shard, int64) { <-until })
+	}
 }

@@ -3,6 +3,7 @@ package hub
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -14,6 +15,67 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
+
+// checkAndSubmit checks the conditions of a request's deletions before the request waits for its turn, since that asks shards.
+func (h editor) checkAndSubmit(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+	changes := h.pinned(r.Changes)
+	r.Changes = changes
+	locks := h.lockForDeletion(r)
+	var results []object.Result
+	err := locks.failure
+	if r.Changes = locks.kept; err == nil {
+		results, err = h.submitIf(ctx, r, locks.premises)
+	}
+	if errcode.CodeOf(err) == errcode.Precondition { // a second attempt refuses only that deletion
+		err = errcode.Wrapf(errcode.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
+	}
+	gone := make(map[object.Key]bool)
+	for i := range results {
+		gone[results[i].Key] = results[i].Outcome == object.Deleted
+	}
+	for _, k := range locks.backlogs {
+		_, exists := h.metadata.Get(k)
+		gone[k] = !exists
+	}
+	if locks.unlockExcept(gone); err != nil {
+		return nil, err
+	}
+	h.awaitEnds(results, locks.asked)
+	return locks.answer(changes, results), nil
+}
+
+// pinned returns changes in which the conditional deletions of queues and virtual hosts name the objects that are about to be checked.
+func (h editor) pinned(changes []object.Change) []object.Change {
+	changes = slices.Clone(changes)
+	for i := range changes {
+		c := &changes[i]
+		if c.Delete == "" || c.Delete == object.DeleteAlways || c.Kind != object.KindQueue && c.Kind != object.KindVirtualHost {
+			continue
+		}
+		c.ID = noObject
+		if o, ok := h.metadata.Get(c.Key); ok && o.Revision <= h.metadata.Installed() {
+			c.ID = o.ID
+		}
+	}
+	return changes
+}
+
+// noObject is an id that no object has.
+const noObject = math.MaxUint64
+
+// awaitEnds waits until the shards have followed the deletions that have these results. The installation has only told them to.
+func (h editor) awaitEnds(results []object.Result, queues []*Queue) {
+	for _, q := range queues {
+		if q.Ended() {
+			q.End()
+		}
+	}
+	for i := range results {
+		if r := &results[i]; r.Kind == object.KindVirtualHost && r.Outcome == object.Deleted {
+			h.awaitDrop(r.Name)
+		}
+	}
+}
 
 // A premise is a queue whose condition must hold until the catalogue has decided about its deletion. Without a queue it stands for the
 // clean sessions and exclusive queues of a virtual host, which must stay empty.

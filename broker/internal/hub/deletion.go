@@ -23,6 +23,7 @@ type deletionLocks struct {
 	refused  map[object.Key]object.Result // changes whose condition does not hold
 	losses   map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
 	locked   []*Queue
+	asked    []*Queue       // that the changes may delete, apart from those of whole virtual hosts
 	backlogs []object.Key   // the queues that metadata.Request.IfEmpty has named
 	sealed   []*VirtualHost // that refuse this node's publishers
 	premises []premise      // of the kept changes
@@ -60,6 +61,7 @@ func (l *deletionLocks) hasNoBacklog(c object.Change, queues []object.Key) bool 
 		if q == nil {
 			continue
 		}
+		l.asked = append(l.asked, q)
 		var messages int
 		asked, err := l.ask(q, empty, !l.dryRun, &messages)
 		if err != nil {
@@ -118,6 +120,7 @@ func (l *deletionLocks) queue(c object.Change) bool {
 	if q == nil || c.Delete == object.DeleteAlways && c.ID != 0 { // only the broker's own deletions have an id, and need no toll
 		return true
 	}
+	l.asked = append(l.asked, q)
 	var messages int
 	on := shard.Condition{Unused: c.Delete == object.DeleteIfUnused}
 	if c.Delete == object.DeleteIfEmpty {
@@ -257,23 +260,6 @@ func (v *VirtualHost) losses() object.Toll {
 	return t
 }
 
-// Kept returns the changes that are left to plan.
-func (l *deletionLocks) Kept() []object.Change { return l.kept }
-
-// Unlock unlocks the queues that the applied changes did not delete.
-func (l *deletionLocks) Unlock(applied []catalog.Change) {
-	if len(l.locked)+len(l.sealed) == 0 {
-		return
-	}
-	gone := make(map[object.Key]bool)
-	for _, c := range applied {
-		if c.After == nil {
-			gone[c.Before.Key] = true
-		}
-	}
-	l.unlockExcept(gone)
-}
-
 // unlockExcept unlocks the queues, unless they or their virtual host are gone.
 func (l *deletionLocks) unlockExcept(gone map[object.Key]bool) {
 	for _, v := range l.sealed {
@@ -287,8 +273,8 @@ func (l *deletionLocks) unlockExcept(gone map[object.Key]bool) {
 	}
 }
 
-// Answer returns the results of planned and refused changes in the order of the request, each with its toll.
-func (l *deletionLocks) Answer(changes []object.Change, planned []object.Result) []object.Result {
+// answer returns the results of planned and refused changes in the order of the request, each with its toll.
+func (l *deletionLocks) answer(changes []object.Change, planned []object.Result) []object.Result {
 	out := planned[:0]
 	if len(l.refused) > 0 { // otherwise each result keeps its place
 		out = make([]object.Result, 0, len(changes))

@@ -53,6 +53,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -132,8 +133,9 @@ type Hub struct {
 	running  *crash.Group // of the store, whose Close waits for it
 
 	mu     sync.RWMutex
-	hosts  map[string]*VirtualHost // guarded by mu
-	closed atomic.Bool             // set under mu
+	hosts  map[string]*VirtualHost  // guarded by mu
+	drops  map[string]chan struct{} // guarded by mu; by deleted virtual host, closed when the shards have dropped its data
+	closed atomic.Bool              // set under mu
 }
 
 // Open recovers the state from the journal in o.Dir and starts to serve it:
@@ -214,13 +216,14 @@ func newHub(o Options) (*Hub, error) {
 		formats:        o.Formats,
 		sealer:         sealing.New(o.EncryptionKeys),
 		hosts:          make(map[string]*VirtualHost),
+		drops:          make(map[string]chan struct{}),
 		events:         events.NewQueue[eventSource](),
 		rightsChanged:  make(chan struct{}, 1),
 		reviewWanted:   make(chan chan struct{}),
 		closing:        make(chan struct{}),
 	}
 	options := metadata.Options{ScramIterations: func() int { return h.Configuration().Auth.ScramIterations }, Strictness: h.strictness, Sealer: h.sealer, Logger: o.Logger}
-	h.transport = local{h.editor()}
+	h.transport = local{h.editor(), new(syncs.KeyLocks)}
 	if o.Peers != nil {
 		h.transport = forwarded{h.editor()}
 		options.OnReceipt = func(r metadata.Receipt) { h.node.Relay().HandleReceipt(r) }

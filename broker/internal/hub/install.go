@@ -83,12 +83,14 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 
 func (r runtime) installHost(c catalog.Change) error {
 	if c.After == nil {
-		return r.removeHost(c.Before.Name)
+		r.removeHost(c)
+		return nil
 	}
 	spec, err := object.Decode[object.VirtualHostSpec](*c.After)
 	if err != nil {
 		return err
 	}
+	r.awaitDrop(c.After.Name) // the request has waited already, but a member that catches up has not
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.hosts[c.After.Name]
@@ -101,20 +103,39 @@ func (r runtime) installHost(c catalog.Change) error {
 	return nil
 }
 
-// removeHost removes a virtual host. When it returns, its data in the log belongs to no virtual host any more.
-func (r runtime) removeHost(name string) error {
+// removeHost removes a virtual host, and has the shards drop its data; see awaitDrop.
+func (r runtime) removeHost(c catalog.Change) {
+	name, dropped := c.Before.Name, make(chan struct{})
 	r.mu.Lock()
 	v := r.hosts[name]
-	delete(r.hosts, name)
-	r.mu.Unlock()
 	if v == nil {
-		return nil
+		r.mu.Unlock()
+		return
 	}
+	delete(r.hosts, name)
+	r.drops[name] = dropped
+	r.mu.Unlock()
 	v.objects.Close()
 	v.state.Remove()
-	err := v.state.Drop()() // a new host of the name waits for metadata.Store.change, like all changes of the metadata
-	r.running.Go(v.end)     // ends when its queues and sessions are gone
-	return err
+	wait := v.state.Drop()
+	r.running.Go(func() { // ends when its queues and sessions are gone
+		r.reportInstallation(c, wait())
+		r.mu.Lock()
+		delete(r.drops, name)
+		r.mu.Unlock()
+		close(dropped)
+		v.end()
+	})
+}
+
+// awaitDrop returns when the logs have no data of a deleted virtual host that a new one of its name would get.
+func (h *Hub) awaitDrop(name string) {
+	h.mu.RLock()
+	dropped := h.drops[name]
+	h.mu.RUnlock()
+	if dropped != nil {
+		<-dropped
+	}
 }
 
 // end removes all objects of a deleted virtual host.
@@ -172,7 +193,7 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 	}
 	switch {
 	case c.After == nil && q != nil && q.Identity() == c.Before.ID:
-		qs.remove(q)
+		qs.removeBy(q, (*Queue).StartEnd)
 	case c.After != nil && q == nil:
 		qs.addDeclared(o, spec, c.Lifetime)
 	case c.After != nil && c.Before == nil:

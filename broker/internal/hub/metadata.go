@@ -84,11 +84,6 @@ type runtime struct{ *Hub }
 
 var _ metadata.Runtime = runtime{}
 
-// Lock checks the conditions of a request's changes, unless the caller's node has done that.
-func (r runtime) Lock(request metadata.Request) metadata.Locks {
-	return r.transport.Lock(request)
-}
-
 // Install applies changes of the catalogue to the running broker.
 func (r runtime) Install(_ context.Context, changes []catalog.Change) {
 	before := r.authority.Generation()

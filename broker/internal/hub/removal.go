@@ -109,7 +109,10 @@ func (qs *Queues) removeTransient(queues ...*Queue) {
 }
 
 // remove removes a queue from the virtual host: first its bindings, then its consumers, which are notified.
-func (qs *Queues) remove(q *Queue) {
+func (qs *Queues) remove(q *Queue) { qs.removeBy(q, (*Queue).End) }
+
+// removeBy is remove with a function that ends the queue.
+func (qs *Queues) removeBy(q *Queue, end func(*Queue)) {
 	qs.mu.Lock()
 	if qs.removeLocked(q); len(qs.outranked) > 0 {
 		qs.succeedLocked(q)
@@ -122,7 +125,7 @@ func (qs *Queues) remove(q *Queue) {
 		r.RemoveTarget(q)
 		qs.host.Exchanges.unboundIn(r)
 	})
-	q.End()
+	end(q)
 	for w := range watchers {
 		w.removed()
 	}

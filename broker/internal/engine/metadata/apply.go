@@ -1,10 +1,8 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -43,12 +41,15 @@ func (s writer) enqueue(a *applyRequest) ([]object.Result, error) {
 	if a.passwords, err = s.preparePasswords(a.ctx, a.Changes); err != nil {
 		return nil, err
 	}
-	a.weight, a.turn = s.Weight(a.Changes...), turnOf(a.Request)
+	a.weight, a.turn, a.done = s.Weight(a.Changes...), turnOf(a.Request), make(chan struct{})
 	s.waiting.add(a)
-	s.change.Lock()
-	defer s.change.Unlock()
-	for !a.done {
-		s.applyTogether(s.waiting.take())
+	select {
+	case <-a.done:
+	case s.change <- struct{}{}:
+		defer s.change.Unlock()
+		for !syncs.Closed(a.done) {
+			s.applyTogether(s.waiting.take())
+		}
 	}
 	return a.results, a.err
 }
@@ -61,14 +62,16 @@ type applyRequest struct {
 	caller    *Caller // nil on a single node
 	weight    int     // see Store.Weight
 	turn      turn
+	start     uint64 // see line
 
-	done    bool
+	done    chan struct{} // closed when the results or the error are set
 	results []object.Result
 	err     error
 }
 
 func (a *applyRequest) end(results []object.Result, err error) {
-	a.results, a.err, a.done = results, err, true
+	a.results, a.err = results, err
+	close(a.done)
 }
 
 // A turn is where a request may stand in an entry of the log.
@@ -112,36 +115,6 @@ func (s *Store) Weight(changes ...object.Change) (n int) {
 	return n
 }
 
-// applyQueue has the applications that wait for their turn, so that the first goroutine makes one entry of the log for all.
-type applyQueue struct {
-	mu   sync.Mutex
-	list []*applyRequest // guarded by mu
-}
-
-func (q *applyQueue) add(a *applyRequest) {
-	q.mu.Lock()
-	q.list = append(q.list, a)
-	q.mu.Unlock()
-}
-
-// maxTogether is the weight of the applications that share an entry, unless one has more.
-const maxTogether = 500
-
-// take returns the applications that share the next entry. All of them wait, so their order is free.
-func (q *applyQueue) take() []*applyRequest {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	n, weight := 1, q.list[0].weight
-	for q.list[0].turn != alone && n < len(q.list) && q.list[n].turn != alone && weight+q.list[n].weight <= maxTogether {
-		weight += q.list[n].weight
-		n++
-	}
-	together := slices.Clone(q.list[:n])
-	q.list = slices.Delete(q.list, 0, n)
-	slices.SortStableFunc(together, func(a, b *applyRequest) int { return cmp.Compare(a.turn, b.turn) })
-	return together
-}
-
 // applyTogether makes one entry of the log for applications, brings it into force, and ends them.
 func (s writer) applyTogether(all []*applyRequest) {
 	if syncs.Closed(s.stop) {
@@ -160,36 +133,28 @@ func (s writer) applyTogether(all []*applyRequest) {
 		fail(all, err)
 		return
 	}
-	locks, kept := make([]Locks, len(all)), make([][]object.Change, len(all))
-	for i, a := range all {
-		locks[i] = s.runtime.Lock(a.Request)
-		kept[i] = locks[i].Kept()
-	}
-	p, err := s.planTogether(all, kept)
-	var applied []catalog.Change
+	p, err := s.planTogether(all)
 	if err == nil && p.command != nil && !all[0].DryRun {
-		applied, err = s.commitCommand(all[0].ctx, s.entryFor(all, p), p.command)
+		err = s.commitCommand(all[0].ctx, s.entryFor(all, p), p.command)
 	}
 	s.runtime.EndReservations()
-	for _, l := range locks {
-		l.Unlock(applied)
-	}
 	s.runtime.DeleteUnbound(hosts) //nolint:errcheck // the next change tries again
 	if err != nil {
 		fail(all, err)
 		return
 	}
 	for i, a := range all {
-		a.end(locks[i].Answer(a.Changes, p.results[i]), nil)
+		a.end(p.results[i], nil)
 	}
 }
 
 // refuses ends a request that may not be planned, and reports whether it has.
 func (s writer) refuses(a *applyRequest) bool {
-	if err := s.admit(a); err != nil {
+	err := s.admit(a)
+	if err != nil {
 		a.end(nil, err)
 	}
-	return a.done
+	return err != nil
 }
 
 func fail(all []*applyRequest, err error) {
@@ -213,9 +178,9 @@ func hostsOf(all []*applyRequest) (hosts []string) {
 // ApplyHeld deletes objects of any owner, also transient ones, for Runtime.DeleteUnbound, or for a function of Exclusively.
 func (s *Store) ApplyHeld(changes []object.Change) error {
 	a := &applyRequest{Request: Request{Owner: catalog.Anyone, Changes: changes, Client: true}}
-	p, err := s.writer().planTogether([]*applyRequest{a}, [][]object.Change{changes})
+	p, err := s.writer().planTogether([]*applyRequest{a})
 	if err == nil && p.command != nil {
-		_, err = s.writer().commitCommand(context.Background(), commandEntry(p.command), p.command)
+		err = s.writer().commitCommand(context.Background(), commandEntry(p.command), p.command)
 	}
 	return err
 }
@@ -226,8 +191,8 @@ type plan struct {
 	command []byte            // nil if nothing changes
 }
 
-// planTogether plans applications on top of one another; kept are the remaining changes of each.
-func (s writer) planTogether(all []*applyRequest, kept [][]object.Change) (p plan, err error) {
+// planTogether plans applications on top of one another.
+func (s writer) planTogether(all []*applyRequest) (p plan, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var own *passwords // of the current application
@@ -252,10 +217,10 @@ func (s writer) planTogether(all []*applyRequest, kept [][]object.Change) (p pla
 	if all[0].DryRun { // it is the only one
 		d.Explain()
 	}
-	for i, a := range all {
+	for _, a := range all {
 		own = a.passwords
 		d.For(s.clientOf(a))
-		r, err := d.Plan(a.Owner, kept[i])
+		r, err := d.Plan(a.Owner, a.Changes)
 		if err != nil {
 			return plan{}, err
 		}

@@ -20,11 +20,11 @@ type plannedCommand struct {
 	decoded *catalog.Command
 }
 
-// commitCommand is commit for an entry with a command, and returns its changes of objects.
-func (s writer) commitCommand(ctx context.Context, entry, command []byte) ([]catalog.Change, error) {
+// commitCommand is commit for an entry with a command.
+func (s writer) commitCommand(ctx context.Context, entry, command []byte) error {
 	decoded, err := catalog.Decode(command)
 	if err != nil {
-		return nil, errcode.Errorf(errcode.Invalid, "the changes could not be read back from the log, so none was made: %v", err)
+		return errcode.Errorf(errcode.Invalid, "the changes could not be read back from the log, so none was made: %v", err)
 	}
 	return s.commitProposal(ctx, &proposal{entry: entry, command: &plannedCommand{command, decoded}})
 }

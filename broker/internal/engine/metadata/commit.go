@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -16,7 +15,6 @@ type proposal struct {
 	entry   []byte
 	command *plannedCommand // in the entry; nil for none
 	tenure  uint64          // in which it was planned
-	applied []catalog.Change
 	done    chan error
 }
 
@@ -27,23 +25,22 @@ func (s *Store) writer() writer { return writer{s} }
 
 // commit writes an entry of the log, and returns when it is in force. It follows beginChange.
 func (s writer) commit(ctx context.Context, entry []byte) error {
-	_, err := s.commitProposal(ctx, &proposal{entry: entry})
-	return err
+	return s.commitProposal(ctx, &proposal{entry: entry})
 }
 
-func (s writer) commitProposal(ctx context.Context, p *proposal) ([]catalog.Change, error) {
+func (s writer) commitProposal(ctx context.Context, p *proposal) error {
 	p.tenure, p.done = s.plannedIn, make(chan error, 1)
 	if !s.loop.Do(func(g *raftgroup.Group) { s.propose(g, p) }) {
-		return nil, errcode.ErrClosed
+		return errcode.ErrClosed
 	}
 	s.committing.Store(true)
 	err := <-p.done
 	s.committing.Store(false)
 	if s.CountChangeStep(); err != nil {
-		return nil, err
+		return err
 	}
 	s.install(ctx)
-	return p.applied, nil
+	return nil
 }
 
 // propose runs on the owner of the group. It proposes a plan only in the leadership in which the plan was made: another leader may

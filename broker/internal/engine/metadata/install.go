@@ -9,8 +9,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// The owner of the group applies an entry to the catalogue, but does not install it in the running broker: that may wait for
-// shards, and the owner also handles heartbeats and votes. It queues an update instead. The holder of Store.change installs
+// The owner of the group applies an entry to the catalogue, but does not install it in the running broker: that may take
+// long, and the owner also handles heartbeats and votes. It queues an update instead. The holder of Store.change installs
 // all queued updates, in the order of the log: the proposer of an entry that waits for it, otherwise Follow.
 
 // An update is the effect of an entry, or of a snapshot, on the running broker.
@@ -20,8 +20,7 @@ type update struct {
 	snapshot    uint64 // the revision of a snapshot, to which changes are the difference; zero for an entry
 }
 
-// updateQueue has the updates that are not installed yet. It has no limit, since the owner of the group must not wait; an
-// installation waits only for shards that this node leads.
+// updateQueue has the updates that are not installed yet. It has no limit, since the owner of the group must not wait.
 type updateQueue struct {
 	mu   sync.Mutex
 	list []update // guarded by mu

@@ -42,7 +42,6 @@ func (m machine) Apply(e raftgroup.Entry, proposed any) {
 	case e.Data[0] == kindLease: // nothing to install
 	case m.awaits(proposed):
 		m.updates.add(u)
-		m.awaited.applied = applied
 		m.answer(nil)
 	case m.recovered:
 		m.updates.add(u)

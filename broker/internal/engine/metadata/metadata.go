@@ -2,7 +2,7 @@
 // policies. The state machine of package catalog plans the changes; this package has its log, applies changes to the running
 // broker, and publishes them to watches.
 //
-//	Apply ─ waits its turn ─ Runtime.Lock ─ plan ─ log, fsync ─ Runtime.Install ─ watches
+//	Apply ─ waits its turn ─ plan ─ log, fsync ─ Runtime.Install ─ watches
 //
 // A node that does not lead refuses Apply (package metarpc brings it to the leader), and installs the entries and snapshots of the leader (install.go).
 package metadata
@@ -28,7 +28,7 @@ type Store struct {
 	o       Options
 
 	// Safe for concurrent use.
-	waiting  applyQueue
+	waiting  line
 	updates  updateQueue
 	watches  watches
 	loop     *raftgroup.Loop
@@ -87,10 +87,8 @@ type Options struct {
 }
 
 // Runtime is the running broker, to which the objects are applied. All its methods but DeleteUnbound are called
-// while the store makes a change, and must not make another one.
+// while the store makes a change, and must not make another one. All other changes wait meanwhile, so they do not wait for a shard.
 type Runtime interface {
-	// Lock checks the conditions of the deletions among changes, and locks the queues that they delete.
-	Lock(r Request) Locks
 	// Reserve reserves the name of an object that a plan creates until EndReservations; it returns false if a client
 	// has a transient object of that name. Declared means that such an object exists, which the plan deletes.
 	Reserve(k object.Key, declared bool) bool
@@ -103,17 +101,6 @@ type Runtime interface {
 	FollowFeatureLevel()
 	// DeleteUnbound deletes the exchanges of virtual hosts that were removed with their last binding, by ApplyHeld.
 	DeleteUnbound(hosts []string) error
-}
-
-// Locks are the queues that a list of conditional changes deletes, locked so that nothing changes between the check
-// and the deletion.
-type Locks interface {
-	// Kept returns the changes that are left to plan: the conditions of the others do not hold.
-	Kept() []object.Change
-	// Unlock unlocks the queues that the applied changes did not delete.
-	Unlock(applied []catalog.Change)
-	// Answer returns the results of planned and refused changes in the order of the request.
-	Answer(changes []object.Change, planned []object.Result) []object.Result
 }
 
 // New returns a store without objects. Recover reads them.

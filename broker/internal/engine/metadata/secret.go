@@ -20,7 +20,7 @@ func (s *Store) SealStored(ctx context.Context) (err error) {
 		s.Exclusively(func() {
 			var command []byte
 			if command, err = s.planSealing(); err == nil && command != nil {
-				_, err = s.writer().commitCommand(ctx, commandEntry(command), command)
+				err = s.writer().commitCommand(ctx, commandEntry(command), command)
 				more = true
 			}
 		})

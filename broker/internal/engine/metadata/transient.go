@@ -60,7 +60,7 @@ func (s writer) renew(keys []object.Key, processes []uint64) error {
 	command, err := s.state.Renewal(keys, processes)
 	s.mu.RUnlock()
 	if err == nil && command != nil {
-		_, err = s.commitCommand(context.Background(), commandEntry(command), command)
+		err = s.commitCommand(context.Background(), commandEntry(command), command)
 	}
 	return err
 }

@@ -207,14 +207,19 @@ func (q Removal) removeUnused() {
 
 // End sends the request that ends a queue which was removed from its virtual host. A follower ends it when the log says so, or at
 // once if the log has nothing of it: a shard that is ahead of the catalogue has applied the deletion before it got the queue.
-func (q Removal) End() {
+func (q Removal) End() { q.end(wait) }
+
+// StartEnd is End without the wait for the queue's owner.
+func (q Removal) StartEnd() { q.end(noWait) }
+
+func (q Removal) end(mode waitMode) {
 	q.ended.Store(true)
 	q.send(&leaderStep{func(*Queue, int64) { q.Close() }, func(error) {
 		q.log.Deleted = true
 		if q.Unlock(); q.log.IsBlank() {
 			q.shard.Replica.Queues.Drop(&q.log)
 		}
-	}}, wait)
+	}}, mode)
 }
 
 // removalInterval is the time between two attempts to store the removal of an unused queue.

@@ -100,10 +100,20 @@ func (q *Queue) DiscardWhenEmpty(yes bool) (there bool) {
 
 // End ends a queue that was removed from its virtual host.
 func (q *Queue) End() {
+	q.forgetCalls()
+	q.Unwrap().Removal().End()
+}
+
+// StartEnd is End without the wait. Later requests find the queue ended.
+func (q *Queue) StartEnd() {
+	q.forgetCalls()
+	q.Unwrap().Removal().StartEnd()
+}
+
+func (q *Queue) forgetCalls() {
 	if s := q.Shard(); s != nil && s.rpc != nil {
 		s.rpc.Forget(q.Identity())
 	}
-	q.Unwrap().Removal().End()
 }
 
 // A LockResult is the result of an attempt to lock a queue for deletion.
