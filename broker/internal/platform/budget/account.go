@@ -72,8 +72,8 @@ const (
 	// modestFraction is the part of the free memory up to which an owner may use the reserve.
 	modestFraction = 4
 
-	// An owner with at most a tinyFraction of the budget is served until that is overdrawn by an overdraftFraction. A Loan, and all else
-	// that is counted without asking, may use up the reserve.
+	// An owner with at most a tinyFraction of the budget is served until that is overdrawn by an overdraftFraction: what is counted
+	// without asking may use up the reserve. The Loan that exceeds its share is left out, since one large message can be more than that.
 	tinyFraction      = 256
 	overdraftFraction = 8
 )
@@ -160,7 +160,7 @@ func (a *Account) fits(n int64, f factor) bool {
 // allows reports whether the account and its owner may hold so many bytes while so many are free.
 func (a *Account) allows(held, heldByOwner, free int64, f factor) bool {
 	limit := a.owner.budget.limit()
-	if heldByOwner <= limit/tinyFraction && free > -limit/overdraftFraction && a.owner.name != Unauthenticated {
+	if heldByOwner <= limit/tinyFraction && free+a.owner.budget.lent.Load() > -limit/overdraftFraction && a.owner.name != Unauthenticated {
 		return true
 	}
 	if heldByOwner > free/modestFraction && free < limit/(2*int64(f)) {

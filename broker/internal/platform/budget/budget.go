@@ -70,7 +70,7 @@ type Budget struct {
 	byKind     [kinds]atomic.Int64
 	refused    [kinds]atomic.Uint64
 	waiters    waiters
-	lent       atomic.Bool  // see Loan
+	lent       atomic.Int64 // the bytes of the one loan that exceeds its share
 	hasOrigins atomic.Bool  // see NewOrigin
 	excused    atomic.Int64 // the bytes of small loans beyond their shares
 	stuck      atomic.Int64 // see AddStuck

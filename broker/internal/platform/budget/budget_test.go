@@ -236,15 +236,16 @@ func TestExcessOfAStockIsNotCharged(t *testing.T) {
 }
 
 func TestLoanDoesNotShutOutSmallOwners(t *testing.T) {
-	b := newBudget()
-	fillUser(b, "greedy")
-	writes := b.Open(Writes, "host")
-	defer writes.Borrow(b.Limit()-b.Used()+mebibyte, nil, nil).Repay()
-	a := b.Open(Connections, "bystander")
-	if err := a.Take(100<<10, "a message"); err != nil {
-		t.Errorf("while a loan overdraws the budget: %v", err)
-	}
-	if err := a.Take(mebibyte, "a message"); err == nil {
-		t.Error("a large message is taken too")
+	for _, overdraft := range []int64{mebibyte, 48 * mebibyte} {
+		b := newBudget()
+		fillUser(b, "greedy")
+		b.Open(Writes, "host").Borrow(b.Limit()-b.Used()+overdraft, nil, nil)
+		a := b.Open(Connections, "bystander")
+		if err := a.Take(100<<10, "a message"); err != nil {
+			t.Errorf("while a loan overdraws the budget by %d bytes: %v", overdraft, err)
+		}
+		if err := a.Take(mebibyte, "a message"); err == nil {
+			t.Error("a large message is taken too")
+		}
 	}
 }

@@ -25,8 +25,8 @@ func (a *Account) Borrow(n int64, done, stop <-chan struct{}) Loan {
 			a.Add(n)
 			break
 		}
-		l.overdrawn = b.lent.CompareAndSwap(false, true)
-		if l.overdrawn || !b.Wait(func() bool { return !b.lent.Load() || a.leavesTransit(n) && a.Fits(n) }, done, stop) {
+		l.overdrawn = b.lent.CompareAndSwap(0, n)
+		if l.overdrawn || !b.Wait(func() bool { return b.lent.Load() == 0 || a.leavesTransit(n) && a.Fits(n) }, done, stop) {
 			a.Add(n)
 			break
 		}
@@ -62,7 +62,7 @@ func (l Loan) Repay() {
 	}
 	if l.overdrawn {
 		b := l.account.owner.budget
-		b.lent.Store(false)
+		b.lent.Store(0)
 		b.Wake()
 	}
 }
