@@ -1,12 +1,12 @@
 package amqp10
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 )
 
@@ -84,10 +84,10 @@ func (l *incoming) appendBody(payload []byte, last bool) error {
 		}
 		l.bodyBytes = uint32(size)
 	}
-	d.body = append(slices.Grow(d.body, size-len(d.body)), payload...)
-	if cap(d.body) > size { // the allocator has rounded it up
-		d.body = d.body[:len(d.body):size]
+	if size > cap(d.body) {
+		d.body = append(collector.Bytes(size), d.body...)
 	}
+	d.body = append(d.body, payload...)
 	return nil
 }
 
