@@ -341,9 +341,11 @@ func (c *connection) shedUnclaimed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	in := &c.in
-	if in.inbox != nil || !c.isShort() {
+	if in.inbox != nil || len(in.backlog) == 0 || !c.isShort() {
 		return
 	}
+	c.client.Logger.Warn("link has no memory for the peer's messages while its inbound direction is not running, and skips them: "+
+		"the peer repeats those of QoS 1 and 2", "messages", len(in.backlog))
 	in.gap = in.gap || peerKeepsAny(in.backlog)
 	in.unsettled -= len(in.backlog)
 	c.emptyBacklogLocked()
