@@ -35,6 +35,8 @@ type Grant struct {
 	Rights Right
 	// Expires is zero for never.
 	Expires time.Time
+	// RightsBytes is auth.Access.MemoryBytes at the time of the login.
+	RightsBytes int
 
 	hasKey func() bool // reports whether the key is still there; nil if no stored key is behind the grant
 }

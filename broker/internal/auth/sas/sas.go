@@ -106,7 +106,7 @@ func originOf(c auth.Credentials) auth.Credentials {
 func (v *Verifier) verifySignature(ctx context.Context, c *auth.Credentials, fields, audience string) (*Grant, error) {
 	s, malformed := parseSignature(fields)
 	at, badAudience := parseAudience(audience)
-	c.User = s.keyName
+	c.User = strings.Clone(s.keyName) // the grant must not keep the token in memory
 	elsewhere := v.place(c, s.resource.host)
 	g, err := v.logIn(ctx, *c, func() (holder, error) {
 		if err := cmp.Or(malformed, badAudience, elsewhere); err != nil {
@@ -127,7 +127,7 @@ func (v *Verifier) verifySignature(ctx context.Context, c *auth.Credentials, fie
 		return h, nil
 	})
 	if err == nil {
-		g.Path, g.Expires = strings.ToLower(at.path), s.expires
+		g.Path, g.Expires = at.lowerPath(), s.expires
 	}
 	return g, err
 }
@@ -152,7 +152,7 @@ func (v *Verifier) verifyBearer(ctx context.Context, c auth.Credentials, token, 
 	if err != nil {
 		return nil, err
 	}
-	return &Grant{Access: access, Path: strings.ToLower(at.path), Rights: allRights, Expires: access.Expires()}, nil
+	return &Grant{Access: access, Path: at.lowerPath(), Rights: allRights, Expires: access.Expires(), RightsBytes: access.MemoryBytes()}, nil
 }
 
 // place gives credentials the virtual host of a host name, if serviceBus.hosts has that name.

@@ -132,6 +132,9 @@ func splitURI(uri string) resource {
 	return resource{host: strings.ToLower((&url.URL{Host: address}).Hostname()), path: strings.Trim(unescaped(path), "/")}
 }
 
+// lowerPath returns the path in lower case. It does not keep the rest of the URI in memory.
+func (r resource) lowerPath() string { return strings.Clone(strings.ToLower(r.path)) }
+
 func (r resource) isValid() bool {
 	if len(r.path) > maxPathBytes {
 		return false

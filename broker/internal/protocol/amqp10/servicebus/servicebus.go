@@ -67,15 +67,15 @@ func cutSuffixFold(s, suffix string) (before string, found bool) {
 	return s, false
 }
 
-// grantBytes estimates the memory of a grant without its path.
-const grantBytes = 512
+// grantBytes estimates the memory of a grant without its path and its rights.
+const grantBytes = 768
 
-// GrantSize returns how much more memory the client holds with a grant.
+// GrantSize returns how much more memory the client holds with a grant, which may replace a larger one.
 func (c *Client) GrantSize(g *sas.Grant) int64 {
-	if c.grants[g.Path] != nil {
-		return 0
+	if earlier := c.grants[g.Path]; earlier != nil {
+		return int64(g.RightsBytes - earlier.RightsBytes)
 	}
-	return int64(grantBytes + len(g.Path))
+	return int64(grantBytes + len(g.Path) + g.RightsBytes)
 }
 
 // AddGrant adds a grant, in place of an earlier one for its path.
