@@ -2,10 +2,12 @@ package amqp10
 
 import (
 	"time"
+	"weak"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/fault"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10/servicebus"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -113,11 +115,21 @@ func (l *outgoing) awaitsSession() bool {
 	return l.entity != nil && l.entity.session != nil && l.entity.session.reply != nil
 }
 
-// awaitSession asks the queue for its next free session.
+// waitBytes estimates the memory of a request for a session.
+const waitBytes = 768
+
+// awaitSession asks the queue for its next free session. The request may outlive the link by some seconds, so it has its own account, and
+// does not keep the link and its connection in memory.
 func (l *outgoing) awaitSession() {
 	c, work := l.session.conn, l.entity.source.Queue.Work()
+	account := c.endpoint.Hub.Budget().Open(budget.Sessions, c.Access.Account())
+	account.Add(waitBytes)
+	waiter := weak.Make(l)
 	work.StartLockNextGroup(func(lock hub.GroupLock, ok bool, err error) {
-		if !c.runOnReader(func() { l.onSession(lock, ok, err) }) && ok {
+		account.Close()
+		l := waiter.Value()
+		isPassed := l != nil && l.session.conn.runOnReader(func() { l.onSession(lock, ok, err) })
+		if ok && !isPassed {
 			crash.Go(func() { work.UnlockGroup(lock.Secret) }) // ends at once; the caller holds a lock of the hub
 		}
 	})
