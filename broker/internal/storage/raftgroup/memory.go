@@ -16,9 +16,10 @@ const (
 	readFraction     = 16  // data that leaders have read for their peers, and not sent yet
 	inflightFraction = 64  // the entries that one group sends to a peer before their acknowledgement
 	recentFraction   = 128 // the applied entries that one group keeps for its peers
+	spareFraction    = 256 // the buffers of the entries that one solo group is writing
 )
 
-// The bounds of the last two in bytes.
+// The bounds of the last three in bytes. Spare buffers have those of recent entries.
 const (
 	minInflight = 1 << 20
 	maxInflight = 16 << 20

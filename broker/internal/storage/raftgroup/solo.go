@@ -28,9 +28,9 @@ type solo struct {
 	change   *raftpb.ConfChangeV2 // waits for raft; nil for none
 }
 
-// maxSpareRoom is the capacity in bytes of a group's buffers from which it copies an entry that fills little of its buffer. Otherwise
+// spareRoom returns the capacity in bytes of a group's buffers from which it copies an entry that fills little of its buffer. Otherwise
 // each of the small entries that wait for a slow disk could hold the memory of a large one.
-const maxSpareRoom = 4 << 20
+func (s *solo) spareRoom() int { return int(s.g.log.memory.share(spareFraction, minRecent, maxRecent)) }
 
 // begin goes solo if the group can. Raft has nothing to do.
 func (s *solo) begin() {
@@ -47,7 +47,7 @@ func (s *solo) isSettled() bool {
 
 // propose makes an entry of a proposal, whose buffer it takes.
 func (s *solo) propose(p Proposal) {
-	if b := p.Buffer; b != nil && (s.room+cap(b.Data) <= maxSpareRoom || 2*len(p.Data) >= cap(b.Data)) {
+	if b := p.Buffer; b != nil && (2*len(p.Data) >= cap(b.Data) || s.room+cap(b.Data) <= s.spareRoom()) {
 		s.room += cap(b.Data)
 	} else {
 		p = p.copied()

@@ -36,20 +36,27 @@ func (r *Reader) Reset() {
 	r.outlines.reset()
 }
 
-// maxCached is the size of the largest entry that stays in the cache after End.
-const maxCached = 512 << 10
+const (
+	// maxCached is the size of the largest entry that stays in the cache after End.
+	maxCached = 512 << 10
+	// cachedFraction is the part of the allowance that a reader's cache keeps after End, if that is more than maxCached.
+	cachedFraction = 32
+)
 
 // End ends a series of reads, and frees the memory that only such a series needs.
 func (r *Reader) End() {
 	g := r.group()
 	g.Entries.EndRead()
 	r.dropLarge()
+	if r.cache.hasGrown {
+		r.cache.trim(max(maxCached, r.outlines.shared.Limit()/cachedFraction), r.retire)
+	}
 	r.outlines.end(g)
 }
 
 // dropLarge takes a large entry out of the cache. Only the newest one can be large.
 func (r *Reader) dropLarge() {
-	if e := &r.cache.entries[r.cache.newest]; e.body.Size() > maxCached {
+	if e := &r.cache.entries[r.cache.newest]; e.size > maxCached {
 		r.retire(*e)
 		*e = cachedEntry{}
 	}
@@ -65,7 +72,7 @@ const (
 // retire keeps the outline of an entry that leaves the cache, if little of it was wanted. It makes an exception for the read that
 // follows a thorough one: a selector examines all messages, then the few that match are delivered, and the entry is not needed again.
 func (r *Reader) retire(e cachedEntry) {
-	switch size, recent := e.body.Size()+journal.RecordOverhead, &r.usedUp[e.index%uint64(len(r.usedUp))]; {
+	switch size, recent := e.size+journal.RecordOverhead, &r.usedUp[e.index%uint64(len(r.usedUp))]; {
 	case size < minOutlined:
 	case e.wanted >= size-size/4:
 		*recent = e.index
@@ -79,14 +86,16 @@ func (r *Reader) retire(e cachedEntry) {
 
 // A cache has the entries that were read last.
 type cache struct {
-	entries [8]cachedEntry
-	newest  int // index in entries
+	entries  [8]cachedEntry
+	newest   int  // index in entries
+	hasGrown bool // since trim
 }
 
 // cachedEntry is an entry read from the log: the bodies of a backlog lie side by side.
 type cachedEntry struct {
 	index  uint64
 	body   raftgroup.Body
+	size   int // of the body
 	wanted int // about how many of its bytes were asked for
 }
 
@@ -137,7 +146,7 @@ func (r *Reader) stored(ref queue.Ref) (data []byte, from *cachedEntry, err erro
 			return nil, nil, err
 		}
 		r.dropLarge()
-		r.retire(r.cache.add(cachedEntry{index: ref.Index, body: body}))
+		r.retire(r.cache.add(cachedEntry{index: ref.Index, body: body, size: body.Size()}))
 		from = r.cache.find(ref.Index)
 	}
 	data, err = from.body.At(ref.At)
@@ -156,7 +165,7 @@ func (e *cachedEntry) count(m *message.Message) {
 
 // isMostly reports whether a message that aliases the entry may be kept without a copy, because it holds little else. The receiver may be nil.
 func (e *cachedEntry) isMostly(m *message.Message) bool {
-	return e != nil && e.body.Size() <= 2*m.Size()
+	return e != nil && e.size <= 2*m.Size()
 }
 
 // Stored is a message that a record of the log has.
@@ -217,7 +226,20 @@ func (c *cache) find(index uint64) *cachedEntry {
 func (c *cache) add(e cachedEntry) (oldest cachedEntry) {
 	c.newest = (c.newest + 1) % len(c.entries)
 	oldest, c.entries[c.newest] = c.entries[c.newest], e
+	c.hasGrown = true
 	return oldest
+}
+
+// trim keeps the newest entries that fit into so many bytes, and passes the others to a function.
+func (c *cache) trim(bytes int64, dropped func(cachedEntry)) {
+	c.hasGrown = false
+	for age := range c.entries {
+		e := &c.entries[(c.newest+len(c.entries)-age)%len(c.entries)]
+		if bytes -= int64(e.size); bytes < 0 {
+			dropped(*e)
+			*e = cachedEntry{}
+		}
+	}
 }
 
 // ReadDocument returns a copy of the value in a record.Document.

@@ -29,6 +29,18 @@ func TestCacheAgainstSlice(t *testing.T) {
 	}
 }
 
+func TestCacheKeepsTheNewestEntriesThatFit(t *testing.T) {
+	var c cache
+	for index := range uint64(10) {
+		c.add(cachedEntry{index: index + 1, size: 100})
+	}
+	var dropped []uint64
+	c.trim(350, func(e cachedEntry) { dropped = append(dropped, e.index) })
+	if want := []uint64{7, 6, 5, 4, 3}; !slices.Equal(dropped, want) || c.find(7) != nil || c.find(8) == nil {
+		t.Errorf("the entries %v are dropped, want %v", dropped, want)
+	}
+}
+
 // Outlines stay within their allowance, a reader without any gets some, and the count returns to zero.
 func TestOutlinesChurn(t *testing.T) {
 	random, one := seed.Rand(t), new(raftgroup.Outline)
