@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -57,7 +58,7 @@ func (l BodyLimit) read(r *http.Request) ([]byte, error) {
 			if err := l.reserve(r, size+1-int64(cap(body)), "a body"); err != nil {
 				return nil, err
 			}
-			body = append(make([]byte, 0, size+1), body...) // a byte more shows whether the body goes on
+			body = append(collector.Bytes(int(size+1)), body...) // a byte more shows whether the body goes on
 		}
 		n, err := r.Body.Read(body[len(body):cap(body)])
 		switch body = body[:len(body)+n]; {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
 )
@@ -52,7 +53,7 @@ func (f *inflater) measure(m *command.Message, limit int64) (int, error) {
 
 func (f *inflater) inflate(m *command.Message, size int) error {
 	return f.read(m, int64(size), func(r io.Reader) error {
-		m.Content, m.Compressed = make([]byte, size), false
+		m.Content, m.Compressed = collector.Bytes(size)[:size], false
 		_, err := io.ReadFull(r, m.Content)
 		return err
 	})

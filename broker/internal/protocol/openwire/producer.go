@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/destination"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
@@ -184,7 +185,7 @@ func (c *connection) convert(w *workspace) (err error) {
 	if at := len(*scratch); m.Owned {
 		const head = 16
 		m.Properties = bytes.Clone(m.Properties)
-		if m.Payload, err = from.AppendBody(make([]byte, 0, head+len(wire.Content)), wire); nests {
+		if m.Payload, err = from.AppendBody(collector.Bytes(head+len(wire.Content)), wire); nests {
 			m.Payload = bytes.Clone(m.Payload)
 		}
 	} else {

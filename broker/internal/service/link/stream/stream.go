@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -134,7 +135,7 @@ func (c *Conn) fill() error {
 	case c.read > 0:
 		c.in = c.in[:copy(c.in, c.in[c.read:])]
 	case len(c.in) == cap(c.in): // the room behind the frame shows the size of the next one
-		c.in = append(make([]byte, 0, min(2*len(c.in), c.needed+chunkBytes/2)), c.in...)
+		c.in = append(collector.Bytes(min(2*len(c.in), c.needed+chunkBytes/2)), c.in...)
 	}
 	n, err := c.conn.Read(c.in[len(c.in):cap(c.in)])
 	c.in = c.in[:len(c.in)+n]
