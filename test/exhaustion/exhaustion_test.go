@@ -108,15 +108,22 @@ func unison(b behaviour) (schedule []cue) {
 	return schedule
 }
 
+// buildProgram builds the broker for a test, unless a flag names it.
+func buildProgram(t *testing.T) {
+	if *program != "" {
+		return
+	}
+	*program = filepath.Join(t.TempDir(), "turnstone")
+	t.Cleanup(func() { *program = "" })
+	if out, err := exec.Command("go", "build", "-o", *program, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
+		t.Fatalf("build the broker: %v\n%s", err, out)
+	}
+}
+
 func TestExhaustion(t *testing.T) {
 	panics.Watch(t)
 	behaviours := selected(t)
-	if *program == "" {
-		*program = filepath.Join(t.TempDir(), "turnstone")
-		if out, err := exec.Command("go", "build", "-o", *program, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
-			t.Fatalf("build the broker: %v\n%s", err, out)
-		}
-	}
+	buildProgram(t)
 	if *alone {
 		for _, b := range behaviours {
 			t.Run(b.name, func(t *testing.T) { run(t, unison(b)) })

@@ -8,7 +8,7 @@ import (
 
 // Estimates of memory, in bytes.
 const (
-	routeBytes       = 256
+	routeBytes       = 416
 	destinationBytes = int(unsafe.Sizeof(destination{}))
 
 	// countStep is by how much the memory of a publisher may differ from its count.

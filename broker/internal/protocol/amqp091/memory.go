@@ -11,7 +11,7 @@ import (
 
 // Estimates of memory, in bytes.
 const (
-	channelBytes    = 3 << 10 // with its publisher
+	channelBytes    = 4608 // with its publisher and a route
 	consumerBytes   = 1 << 10
 	settlementBytes = 24
 	// keptScratch is the largest buffer that a channel keeps for its next delivery.

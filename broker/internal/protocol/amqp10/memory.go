@@ -14,10 +14,10 @@ import (
 
 // Estimates of memory, in bytes.
 const (
-	sessionBytes     = 3 << 10 // with its publisher and a route
+	sessionBytes     = 4 << 10 // with its publisher and a route
 	transactionBytes = 2 << 10 // with its publisher
 	handleBytes      = 512     // a link, attached or refused
-	terminusBytes    = 1 << 10 // with its consumer
+	terminusBytes    = 1536    // with its consumer
 	unsettledBytes   = 200     // a delivery that is remembered until its sender settles it
 	partBytes        = 128     // of a composite destination
 	// attachFactor is how many times its attach a terminus keeps, and filterFactor how many times its filters once they are compiled.

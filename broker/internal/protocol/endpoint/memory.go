@@ -9,7 +9,7 @@ import (
 // Estimates of the memory that a connection takes without its large buffers, in bytes.
 const (
 	// ParkedBytes is the size of a connection that has no goroutine while it is idle, and ReaderBytes of one that has.
-	ParkedBytes = 2 << 10
+	ParkedBytes = 2560
 	ReaderBytes = 12 << 10
 	// WrappedBytes is the size of a connection over TLS or WebSocket, with the goroutine and the buffers that it keeps.
 	WrappedBytes = 32 << 10

@@ -287,7 +287,7 @@ func (c *Client) submit() {
 // Estimates of memory, in bytes.
 const (
 	clientBytes       = 1 << 10
-	publisherBytes    = 3 << 10
+	publisherBytes    = 4 << 10
 	subscriptionBytes = 1 << 10
 	sourceBytes       = 1 << 10
 	selectorFactor    = 32 // for each byte of a selector's text

@@ -11,7 +11,7 @@ import (
 
 const (
 	// incomingBytes estimates the memory that a connection needs to publish.
-	incomingBytes = 2 << 10
+	incomingBytes = 4608
 	// keptBytes is the size of the largest topic or scratch buffer that a connection keeps without counting it.
 	keptBytes = 1 << 10
 	// smallDeliveries is the size of a batch of QoS 0 that is sent however short memory is.

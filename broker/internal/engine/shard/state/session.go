@@ -228,8 +228,8 @@ func (s *Session) noteFormerShares(added map[string]router.Options, removed []st
 
 // Estimates of memory, in bytes.
 const (
-	sessionBytes      = 1500 // with its queue
-	subscriptionBytes = 200
+	sessionBytes      = 2200 // with its queue
+	subscriptionBytes = 240
 	levelBytes        = 120 // a node of the router's tree, which has the filters with wildcards
 )
 
