@@ -199,7 +199,12 @@ func (g *guard) check() time.Duration {
 	room := g.limit - g.used()
 	if room < 0 {
 		began := time.Now()
-		turn.Halt(g.collect)
+		turn.Halt(func() {
+			g.collect()
+			if g.used() > g.limit { // the buffers in a sync.Pool outlast one collection
+				g.collect()
+			}
+		})
 		if room = g.limit - g.used(); room < 0 {
 			return time.Since(began) // it is no garbage: consumers need half of the time to free it
 		}

@@ -17,7 +17,7 @@ func TestGuardOfTheMemoryLimit(t *testing.T) {
 		"nearer":              {used: 7 << 30, next: time.Second / 4},
 		"at the limit":        {used: limit, garbage: 1 << 30, next: 2 * time.Millisecond},
 		"beyond with garbage": {used: 9 << 30, garbage: 3 << 30, collects: true, next: time.Second / 2},
-		"beyond without":      {used: 9 << 30, collects: true, next: collection},
+		"beyond without":      {used: 9 << 30, collects: true, next: 2 * collection},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			collected := false

@@ -3,8 +3,6 @@ package shard
 import (
 	"fmt"
 	"iter"
-	"slices"
-	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/arguments"
@@ -14,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 )
 
@@ -80,8 +79,8 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 		o.refuse(err)
 		return
 	}
-	buffer := proposedItems.Get().(*[]state.ProposedItem)
-	*buffer = slices.Grow((*buffer)[:0], len(o.Items))[:len(o.Items)]
+	buffer := proposedItems.Get(len(o.Items))
+	*buffer = (*buffer)[:len(o.Items)]
 	a := &enqueueAction{reply: o.Reply, items: (*buffer)[:0]}
 	unlogged := s.store.takeAllowance(o.Items)
 	for items := range byMessage(o.Items) {
@@ -103,7 +102,7 @@ func (o *EnqueueOp) Run(s *Shard, now int64) {
 }
 
 // proposedItems pools the items of enqueue actions, which are all zero there.
-var proposedItems = sync.Pool{New: func() any { return new([]state.ProposedItem) }}
+var proposedItems pool.Slices[state.ProposedItem]
 
 // byMessage yields the items of each message.
 func byMessage(items []Enqueue) iter.Seq[[]Enqueue] {

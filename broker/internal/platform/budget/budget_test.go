@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
@@ -213,6 +214,27 @@ func TestOneLoanMayExceedItsShare(t *testing.T) {
 		}
 		if second.Repay(); b.Used() != 0 {
 			t.Errorf("%d bytes are left", b.Used())
+		}
+	})
+}
+
+func TestEndedBorrowerKeepsPaceWithRepayments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, ended := newBudget(), make(chan struct{})
+		close(ended)
+		a := b.Open(Writes, "/")
+		first := a.Borrow(200*mebibyte, nil, ended)
+		still := waits(func() { a.Borrow(200*mebibyte, nil, ended) })
+		if !still() {
+			t.Fatal("two loans overdraw the budget at once")
+		}
+		if first.Repay(); still() {
+			t.Fatal("waits after the other loan was repaid")
+		}
+		began := time.Now()
+		a.Borrow(200*mebibyte, nil, ended)
+		if waited := time.Since(began); waited != endedTimeout {
+			t.Errorf("has waited %v for a loan that is not repaid, want %v", waited, endedTimeout)
 		}
 	})
 }

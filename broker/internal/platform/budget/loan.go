@@ -1,5 +1,10 @@
 package budget
 
+import (
+	"context"
+	"time"
+)
+
 // A Loan is memory that comes back without a client's help, such as the memory of messages on their way to the log. It is never
 // refused. So that a borrower makes progress whatever others hold, one loan of the whole budget may exceed its share.
 type Loan struct {
@@ -15,8 +20,12 @@ const (
 	excusedFraction = 64
 )
 
-// Borrow returns a loan of n bytes. It waits until they fit or no other loan exceeds its share, or one of the channels is closed.
-func (a *Account) Borrow(n int64, done, stop <-chan struct{}) Loan {
+// endedTimeout is how long a borrower that has ended waits for a loan, while the budget is overdrawn.
+const endedTimeout = time.Second
+
+// Borrow returns a loan of n bytes. It waits until they fit or no other loan exceeds its share, or one of the channels is closed. Done
+// is closed when the broker stops, and ended when the borrower's connection has ended.
+func (a *Account) Borrow(n int64, done, ended <-chan struct{}) Loan {
 	l := Loan{account: a, bytes: n}
 	for !a.leavesTransit(n) || !a.TryTake(n) {
 		b := a.owner.budget
@@ -26,12 +35,28 @@ func (a *Account) Borrow(n int64, done, stop <-chan struct{}) Loan {
 			break
 		}
 		l.overdrawn = b.lent.CompareAndSwap(0, n)
-		if l.overdrawn || !b.Wait(func() bool { return b.lent.Load() == 0 || a.leavesTransit(n) && a.Fits(n) }, done, stop) {
+		if l.overdrawn || !a.awaitLoan(n, done, ended) {
 			a.Add(n)
 			break
 		}
 	}
 	return l
+}
+
+// awaitLoan reports whether a loan may be tried again. A connection that has ended must not wait for a stalled disk. But its last read can
+// bring millions of deliveries, so it keeps pace with a disk that works.
+func (a *Account) awaitLoan(n int64, done, ended <-chan struct{}) bool {
+	b := a.owner.budget
+	ready := func() bool { return b.lent.Load() == 0 || a.leavesTransit(n) && a.Fits(n) }
+	if b.Wait(ready, done, ended) {
+		return true
+	}
+	if b.Used()+n <= b.limit() {
+		return false
+	}
+	timeout, cancel := context.WithTimeout(context.Background(), endedTimeout)
+	defer cancel()
+	return b.Wait(ready, done, timeout.Done())
 }
 
 // leavesTransit reports whether a loan is small, or fits beside the data in transit.

@@ -40,6 +40,13 @@ func Halt(f func()) {
 	f()
 }
 
+// AwaitHalt waits for the end of a Halt, if there is one. It is for long work without a Turn.
+func AwaitHalt() {
+	if done := halted.Load(); done != nil {
+		<-*done
+	}
+}
+
 // Begin returns the Turn of a goroutine that begins to work.
 func Begin() Turn { return Turn{ticks: now()} }
 

@@ -16,7 +16,7 @@ const (
 	// copies is how often a message is in memory on its way to the log: in the request, the entry and the journal's write.
 	copies = 3
 	// itemBytes is what a message needs for each of its queues meanwhile.
-	itemBytes = 200
+	itemBytes = 256
 	// targetBytes is the size of a Target of a transient queue.
 	targetBytes = 100
 )
