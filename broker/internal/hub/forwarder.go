@@ -159,24 +159,21 @@ func (v *VirtualHost) warnOfForfeit(author string, f forwarding) {
 
 // reviewForwarders judges the forwarding of the queues and exchanges whose authors, or whose policies' authors, have other rules now.
 func (v *VirtualHost) reviewForwarders(hasChanged func(author string) bool) {
-	v.configuring.Lock()
-	defer v.configuring.Unlock()
 	byPolicy := false
 	for _, author := range v.policies.Authors() {
 		byPolicy = hasChanged(author) || byPolicy
 	}
 	concerns := func(author string) bool { return author != "" && hasChanged(author) }
-	configure := func(q *Queue) { q.Unwrap().Configure(v.Queues.settings(q)) }
 	for q, author := range v.Queues.authors.Range {
 		if concerns(author.(string)) {
-			configure(q.(*Queue))
+			v.Queues.configure(q.(*Queue))
 		}
 	}
 	if byPolicy {
 		v.policyChanges.Add(1) // see followPolicies
 		for _, q := range v.Queues.Append(nil) {
 			if concerns(v.Queues.PoliciesOf(q).Author) {
-				configure(q)
+				v.Queues.configure(q)
 			}
 		}
 	}
@@ -185,7 +182,7 @@ func (v *VirtualHost) reviewForwarders(hasChanged func(author string) bool) {
 	}
 	for _, x := range v.router.Exchanges() {
 		if concerns(x.Author) || byPolicy && concerns(v.policies.Exchange(x.Name, x.Spec.Arguments).Author) {
-			v.Exchanges.followPolicies(x.Name, x.Spec)
+			v.Exchanges.configure(x.Name)
 		}
 	}
 }

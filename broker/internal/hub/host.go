@@ -43,10 +43,12 @@ type VirtualHost struct {
 	authorRules      map[string]auth.Rules
 	suspendedAuthors map[*router.Authors]bool // those with a suspended binding
 
-	hasDiverters  atomic.Bool   // an exchange with an author was declared since the start
-	configuring   sync.Mutex    // held while queues and exchanges get new settings from the policies
-	policyChanges atomic.Uint64 // see Queues.makeInMemory
-	connections   atomic.Int64  // counted by Connect
+	hasDiverters  atomic.Bool                   // an exchange with an author was declared since the start
+	configuring   sync.Mutex                    // held while a queue or an exchange gets new settings from the policies
+	patternSteps  atomic.Int64                  // of all policies
+	lastRound     atomic.Pointer[chan struct{}] // closed when the last policyRound in the background has ended; nil if there was none
+	policyChanges atomic.Uint64                 // see Queues.makeInMemory
+	connections   atomic.Int64                  // counted by Connect
 
 	eventDemand eventDemand
 	announcer   *Announcer // of events; only publishEvents uses it

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
@@ -16,19 +17,19 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// install applies changes of the catalogue to the running broker.
-func (r runtime) install(changes []catalog.Change) {
+// install applies changes of the catalogue to the running broker. The deadline is that of pendingPolicies.follow.
+func (r runtime) install(changes []catalog.Change, deadline time.Time) {
 	r.authority.Expect(changes)
 	policies := make(pendingPolicies)
 	for _, c := range changes {
 		if c.After != nil && catalog.IsTopology(c.After.Kind) {
-			policies.follow() // a new queue or exchange begins with their settings
+			policies.follow(deadline) // a new queue or exchange begins with their settings
 		}
 		r.reportInstallation(c, r.installChange(c, policies))
 		r.authority.Update(c)
 		r.metadata.CountChangeStep()
 	}
-	policies.follow()
+	policies.follow(deadline)
 }
 
 // reportInstallation logs an error. The catalogue checked the change: the remaining errors are races with transient objects of the
@@ -73,6 +74,7 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 		return v.Exchanges.installBinding(c, o)
 	case object.KindTopicPolicy, object.KindPolicy, object.KindOperatorPolicy:
 		policies[v] = append(policies[v], c)
+		v.patternSteps.Add(patternSteps(c.After) - patternSteps(c.Before))
 	case object.KindTrace:
 		v.installTrace(c)
 	case object.KindRule:

@@ -3,6 +3,7 @@ package hub
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -87,7 +88,7 @@ var _ metadata.Runtime = runtime{}
 // Install applies changes of the catalogue to the running broker.
 func (r runtime) Install(_ context.Context, changes []catalog.Change) {
 	before := r.authority.Generation()
-	r.install(changes)
+	r.install(changes, time.Now().Add(followTimeout))
 	if r.authority.Generation() != before {
 		r.ReviewRights()
 	}

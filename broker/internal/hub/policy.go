@@ -2,38 +2,149 @@ package hub
 
 import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"time"
 )
+
+const (
+	// maxPatternSteps bounds the work of matching one name against all patterns of a virtual host's policies.
+	maxPatternSteps = 1 << 22
+	// stepsPerObject is how many steps weigh as much as the change of an ordinary object; see metadata.Store.Weight.
+	stepsPerObject = 1 << 13
+	// followTimeout is how long the other changes of the catalogue wait while policies are matched against queues and exchanges.
+	followTimeout = 100 * time.Millisecond
+)
+
+// patternSteps returns the work of matching a name against an object, if that is a policy of any kind. The object may be nil.
+func patternSteps(o *object.Object) int64 {
+	if o == nil {
+		return 0
+	}
+	switch o.Kind {
+	case object.KindPolicy, object.KindOperatorPolicy:
+		return pattern.StepsOf(catalog.Stored[object.PolicySpec](o).Pattern)
+	case object.KindTopicPolicy:
+		if text := catalog.Stored[object.TopicPolicySpec](o).QueuePattern; text != "" {
+			return pattern.StepsOf(text)
+		}
+	}
+	return 0
+}
+
+// patternStepsOf returns the patternSteps of all objects of a virtual host.
+func (h *Hub) patternStepsOf(host string) int64 {
+	v, err := h.VirtualHost(host)
+	if err != nil {
+		return 0
+	}
+	return v.patternSteps.Load()
+}
+
+// NameWeight returns how much a change in a virtual host weighs beside its object, since a new name meets the policies.
+func (r runtime) NameWeight(host string) int { return int(r.patternStepsOf(host) / stepsPerObject) }
+
+// checkPatternSteps returns why the patterns of a virtual host may not need so many more steps.
+func (h *Hub) checkPatternSteps(host string, more int64) error {
+	steps := h.patternStepsOf(host) + more
+	if steps <= maxPatternSteps {
+		return nil
+	}
+	return errcode.Errorf(errcode.TooMany, "the patterns of the policies in vhost '%s' would need %d steps for one name, and the maximum is %d: "+
+		"begin patterns with ^, write * or + in place of counts such as {1000}, or delete policies", host, steps, maxPatternSteps)
+}
 
 // pendingPolicies are changes of policies that are not in force yet. One entry's changes take effect together: each queue is
 // configured once, and never by a part of them.
 type pendingPolicies map[*VirtualHost][]catalog.Change
 
-// follow brings the changes into force.
-func (p pendingPolicies) follow() {
+// follow brings the changes into force. What is left at a deadline is done in the background; zero is no deadline.
+func (p pendingPolicies) follow(deadline time.Time) {
 	for v, changes := range p {
-		v.followPolicies(changes)
+		v.followPolicies(changes, deadline)
 	}
 	clear(p)
 }
 
 // followPolicies applies changes of policies to the queues and exchanges that they concern. It matches the patterns itself, so
 // that no shard spends time on that.
-func (v *VirtualHost) followPolicies(changes []catalog.Change) {
-	v.configuring.Lock()
-	defer v.configuring.Unlock()
-	effect := v.policies.Apply(changes)
+func (v *VirtualHost) followPolicies(changes []catalog.Change, deadline time.Time) {
+	r := &policyRound{host: v, effect: v.policies.Apply(changes)}
 	v.policyChanges.Add(1) // first: a queue that the list lacks finds the number changed
-	for _, q := range v.Queues.Append(nil) {
-		if effect.Queue(q.Name(), q.Spec().Arguments) {
-			q.Unwrap().Configure(v.Queues.settings(q))
+	r.queues, r.exchanges = v.Queues.Append(nil), v.router.Exchanges()
+	for deadline.IsZero() || time.Now().Before(deadline) {
+		if !r.step() {
+			return
 		}
 		v.hub.metadata.CountChangeStep()
 	}
-	for _, x := range v.router.Exchanges() {
-		if effect.Exchange(x.Name) {
-			v.Exchanges.followPolicies(x.Name, x.Spec)
+	done := make(chan struct{})
+	earlier := v.lastRound.Swap(&done)
+	v.hub.running.Go(func() { // ends with the round, the virtual host or the hub
+		defer close(done)
+		if earlier != nil {
+			<-*earlier
 		}
+		for work := turn.Begin(); !v.Deleted() && !v.hub.stopping() && r.step(); {
+			work.Yield()
+		}
+	})
+}
+
+// awaitPolicies returns when all queues and exchanges follow the installed policies.
+func (v *VirtualHost) awaitPolicies() {
+	if done := v.lastRound.Load(); done != nil {
+		<-*done
+	}
+}
+
+// A policyRound has the queues and exchanges that have yet to follow a change of policies. Each gets the policies that are current at its
+// turn, so rounds may overlap.
+type policyRound struct {
+	host      *VirtualHost
+	effect    policy.Effect
+	queues    []*Queue
+	exchanges []router.Exchange
+}
+
+// step handles the next queue or exchange, and reports whether there was one.
+func (r *policyRound) step() bool {
+	switch {
+	case len(r.queues) > 0:
+		q := r.queues[0]
+		r.queues = r.queues[1:]
+		if r.effect.Queue(q.Name(), q.Spec().Arguments) {
+			r.host.Queues.configure(q)
+		}
+	case len(r.exchanges) > 0:
+		name := r.exchanges[0].Name
+		r.exchanges = r.exchanges[1:]
+		if r.effect.Exchange(name) {
+			r.host.Exchanges.configure(name)
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+// configure gives a queue its current settings.
+func (qs *Queues) configure(q *Queue) {
+	qs.host.configuring.Lock()
+	defer qs.host.configuring.Unlock()
+	q.Unwrap().Configure(qs.settings(q))
+}
+
+// configure gives an exchange its current alternate, if it still exists.
+func (xs *Exchanges) configure(name string) {
+	xs.host.configuring.Lock()
+	defer xs.host.configuring.Unlock()
+	if spec, exists := xs.host.router.Exchange(name); exists {
+		xs.followPolicies(name, spec)
 	}
 }
 

@@ -2,6 +2,7 @@ package hub
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/lifecycle"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
@@ -21,7 +22,7 @@ func (h *Hub) recover() (err error) {
 	revision := h.metadata.Revision()
 	h.store.MakeShards(h.metadata.Slots(), revision == 0)
 	h.store.ObserveEphemerals(observer{h})
-	runtime{h}.install(h.metadata.All(""))
+	runtime{h}.install(h.metadata.All(""), time.Time{})
 	for _, v := range h.hosts {
 		v.reviewTopology() // a binding or a policy may have come before the rights of its authors
 	}

@@ -154,9 +154,17 @@ func (xs *Exchanges) admitBinding(b Binding, q *Queue) error {
 	return xs.hub.checkRoom(xs.host.objects, size)
 }
 
-// Admission returns the check of the memory that the objects of one draft need together.
+// Admission returns the check of the memory, and of the work of patterns, that the objects of one draft need together.
 func (r runtime) Admission() catalog.Admission {
+	steps := make(map[string]int64) // that the draft adds, by virtual host
 	return func(before, wanted *object.Object, planned int64) (int64, error) {
+		more := patternSteps(wanted) - patternSteps(before)
+		if more > 0 {
+			if err := r.checkPatternSteps(wanted.VirtualHost, steps[wanted.VirtualHost]+more); err != nil {
+				return 0, err
+			}
+			steps[wanted.VirtualHost] += more
+		}
 		if wanted.Kind == object.KindVirtualHost {
 			return 0, nil
 		}

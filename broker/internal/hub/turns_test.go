@@ -3,6 +3,7 @@ package hub_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -111,4 +112,59 @@ func TestVirtualHostsTakeTurnsWithTheirChanges(t *testing.T) {
 		}
 		deletions.Wait()
 	})
+}
+
+// slowPattern needs milliseconds for a long name, and matches those that end with a digit.
+var slowPattern = strings.Repeat(`(?:[a-z]?){1000}`, 3) + `[0-9]$`
+
+func slowPolicy(name string) object.Change {
+	return wish(object.KindPolicy, "tenant", name, `{"pattern":"`+slowPattern+`","definition":{"consumer-timeout":60000}}`)
+}
+
+func TestPolicyForManyQueuesDelaysNoOtherChange(t *testing.T) {
+	const queues = 60
+	b := open(t, vfs.NewMemory(), small())
+	names := strings.Repeat("q", 250) + "#"
+	b.outcomes(object.Created, append(wishes(queues, object.KindQueue, "tenant", names, `{"durable":true}`), wish(object.KindVirtualHost, "", "tenant", `{}`))...)
+	v, err := b.hub.VirtualHost("tenant")
+	check(t, err)
+	configured := func() (n int) {
+		for _, q := range v.Queues.All() {
+			q.Count() // it follows the settings that were sent before
+			if _, has := q.Unwrap().ConsumerTimeout(); has {
+				n++
+			}
+		}
+		return n
+	}
+
+	revision := b.hub.Catalog().Revision()
+	applied := make(chan error)
+	go func() { // ends with the change
+		_, err := b.hub.Apply(t.Context(), "", []object.Change{slowPolicy("p")}, hub.ApplyOptions{})
+		applied <- err
+	}()
+	_, err = b.hub.Catalog().Changes(t.Context(), revision)
+	check(t, err)
+	b.outcomes(object.Created, wish(object.KindQueue, "/", "other", `{"durable":true}`))
+	if configured() == queues {
+		t.Error("another change has waited for all queues")
+	}
+	check(t, <-applied)
+	if n := configured(); n != queues {
+		t.Errorf("%d of %d queues follow the policy when its request returns", n, queues)
+	}
+}
+
+func TestPatternsOfAVirtualHostAreBounded(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	b.outcomes(object.Created, wish(object.KindVirtualHost, "", "tenant", `{}`), slowPolicy("a"))
+	results, err := b.hub.Apply(t.Context(), "", []object.Change{slowPolicy("b"), slowPolicy("c")}, hub.ApplyOptions{})
+	check(t, err)
+	if results[0].Outcome != object.Created || !strings.Contains(results[1].Message, "steps for one name") {
+		t.Fatalf("the policies are %s and %s: %s", results[0].Outcome, results[1].Outcome, results[1].Message)
+	}
+	b.outcomes(object.Deleted, undo(slowPolicy("a")))
+	b.outcomes(object.Created, slowPolicy("c"))
+	b.outcomes(object.Created, wishes(2000, object.KindPolicy, "tenant", "p#", `{"pattern":"^queue-#$","definition":{"max-length":1}}`)...)
 }

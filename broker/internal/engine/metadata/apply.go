@@ -42,6 +42,7 @@ func (s writer) enqueue(a *applyRequest) ([]object.Result, error) {
 		return nil, err
 	}
 	a.weight, a.turn, a.done = s.Weight(a.Changes...), turnOf(a.Request), make(chan struct{})
+	a.weight += len(a.Changes) * s.runtime.NameWeight(a.host())
 	s.waiting.add(a)
 	select {
 	case <-a.done:
@@ -67,6 +68,14 @@ type applyRequest struct {
 	done    chan struct{} // closed when the results or the error are set
 	results []object.Result
 	err     error
+}
+
+// host returns the virtual host in whose turn the request is made; empty for objects that are in none.
+func (a *applyRequest) host() string {
+	if len(a.Changes) == 0 {
+		return ""
+	}
+	return a.Changes[0].VirtualHost
 }
 
 func (a *applyRequest) end(results []object.Result, err error) {

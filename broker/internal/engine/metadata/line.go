@@ -23,11 +23,7 @@ type line struct {
 }
 
 func (l *line) add(a *applyRequest) {
-	var host string // also of the objects that are in none
-	if len(a.Changes) > 0 {
-		host = a.Changes[0].VirtualHost
-	}
-	cost := max(a.weight, 1)
+	host, cost := a.host(), max(a.weight, 1)
 	if a.turn == alone {
 		cost = max(cost, maxTogether)
 	}

@@ -95,6 +95,8 @@ type Runtime interface {
 	EndReservations()
 	// Admission returns the check of the room for the objects of one plan.
 	Admission() catalog.Admission
+	// NameWeight returns what each change in a virtual host weighs beside its object; see Store.Weight. It may be called at any time.
+	NameWeight(host string) int
 	// Install applies durable changes to the running broker.
 	Install(ctx context.Context, changes []catalog.Change)
 	// FollowFeatureLevel is called when the feature level has risen.

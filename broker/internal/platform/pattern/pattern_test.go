@@ -67,3 +67,18 @@ func FuzzMatch(f *testing.F) {
 		}
 	})
 }
+
+func TestStepsOf(t *testing.T) {
+	for text, want := range map[string]int64{
+		`^orders$`:          8,
+		`orders`:            6 * positions,
+		`^amq\..*`:          5 + 2*positions,
+		`^(orders|billing)`: 17 + positions,
+		`^a?bc`:             3 + 2*positions,
+		`^[a-z]{100}`:       1 + 102*positions,
+	} {
+		if got := StepsOf(text); got != want {
+			t.Errorf("%s needs %d steps, want %d", text, got, want)
+		}
+	}
+}

@@ -27,12 +27,14 @@ type program struct {
 
 // size returns an upper estimate of the program's memory.
 func (p program) size() int64 {
-	size := baseBytes + (p.readers+p.links)*(instructionBytes+p.captures*captureBytes) + p.targets*rangeBytes
+	size := baseBytes + p.instructions()*(instructionBytes+p.captures*captureBytes) + p.targets*rangeBytes
 	if tables := p.onePassBytes(); tables <= maxOnePassBytes {
 		size += tables
 	}
 	return size
 }
+
+func (p program) instructions() int64 { return p.readers + p.links }
 
 func (p program) onePassBytes() int64 { return (p.ranges + p.links*p.targets) * rangeBytes }
 
