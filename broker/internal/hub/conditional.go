@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -18,6 +19,22 @@ import (
 
 // checkAndSubmit checks the conditions of a request's deletions before the request waits for its turn, since that asks shards.
 func (h editor) checkAndSubmit(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+	results, err := h.checkAndSubmitOnce(ctx, r)
+	hasBuffers := slices.ContainsFunc(r.Changes, func(c object.Change) bool { return catalog.HasBuffers(c.Kind) })
+	const maxNewBuffers = 2 // of a link that has just started
+	for i := 0; i < maxNewBuffers && hasBuffers && errcode.CodeOf(err) == errcode.Precondition; i++ {
+		results, err = h.checkAndSubmitOnce(ctx, r)
+	}
+	if errcode.CodeOf(err) == errcode.Precondition { // a second attempt refuses only that deletion
+		err = errcode.Wrapf(errcode.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
+	}
+	return results, err
+}
+
+func (h editor) checkAndSubmitOnce(ctx context.Context, r metadata.Request) ([]object.Result, error) {
+	if r.IfEmpty != nil {
+		r.Checked = h.metadata.Installed()
+	}
 	changes := h.pinned(r.Changes)
 	r.Changes = changes
 	locks := h.lockForDeletion(r)
@@ -25,9 +42,6 @@ func (h editor) checkAndSubmit(ctx context.Context, r metadata.Request) ([]objec
 	err := locks.failure
 	if r.Changes = locks.kept; err == nil {
 		results, err = h.submitIf(ctx, r, locks.premises)
-	}
-	if errcode.CodeOf(err) == errcode.Precondition { // a second attempt refuses only that deletion
-		err = errcode.Wrapf(errcode.Unavailable, err, "nothing was changed, since a condition has just ceased to hold: %v; try again", err)
 	}
 	gone := make(map[object.Key]bool)
 	for i := range results {
@@ -53,7 +67,7 @@ func (h editor) pinned(changes []object.Change) []object.Change {
 			continue
 		}
 		c.ID = noObject
-		if o, ok := h.metadata.Get(c.Key); ok && o.Revision <= h.metadata.Installed() {
+		if o, ok := h.metadata.Get(c.Key); ok && o.ID <= h.metadata.Installed() { // the id is the revision that has created it
 			c.ID = o.ID
 		}
 	}

@@ -86,13 +86,15 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 func (r runtime) installHost(c catalog.Change) error {
 	if c.After == nil {
 		r.removeHost(c)
+		if r.store.Forwards() { // the request cannot wait for the shards that other members lead, except through their installation
+			r.awaitDrop(c.Before.Name)
+		}
 		return nil
 	}
 	spec, err := object.Decode[object.VirtualHostSpec](*c.After)
 	if err != nil {
 		return err
 	}
-	r.awaitDrop(c.After.Name) // the request has waited already, but a member that catches up has not
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.hosts[c.After.Name]
@@ -205,7 +207,7 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 		q.SetSpec(spec)
 		qs.setAuthors(q, o.Authors)
 		qs.host.objects.Add(queueSize(q) - before)
-		q.Unwrap().Reconfigure()
+		qs.reconfigure(q)
 	}
 	return nil
 }

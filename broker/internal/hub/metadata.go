@@ -25,7 +25,8 @@ type ApplyOptions struct {
 var ErrCompacted = metadata.ErrCompacted
 
 // Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
-// durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
+// durable and in force; other nodes may still be in a long policyRound.
+// The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
 	changes, err := h.Secrets().prepare(changes)
 	if err != nil {

@@ -1,6 +1,8 @@
 package hub
 
 import (
+	"time"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -8,7 +10,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"time"
 )
 
 const (
@@ -139,17 +140,30 @@ func (qs *Queues) configure(q *Queue) {
 	q.Unwrap().Configure(qs.settings(q))
 }
 
+// reconfigure follows a change of the queue itself. The lock keeps configure from sending the former settings afterwards.
+func (qs *Queues) reconfigure(q *Queue) {
+	qs.host.configuring.Lock()
+	defer qs.host.configuring.Unlock()
+	q.Unwrap().Reconfigure()
+}
+
 // configure gives an exchange its current alternate, if it still exists.
 func (xs *Exchanges) configure(name string) {
 	xs.host.configuring.Lock()
 	defer xs.host.configuring.Unlock()
 	if spec, exists := xs.host.router.Exchange(name); exists {
-		xs.followPolicies(name, spec)
+		xs.followPoliciesLocked(name, spec)
 	}
 }
 
 // followPolicies sets the alternate of an exchange from the policies.
 func (xs *Exchanges) followPolicies(name string, spec object.ExchangeSpec) {
+	xs.host.configuring.Lock()
+	defer xs.host.configuring.Unlock()
+	xs.followPoliciesLocked(name, spec)
+}
+
+func (xs *Exchanges) followPoliciesLocked(name string, spec object.ExchangeSpec) {
 	if name == "" {
 		return // the default exchange never has one
 	}

@@ -163,8 +163,8 @@ func (r runtime) Admission() catalog.Admission {
 			if err := r.checkPatternSteps(wanted.VirtualHost, steps[wanted.VirtualHost]+more); err != nil {
 				return 0, err
 			}
-			steps[wanted.VirtualHost] += more
 		}
+		steps[wanted.VirtualHost] += more
 		if wanted.Kind == object.KindVirtualHost {
 			return 0, nil
 		}

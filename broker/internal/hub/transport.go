@@ -27,7 +27,7 @@ type local struct {
 
 // apply makes the guarded changes of a virtual host one at a time. A cluster has claims and client.Store.AwaitDropped for that.
 func (h local) apply(ctx context.Context, r metadata.Request) ([]object.Result, error) {
-	for _, name := range guardedHosts(r) {
+	for _, name := range h.guardedHosts(r) {
 		h.hosts.Lock(name)
 		defer h.hosts.Unlock(name)
 	}
@@ -36,12 +36,19 @@ func (h local) apply(ctx context.Context, r metadata.Request) ([]object.Result, 
 
 // guardedHosts returns the virtual hosts, in order, in which a request may lock queues: the lock of another request could end too early.
 // It also returns those that the request creates or deletes, since a new one must not be stored before the shards have dropped the old one.
-func guardedHosts(r metadata.Request) (names []string) {
+func (h local) guardedHosts(r metadata.Request) (names []string) {
 	for i := range r.Changes {
 		switch c := &r.Changes[i]; {
 		case c.Kind == object.KindVirtualHost:
 			names = append(names, c.Name)
-		case catalog.HasBuffers(c.Kind), c.Delete != "" && c.Delete != object.DeleteAlways:
+		case catalog.HasBuffers(c.Kind):
+			names = append(names, c.VirtualHost)
+			if o, exists := h.metadata.Get(c.Key); exists {
+				for _, k := range catalog.BuffersOf(&o) {
+					names = append(names, k.VirtualHost)
+				}
+			}
+		case c.Delete != "" && c.Delete != object.DeleteAlways:
 			names = append(names, c.VirtualHost)
 		}
 	}

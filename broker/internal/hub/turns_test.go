@@ -8,7 +8,10 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -167,4 +170,52 @@ func TestPatternsOfAVirtualHostAreBounded(t *testing.T) {
 	b.outcomes(object.Deleted, undo(slowPolicy("a")))
 	b.outcomes(object.Created, slowPolicy("c"))
 	b.outcomes(object.Created, wishes(2000, object.KindPolicy, "tenant", "p#", `{"pattern":"^queue-#$","definition":{"max-length":1}}`)...)
+}
+
+// A caller whose request has an unknown outcome learns it by a request without changes.
+func TestEmptyRequestFollowsAllEarlierOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		policies := wishes(5, object.KindPolicy, "/", "p#", `{"pattern":"^q#$","definition":{"max-length":1}}`)
+		b.outcomes(object.Created, policies...)
+		var all sync.WaitGroup
+		b.hub.HoldChanges(func() {
+			for _, p := range policies {
+				b.startChange(undo(p))
+			}
+			all.Go(func() {
+				_, err := b.hub.Node().Submit(t.Context(), metadata.Request{})
+				if left, _ := b.hub.Catalog().List("", object.KindPolicy); len(left) > 0 || err != nil {
+					t.Errorf("%d earlier deletions are not made; %v", len(left), err)
+				}
+			})
+			synctest.Wait()
+		})
+		all.Wait()
+	})
+}
+
+func TestBufferThatAppearsAfterTheCheckIsKept(t *testing.T) {
+	b := open(t, vfs.NewMemory(), small())
+	link := wish(object.KindLink, "/", "l", `{"user":"guest","source":{"exchange":"amq.topic","routingKey":"#"},"target":{"queue":"q"}}`)
+	b.outcomes(object.Created, link)
+	stored, _ := b.hub.Catalog().Get(link.Key)
+	buffer := catalog.BuffersOf(&stored)[0]
+	checks := 0
+	results, err := b.hub.Apply(t.Context(), "", []object.Change{undo(link)}, hub.ApplyOptions{IfEmpty: func(object.Change) []object.Key {
+		if checks++; checks > 1 {
+			return []object.Key{buffer}
+		}
+		created := []object.Change{wish(object.KindQueue, "/", buffer.Name, `{"durable":true}`)} // as the link does when it starts
+		_, err := b.hub.Apply(t.Context(), object.LinkOwner, created, hub.ApplyOptions{})
+		check(t, err)
+		p := b.publisher(message.AMQP091)
+		p.send("", buffer.Name, durable("kept"))
+		p.settle()
+		return nil
+	}})
+	check(t, err)
+	if results[0].Reason != object.ReasonNotEmpty {
+		t.Errorf("the link is %s, although a message waits in its buffer", results[0].Outcome)
+	}
 }

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -21,6 +22,9 @@ type Request struct {
 	Client bool `json:"client,omitempty"`
 	// Lease, unless it is zero, is the only lease of the caller's node under which the request may be made.
 	Lease uint64 `json:"-"`
+	// Checked, unless it is zero, is the revision at which the caller has looked into the buffers that the changes may delete. The request
+	// fails with errcode.Precondition if one of them is newer.
+	Checked uint64 `json:"checked,omitempty"`
 	// IfEmpty, unless it is nil, returns the queues that must be empty for a change. Only the caller's node has it.
 	IfEmpty func(object.Change) []object.Key `json:"-"`
 }
@@ -92,8 +96,8 @@ const (
 	// late requests delete exchanges, queues and bindings without a condition. They follow the early ones, which would otherwise
 	// plan with an auto-delete exchange that they have removed.
 	late
-	// alone are dry runs, the other deletions, and changes of links and rules, which can delete queues: what they check must be
-	// installed, and they may create objects as well.
+	// alone are dry runs, the other deletions, and changes of links and rules, which can delete queues. They plan with the
+	// installed catalogue, and may create objects as well.
 	alone
 )
 
@@ -159,11 +163,30 @@ func (s writer) applyTogether(all []*applyRequest) {
 
 // refuses ends a request that may not be planned, and reports whether it has.
 func (s writer) refuses(a *applyRequest) bool {
-	err := s.admit(a)
+	err := cmp.Or(s.admit(a), s.checkBuffers(a.Request))
 	if err != nil {
 		a.end(nil, err)
 	}
 	return err != nil
+}
+
+// checkBuffers returns an error if a request may delete a buffer that its caller has not seen.
+func (s writer) checkBuffers(r Request) error {
+	for i := range r.Changes {
+		if r.Checked == 0 || !catalog.HasBuffers(r.Changes[i].Kind) {
+			continue
+		}
+		o, exists := s.Get(r.Changes[i].Key)
+		if !exists {
+			continue
+		}
+		for _, k := range catalog.BuffersOf(&o) {
+			if s.IDOf(k) > r.Checked {
+				return errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' has just been created", k.Name, k.VirtualHost)
+			}
+		}
+	}
+	return nil
 }
 
 func fail(all []*applyRequest, err error) {

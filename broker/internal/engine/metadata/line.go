@@ -33,6 +33,9 @@ func (l *line) add(a *applyRequest) {
 		l.finishes = make(map[string]uint64)
 	}
 	a.start = max(l.now, l.finishes[host])
+	if len(a.Changes) == 0 && len(l.list) > 0 { // its caller waits for the outcome of all earlier requests
+		a.start = max(a.start, l.list[len(l.list)-1].start)
+	}
 	l.finishes[host] = a.start + uint64(cost)
 	at := sort.Search(len(l.list), func(i int) bool { return l.list[i].start > a.start })
 	l.list = slices.Insert(l.list, at, a)

@@ -87,7 +87,8 @@ type Options struct {
 }
 
 // Runtime is the running broker, to which the objects are applied. All its methods but DeleteUnbound are called
-// while the store makes a change, and must not make another one. All other changes wait meanwhile, so they do not wait for a shard.
+// while the store makes a change, and must not make another one. All other changes wait meanwhile, so they wait for a shard only
+// when a cluster deletes a virtual host.
 type Runtime interface {
 	// Reserve reserves the name of an object that a plan creates until EndReservations; it returns false if a client
 	// has a transient object of that name. Declared means that such an object exists, which the plan deletes.

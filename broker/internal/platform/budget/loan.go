@@ -43,8 +43,8 @@ func (a *Account) Borrow(n int64, done, ended <-chan struct{}) Loan {
 	return l
 }
 
-// awaitLoan reports whether a loan may be tried again. A connection that has ended must not wait for a stalled disk. But its last read can
-// bring millions of deliveries, so it keeps pace with a disk that works.
+// awaitLoan reports whether a loan may be tried again. The last read of a connection that has ended can bring millions of deliveries, so
+// it keeps pace with the disk while the budget is overdrawn. A stalled disk delays each of its loans by endedTimeout only.
 func (a *Account) awaitLoan(n int64, done, ended <-chan struct{}) bool {
 	b := a.owner.budget
 	ready := func() bool { return b.lent.Load() == 0 || a.leavesTransit(n) && a.Fits(n) }
