@@ -86,7 +86,7 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 func (r runtime) installHost(c catalog.Change) error {
 	if c.After == nil {
 		r.removeHost(c)
-		if r.store.Forwards() { // the request cannot wait for the shards that other members lead, except through their installation
+		if r.store.Replication() != nil { // the request cannot wait for the shards that other members lead, except through their installation
 			r.awaitDrop(c.Before.Name)
 		}
 		return nil

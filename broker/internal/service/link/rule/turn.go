@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -88,6 +89,12 @@ func (h *holding) take(outputBytes int) error {
 	return nil
 }
 
+// check returns the error of take, and counts nothing. The holding must be empty.
+func (h *holding) check(outputBytes int) error {
+	defer h.release()
+	return h.take(outputBytes)
+}
+
 // release ends the count.
 func (h *holding) release() {
 	h.account.Add(-h.bytes)
@@ -104,22 +111,29 @@ func (t *target) compute(ctx context.Context, r *round, makeBatch func() batch) 
 	t.OnCompute(true)
 	defer t.OnCompute(false)
 	t.holding.release()
+	var needed int // for the outputs of the first message, if they were refused
 	for pause := (end.Backoff{Longest: object.DefaultLinkRetry}); ; {
-		if r.maxBytes = maxRoundBytes; !t.holding.account.Fits(2 * maxRoundBytes) {
-			r.maxBytes = modestBytes / 2
-		}
-		r.runner.Reset(2 * r.maxBytes)
-		var shortage error
-		err = t.inTurn(ctx, func() (messages int) {
-			b = makeBatch()
-			if shortage = t.holding.take(r.runner.Trim()); shortage != nil {
-				clear(b.tasks)
-				r.runner.Reset(0)
+		shortage := t.holding.check(needed) // each attempt in vain would make megabytes of garbage
+		if shortage == nil {
+			if r.maxBytes = maxRoundBytes; !t.holding.account.Fits(2 * maxRoundBytes) {
+				r.maxBytes = modestBytes / 2
 			}
-			return b.messages
-		})
+			r.runner.Reset(2 * r.maxBytes)
+			err = t.inTurn(ctx, func() (messages int) {
+				b = makeBatch()
+				needed = r.runner.Trim()
+				if shortage = t.holding.take(needed); shortage != nil {
+					clear(b.tasks)
+					r.runner.Reset(0)
+				}
+				return b.messages
+			})
+		}
 		if err != nil || shortage == nil {
 			return b, err
+		}
+		if b.messages > 1 { // a smaller batch may fit
+			needed = 0
 		}
 		if t.OnRetry(shortage); !syncs.Sleep(pause.Next(), ctx.Done()) {
 			return b, context.Cause(ctx)
@@ -139,6 +153,7 @@ func (t *target) inTurn(ctx context.Context, run func() (messages int)) error {
 		return err
 	}
 	defer t.Turns.all.release()
+	turn.AwaitHalt()
 	begun := time.Now()
 	n := run()
 	t.isHeavy = time.Since(begun) >= time.Duration(n)*heavyCost
