@@ -31,7 +31,7 @@ const (
 	backlogLimit = "limits: {backlogBytes: 268435456}\n"
 
 	maxDiskBytes   = 8 << 30
-	maxFailures    = 5 // that are reported for one broker
+	maxFailures    = 5 // that are reported for one broker, beside too much memory
 	sampleInterval = 50 * time.Millisecond
 	adminTimeout   = time.Minute
 )
@@ -184,6 +184,9 @@ func (b *broker) checkMemory() bool {
 	return !b.exceeded
 }
 
+// isBeyondLimit reports whether the process has ever had too much memory, which ends the run.
+func (b *broker) isBeyondLimit() bool { return peakAnonymous(b.PID()) > *limitMiB*mib }
+
 // peakAnonymous returns the highest resident memory of a process without its mapped files, or 0 if it has ended.
 func peakAnonymous(pid int) (bytes int64) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -255,7 +258,7 @@ func (b *broker) fail(format string, args ...any) {
 	b.t.Helper()
 	b.t.Fail()
 	n := b.failures.Add(1)
-	if n > maxFailures {
+	if n > maxFailures && !b.isBeyondLimit() {
 		return
 	}
 	b.logf("failure %d: %s", n, fmt.Sprintf(format, args...))

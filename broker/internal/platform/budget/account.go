@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 )
 
 // ErrExhausted is the cause of every refusal. The refusal itself has the code errcode.TooMany, and a text for the client.
@@ -137,10 +138,22 @@ func (a *Account) CheckStored(n int64, what string) error {
 }
 
 // fitsBesideLasting reports whether n bytes would fit without partial messages and writes, whose memory soon comes back.
+// It may not, so they leave half of the overdraft to tiny owners.
 func (a *Account) fitsBesideLasting(n int64) bool {
 	b, held := a.owner.budget, a.Used()+n
+	if overdraft := b.used.Load() - b.lent.Load() + n - b.limit(); overdraft > b.limit()/(2*overdraftFraction) {
+		return false
+	}
 	heldByOwner := max(held, a.owner.used.Load()+n-b.byKind[Writes].Load())
 	return a.allows(held, heldByOwner, b.limit()-b.lasting()-n, usual)
+}
+
+// awaitHalt precedes the count of n bytes that are about to be allocated. The budget is free as soon as memory is released, but the heap only
+// after a collection. So large requests wait while the process is beyond its limit, unless their owner is tiny.
+func (a *Account) awaitHalt(n int64) {
+	if a != nil && n > smallRequest && turn.IsHalted() && a.owner.used.Load()+n > a.owner.budget.limit()/tinyFraction {
+		turn.AwaitHalt()
+	}
 }
 
 // Fits reports whether TryTake would succeed.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 )
 
 const mebibyte = 1 << 20
@@ -235,6 +236,38 @@ func TestEndedBorrowerKeepsPaceWithRepayments(t *testing.T) {
 		a.Borrow(200*mebibyte, nil, ended)
 		if waited := time.Since(began); waited != endedTimeout {
 			t.Errorf("has waited %v for a loan that is not repaid, want %v", waited, endedTimeout)
+		}
+	})
+}
+
+func TestSmallStoredThingsLeaveRoomBesideStalledMessages(t *testing.T) {
+	b := newBudget()
+	for _, user := range []string{"a", "b", "c"} {
+		for sender := b.Open(Connections, user); sender.TryTakePartial(mebibyte); {
+		}
+	}
+	for delayed := b.Open(Backlog, "/"); delayed.CheckStored(smallRequest, "a delayed message") == nil; {
+		delayed.Add(smallRequest)
+	}
+	if err := b.Open(Connections, "bystander").Take(smallRequest, "a connection"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyTinyOwnersGetLargeMemoryDuringAHalt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget()
+		var loan, message func() bool
+		turn.Halt(func() {
+			loan = waits(func() { b.Open(Writes, "greedy").Borrow(mebibyte, nil, nil) })
+			message = waits(func() { b.Open(Connections, "greedy").TryTakePartial(mebibyte) })
+			tiny := waits(func() { b.Open(Connections, "bystander").TryTakePartial(100 << 10) })
+			if !loan() || !message() || tiny() {
+				t.Errorf("the loan waits: %v; the message: %v; the tiny owner: %v", loan(), message(), tiny())
+			}
+		})
+		if loan() || message() {
+			t.Error("a request still waits after the halt")
 		}
 	})
 }

@@ -26,6 +26,7 @@ const endedTimeout = time.Second
 // Borrow returns a loan of n bytes. It waits until they fit or no other loan exceeds its share, or one of the channels is closed. Done
 // is closed when the broker stops, and ended when the borrower's connection has ended.
 func (a *Account) Borrow(n int64, done, ended <-chan struct{}) Loan {
+	a.awaitHalt(n)
 	l := Loan{account: a, bytes: n}
 	for !a.leavesTransit(n) || !a.TryTake(n) {
 		b := a.owner.budget

@@ -28,6 +28,7 @@ type partials struct {
 
 // TryTakePartial is TryTake for a partial message. Only the reader of a connection takes and releases such memory.
 func (a *Account) TryTakePartial(n int64) bool {
+	a.awaitHalt(n)
 	ok := a.sharesPartial(n) && a.TryTake(n)
 	if ok {
 		a.CountAsPartial(n)

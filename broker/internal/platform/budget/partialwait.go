@@ -71,6 +71,7 @@ func (a *Account) AwaitPartial(n int64, what string, done <-chan struct{}) error
 	if time.Since(began) >= longWait {
 		a.probation.Store(probationDue)
 	}
+	a.awaitHalt(n)
 	return nil
 }
 

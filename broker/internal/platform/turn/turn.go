@@ -40,6 +40,9 @@ func Halt(f func()) {
 	f()
 }
 
+// IsHalted reports whether a Halt lasts.
+func IsHalted() bool { return halted.Load() != nil }
+
 // AwaitHalt waits for the end of a Halt, if there is one. It is for long work without a Turn.
 func AwaitHalt() {
 	if done := halted.Load(); done != nil {

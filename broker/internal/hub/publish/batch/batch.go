@@ -18,7 +18,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
 )
 
@@ -350,7 +349,6 @@ func (b *Batch) Submit() {
 
 // SubmitPart is Submit in the middle of the messages of one token. The next Submit confirms all tokens of both, and reports their refusals.
 func (b *Batch) SubmitPart() {
-	turn.AwaitHalt() // the reader's turn ends only with the token
 	upTo, tokens := b.upTo, b.tokens
 	b.upTo, b.tokens, b.partial = 0, 0, true
 	b.Submit()
