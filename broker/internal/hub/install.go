@@ -86,9 +86,7 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 func (r runtime) installHost(c catalog.Change) error {
 	if c.After == nil {
 		r.removeHost(c)
-		if r.store.Replication() != nil { // the request cannot wait for the shards that other members lead, except through their installation
-			r.awaitDrop(c.Before.Name)
-		}
+		r.transport.installDrop(c.Before.Name)
 		return nil
 	}
 	spec, err := object.Decode[object.VirtualHostSpec](*c.After)

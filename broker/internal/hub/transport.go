@@ -15,6 +15,8 @@ import (
 type transport interface {
 	// apply makes one change of the catalogue for an administrator, with the conditions of its deletions.
 	apply(ctx context.Context, r metadata.Request) ([]object.Result, error)
+	// installDrop ends the installation of the deletion of a virtual host.
+	installDrop(host string)
 	// expire is Queues.Expire.
 	expire(ctx context.Context, qs *Queues, access *auth.Access, name string, origin uint64) error
 }
@@ -56,6 +58,9 @@ func (h local) guardedHosts(r metadata.Request) (names []string) {
 	return slices.Compact(names)
 }
 
+// installDrop does not wait for the shards: apply does, while it guards the name.
+func (local) installDrop(string) {}
+
 func (local) expire(ctx context.Context, qs *Queues, access *auth.Access, name string, origin uint64) error {
 	_, err := qs.Delete(ctx, access, name, origin, false, false)
 	return err
@@ -70,6 +75,9 @@ func (h forwarded) apply(ctx context.Context, r metadata.Request) ([]object.Resu
 	}
 	return h.checkAndSubmit(ctx, r)
 }
+
+// installDrop waits for the shards. The request reaches those that other members lead only through the installations there.
+func (h forwarded) installDrop(host string) { h.awaitDrop(host) }
 
 // expire allows for a client that has returned to another node: a queue with consumers stays, and a queue with x-expires is left to its
 // leader, which knows when it was last used.
