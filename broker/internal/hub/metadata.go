@@ -3,7 +3,6 @@ package hub
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -25,8 +24,7 @@ type ApplyOptions struct {
 var ErrCompacted = metadata.ErrCompacted
 
 // Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
-// durable and in force; other nodes may still be in a long policyRound.
-// The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
+// durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
 	changes, err := h.Secrets().prepare(changes)
 	if err != nil {
@@ -89,7 +87,7 @@ var _ metadata.Runtime = runtime{}
 // Install applies changes of the catalogue to the running broker.
 func (r runtime) Install(_ context.Context, changes []catalog.Change) {
 	before := r.authority.Generation()
-	r.install(changes, time.Now().Add(followTimeout))
+	r.install(changes, r.transport.policyDeadline())
 	if r.authority.Generation() != before {
 		r.ReviewRights()
 	}

@@ -17,7 +17,7 @@ const (
 	maxPatternSteps = 1 << 22
 	// stepsPerObject is how many steps weigh as much as the change of an ordinary object; see metadata.Store.Weight.
 	stepsPerObject = 1 << 13
-	// followTimeout is how long the other changes of the catalogue wait while policies are matched against queues and exchanges.
+	// followTimeout is how long the other changes of a standalone node wait while policies are matched against queues and exchanges.
 	followTimeout = 100 * time.Millisecond
 )
 
