@@ -17,7 +17,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// install applies changes of the catalogue to the running broker. The deadline is that of pendingPolicies.follow.
+// install applies changes of the catalogue to the running broker. After the deadline, policies are matched in the background;
+// zero is no deadline.
 func (r runtime) install(changes []catalog.Change, deadline time.Time) {
 	r.authority.Expect(changes)
 	policies := make(pendingPolicies)

@@ -138,7 +138,7 @@ func (a *Account) CheckStored(n int64, what string) error {
 }
 
 // fitsBesideLasting reports whether n bytes would fit without partial messages and writes, whose memory soon comes back.
-// It may not, so they leave half of the overdraft to tiny owners.
+// A partial message can stall, so half of the permitted overdraft is left to tiny owners.
 func (a *Account) fitsBesideLasting(n int64) bool {
 	b, held := a.owner.budget, a.Used()+n
 	if overdraft := b.used.Load() - b.lent.Load() + n - b.limit(); overdraft > b.limit()/(2*overdraftFraction) {

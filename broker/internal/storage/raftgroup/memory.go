@@ -19,7 +19,7 @@ const (
 	spareFraction    = 256 // the buffers of the entries that one solo group is writing
 )
 
-// The bounds of the last three in bytes. Spare buffers have those of recent entries.
+// The bounds in bytes for the entries in flight and for the recent entries. The bounds for recent entries apply to spare buffers too.
 const (
 	minInflight = 1 << 20
 	maxInflight = 16 << 20
