@@ -4,6 +4,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // ProposeCommand writes a command of the catalogue into the log without any check, as older versions could.
@@ -40,3 +41,9 @@ func (h *Hub) HoldShards(until <-chan struct{}) {
 		s.Later(func(*shard.Shard, int64) { <-until })
 	}
 }
+
+// HoldPolicyRounds has a virtual host behave as if a round of policies lasted until a channel is closed.
+func HoldPolicyRounds(v *VirtualHost, until chan struct{}) { v.lastRound.Store(&until) }
+
+// ChangePolicyUnseen changes a policy of a virtual host, and tells no queue.
+func ChangePolicyUnseen(v *VirtualHost, o object.Object) { v.policies.Update(o, true) }

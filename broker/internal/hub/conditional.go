@@ -54,7 +54,10 @@ func (h editor) checkAndSubmitOnce(ctx context.Context, r metadata.Request) ([]o
 	if locks.unlockExcept(gone); err != nil {
 		return nil, err
 	}
-	h.awaitEffects(results, locks.asked)
+	h.awaitEnds(results, locks.asked)
+	if err := h.awaitPolicyRounds(ctx, results); err != nil {
+		return nil, err
+	}
 	return locks.answer(changes, results), nil
 }
 
@@ -77,24 +80,16 @@ func (h editor) pinned(changes []object.Change) []object.Change {
 // noObject is an id that no object has.
 const noObject = math.MaxUint64
 
-// awaitEffects waits for what the installation of the changes with these results has only begun: the ends of queues and virtual hosts in
-// the shards, and long rounds of policies.
-func (h editor) awaitEffects(results []object.Result, queues []*Queue) {
+// awaitEnds waits until the shards have followed the deletions with these results. The installation has only told them to.
+func (h editor) awaitEnds(results []object.Result, queues []*Queue) {
 	for _, q := range queues {
 		if q.Ended() {
 			q.End()
 		}
 	}
 	for i := range results {
-		switch r := &results[i]; r.Kind {
-		case object.KindVirtualHost:
-			if r.Outcome == object.Deleted {
-				h.awaitDrop(r.Name)
-			}
-		case object.KindPolicy, object.KindOperatorPolicy, object.KindTopicPolicy:
-			if v, err := h.VirtualHost(r.VirtualHost); err == nil {
-				v.awaitPolicies()
-			}
+		if r := &results[i]; r.Kind == object.KindVirtualHost && r.Outcome == object.Deleted {
+			h.awaitDrop(r.Name)
 		}
 	}
 }

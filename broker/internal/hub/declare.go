@@ -223,7 +223,7 @@ func (qs *Queues) makeInMemory(d QueueDeclaration, announce func(*Queue)) (*Queu
 		return nil, nil
 	}
 	if qs.host.policyChanges.Load() != seen { // followPolicies may have missed the queue
-		q.Unwrap().Reconfigure()
+		qs.configure(q)
 	}
 	return q, nil
 }

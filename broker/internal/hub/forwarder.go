@@ -62,7 +62,7 @@ func (qs *Queues) takeOver(ctx context.Context, access *auth.Access, q *Queue) e
 		return qs.hub.editor().declare(ctx, nil, key, q.Spec(), nil)
 	}
 	qs.setAuthors(q, nil)
-	qs.reconfigure(q)
+	qs.configure(q)
 	return nil
 }
 

@@ -252,7 +252,10 @@ func newHub(o Options) (*Hub, error) {
 		Authority: h.authority, Config: h.Configuration, Logger: o.Logger, Sealer: h.sealer, Lookup: keyring{h}.lookUp, IsQueue: keyring{h}.isQueue,
 	})
 	h.users, h.parameters = h.Budget().Open(budget.Objects, ""), h.Budget().Open(budget.Objects, "")
-	h.node = member.New(member.Options{AwaitReview: h.awaitReview, Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing})
+	h.node = member.New(member.Options{
+		AwaitReview: h.awaitReview, AwaitPolicies: h.awaitPolicies, HasPolicyRound: h.hasPolicyRound,
+		Store: h.store, Metadata: h.metadata, Authority: h.authority, Version: o.Version, Closing: h.closing,
+	})
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()
 		h.origins.Store(client.FirstOrigin(h.node.Member(), n.Starts()))

@@ -206,7 +206,7 @@ func (qs *Queues) install(c catalog.Change, o *object.Object) error {
 		q.SetSpec(spec)
 		qs.setAuthors(q, o.Authors)
 		qs.host.objects.Add(queueSize(q) - before)
-		qs.reconfigure(q)
+		qs.configure(q)
 	}
 	return nil
 }

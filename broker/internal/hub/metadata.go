@@ -3,6 +3,7 @@ package hub
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -87,7 +88,11 @@ var _ metadata.Runtime = runtime{}
 // Install applies changes of the catalogue to the running broker.
 func (r runtime) Install(_ context.Context, changes []catalog.Change) {
 	before := r.authority.Generation()
-	r.install(changes, r.transport.policyDeadline())
+	var deadline time.Time
+	if r.metadata.FeatureLevel() >= feature.Fates { // the request of an older member would not wait for a round in the background
+		deadline = time.Now().Add(followTimeout)
+	}
+	r.install(changes, deadline)
 	if r.authority.Generation() != before {
 		r.ReviewRights()
 	}

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"context"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -8,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -17,7 +19,7 @@ const (
 	maxPatternSteps = 1 << 22
 	// stepsPerObject is how many steps weigh as much as the change of an ordinary object; see metadata.Store.Weight.
 	stepsPerObject = 1 << 13
-	// followTimeout is how long the other changes of a standalone node wait while policies are matched against queues and exchanges.
+	// followTimeout is how long the other changes of the catalogue wait while policies are matched against queues and exchanges.
 	followTimeout = 100 * time.Millisecond
 )
 
@@ -77,7 +79,7 @@ func (v *VirtualHost) followPolicies(changes []catalog.Change, deadline time.Tim
 	r := &policyRound{host: v, effect: v.policies.Apply(changes)}
 	v.policyChanges.Add(1) // first: a queue that the list lacks finds the number changed
 	r.queues, r.exchanges = v.Queues.Append(nil), v.router.Exchanges()
-	for deadline.IsZero() || time.Now().Before(deadline) {
+	for deadline.IsZero() || time.Now().Before(deadline) && !v.hasPolicyRound() {
 		if !r.step() {
 			return
 		}
@@ -96,11 +98,51 @@ func (v *VirtualHost) followPolicies(changes []catalog.Change, deadline time.Tim
 	})
 }
 
+// hasPolicyRound reports whether some queues or exchanges have yet to follow the installed policies.
+func (v *VirtualHost) hasPolicyRound() bool {
+	done := v.lastRound.Load()
+	return done != nil && !syncs.Closed(*done)
+}
+
+// hasPolicyRound is VirtualHost.hasPolicyRound by the name of a virtual host.
+func (h *Hub) hasPolicyRound(host string) bool {
+	v, err := h.VirtualHost(host)
+	return err == nil && v.hasPolicyRound()
+}
+
 // awaitPolicies returns when all queues and exchanges follow the installed policies.
 func (v *VirtualHost) awaitPolicies() {
 	if done := v.lastRound.Load(); done != nil {
 		<-*done
 	}
+}
+
+// awaitPolicies is VirtualHost.awaitPolicies for all virtual hosts. It precedes the use of a new lease: requests have not waited for
+// this node while it had none.
+func (h *Hub) awaitPolicies() {
+	for _, v := range h.VirtualHosts() {
+		v.awaitPolicies()
+	}
+}
+
+// awaitPolicyRounds waits until the policies among some results are in force on all members. After the response to a request, no member may
+// drop a message by a former policy. It also waits for unchanged policies, since the request may repeat one that has timed out.
+func (h editor) awaitPolicyRounds(ctx context.Context, results []object.Result) error {
+	hosts := make(map[string]bool)
+	for i := range results {
+		switch r := &results[i]; r.Kind {
+		case object.KindPolicy, object.KindOperatorPolicy, object.KindTopicPolicy:
+			hosts[r.VirtualHost] = true
+		}
+	}
+	var names []string
+	for name := range hosts {
+		if v, err := h.VirtualHost(name); err == nil {
+			v.awaitPolicies()
+			names = append(names, name)
+		}
+	}
+	return h.node.AwaitPolicyRounds(ctx, names)
 }
 
 // A policyRound has the queues and exchanges that have yet to follow a change of policies. Each gets the policies that are current at its
@@ -133,18 +175,33 @@ func (r *policyRound) step() bool {
 	return true
 }
 
-// configure gives a queue its current settings.
+// match matches a queue against the current policies.
+func (qs *Queues) match(q *Queue) policy.Match {
+	defaults := qs.withHostDefaults(q, qs.hub.authority.QueueArguments(qs.host.Name(), q.Name()))
+	return qs.host.policies.Match(q.Name(), q.Spec().Arguments, defaults)
+}
+
+// lastMatch returns the policies that a queue had when it was last configured. Shards call it for all their queues at once, as when they
+// get a new leader, so it matches only the first time.
+func (qs *Queues) lastMatch(q *Queue) policy.Match {
+	kept := q.Unwrap().Policies()
+	if kept == nil {
+		return qs.match(q)
+	}
+	if kept.Load() == nil {
+		kept.CompareAndSwap(nil, new(qs.match(q))) // otherwise configure has stored a later match
+	}
+	return *kept.Load()
+}
+
+// configure gives a queue the settings of its current spec and the current policies.
 func (qs *Queues) configure(q *Queue) {
 	qs.host.configuring.Lock()
 	defer qs.host.configuring.Unlock()
+	if kept := q.Unwrap().Policies(); kept != nil {
+		kept.Store(new(qs.match(q)))
+	}
 	q.Unwrap().Configure(qs.settings(q))
-}
-
-// reconfigure follows a change of the queue itself. The lock keeps configure from sending the former settings afterwards.
-func (qs *Queues) reconfigure(q *Queue) {
-	qs.host.configuring.Lock()
-	defer qs.host.configuring.Unlock()
-	q.Unwrap().Reconfigure()
 }
 
 // configure gives an exchange its current alternate, if it still exists.

@@ -24,7 +24,7 @@ func (qs *Queues) settings(q *Queue) shard.Settings {
 	if parent := q.Unwrap().Parent(); parent != nil {
 		return qs.subQueueSettings(client.QueueOf(parent))
 	}
-	applied := qs.PoliciesOf(q)
+	applied := qs.lastMatch(q).Apply(q.Spec().Arguments)
 	a := applied.Arguments
 	s := shard.Settings{Options: arguments.QueueOptions(a), KeySource: arguments.KeySourceOf(a), Durability: arguments.Durability(a, qs.hub.Configuration()), Timeout: -1}
 	if !q.Spec().Durable { // a cluster logs it, and a cluster of one ends it with the process
@@ -50,8 +50,7 @@ func (qs *Queues) PoliciesOf(q *Queue) policy.Applied {
 	if q.IsSubQueue() {
 		return policy.Applied{}
 	}
-	defaults := qs.withHostDefaults(q, qs.hub.authority.QueueArguments(qs.host.Name(), q.Name()))
-	return qs.host.policies.Queue(q.Name(), q.Spec().Arguments, defaults)
+	return qs.match(q).Apply(q.Spec().Arguments)
 }
 
 // equivalent compares a declaration with the queue, by RabbitMQ's rules and with its error texts.

@@ -3,7 +3,6 @@ package hub
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
@@ -18,8 +17,6 @@ type transport interface {
 	apply(ctx context.Context, r metadata.Request) ([]object.Result, error)
 	// installDrop ends the installation of the deletion of a virtual host.
 	installDrop(host string)
-	// policyDeadline returns when an installation that begins now leaves a policyRound to the background; zero is never.
-	policyDeadline() time.Time
 	// expire is Queues.Expire.
 	expire(ctx context.Context, qs *Queues, access *auth.Access, name string, origin uint64) error
 }
@@ -64,8 +61,6 @@ func (h local) guardedHosts(r metadata.Request) (names []string) {
 // installDrop does not wait for the shards: apply does, while it guards the name.
 func (local) installDrop(string) {}
 
-func (local) policyDeadline() time.Time { return time.Now().Add(followTimeout) }
-
 func (local) expire(ctx context.Context, qs *Queues, access *auth.Access, name string, origin uint64) error {
 	_, err := qs.Delete(ctx, access, name, origin, false, false)
 	return err
@@ -83,10 +78,6 @@ func (h forwarded) apply(ctx context.Context, r metadata.Request) ([]object.Resu
 
 // installDrop waits for the shards. The request reaches those that other members lead only through the installations there.
 func (h forwarded) installDrop(host string) { h.awaitDrop(host) }
-
-// policyDeadline returns no deadline. A request waits only for the installations on other members, and after its response no member may
-// drop a message by the former policy.
-func (forwarded) policyDeadline() time.Time { return time.Time{} }
 
 // expire allows for a client that has returned to another node: a queue with consumers stays, and a queue with x-expires is left to its
 // leader, which knows when it was last used.

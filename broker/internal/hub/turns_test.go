@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -218,4 +219,75 @@ func TestBufferThatAppearsAfterTheCheckIsKept(t *testing.T) {
 	if results[0].Reason != object.ReasonNotEmpty {
 		t.Errorf("the link is %s, although a message waits in its buffer", results[0].Outcome)
 	}
+}
+
+var timeoutPolicy = wish(object.KindPolicy, "/", "p", `{"pattern":"^q$","definition":{"consumer-timeout":60000}}`)
+
+// followsPolicy reports whether the queue "q" has the setting of timeoutPolicy on this node, which must lead it.
+func (b *bench) followsPolicy() bool {
+	synctest.Wait()
+	_, has := b.host.Queues.Lookup("q").Unwrap().ConsumerTimeout()
+	return has
+}
+
+func TestRequestWaitsForTheRoundOfAnotherMember(t *testing.T) {
+	withSeeds(t, func(f *failover) {
+		f.found()
+		f.resizeInOrder(3, func() {})
+		f.awaitLeases()
+		caller, slow := f.nodes[0], f.nodes[1]
+		caller.queue("q", object.QueueSpec{Durable: true})
+		f.gatherAt(slow)
+		f.awaitLeases()
+		round := make(chan struct{})
+		hub.HoldPolicyRounds(slow.host, round)
+		policy := caller.startChange(timeoutPolicy)
+		caller.queue("other", object.QueueSpec{Durable: true})
+		time.Sleep(3 * time.Second) // of the bubble's clock
+		if len(policy) > 0 || slow.followsPolicy() || !slow.serves() {
+			f.Errorf("during the round, %d requests are answered; the queue follows: %v; its node serves: %v", len(policy), slow.followsPolicy(), slow.serves())
+		}
+		close(round)
+		if r := <-policy; r.Outcome != object.Created {
+			f.Errorf("the policy is %s: %s", r.Outcome, r.Message)
+		}
+		f.finish()
+	})
+}
+
+func TestMemberFinishesItsRoundBeforeItServesAgain(t *testing.T) {
+	withSeeds(t, func(f *failover) {
+		f.found()
+		f.resizeInOrder(3, func() {})
+		f.awaitLeases()
+		caller, absent := f.nodes[0], f.nodes[1]
+		round := make(chan struct{})
+		hub.HoldPolicyRounds(absent.host, round)
+		f.isolate(absent.number)
+		time.Sleep(tenureTime) // of the bubble's clock
+		caller.outcomes(object.Created, timeoutPolicy)
+		f.heal()
+		time.Sleep(10 * time.Second)
+		if absent.serves() {
+			f.Error("the member serves with its former policies")
+		}
+		close(round)
+		f.awaitLeases()
+		f.finish()
+	})
+}
+
+// A new leader reconfigures all its queues at once, so it must not match their patterns.
+func TestShardTakesThePoliciesThatWereMatchedLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t, vfs.NewMemory(), small())
+		q := b.queue("q", object.QueueSpec{Durable: true})
+		hub.ChangePolicyUnseen(b.host, timeoutPolicy.Object)
+		if q.Unwrap().Reconfigure(); b.followsPolicy() {
+			t.Error("the shard has matched the policies")
+		}
+		if b.outcomes(object.Created, timeoutPolicy); !b.followsPolicy() {
+			t.Error("the queue does not follow the policy")
+		}
+	})
 }

@@ -27,9 +27,10 @@ const (
 	Management                    // between all nodes: actions of administrators, and their results
 	Changes                       // between all nodes: a stream with the changes of clean sessions and exclusive queues
 	Parcels                       // between all nodes: a stream with the messages for those
+	Policies                      // between all nodes, from feature.Fates on: whether their queues follow the installed policies
 
 	// MaxService is the highest service.
-	MaxService = Parcels
+	MaxService = Policies
 )
 
 // Urgent reports whether the peer messages of the service are small, and go before the log and other data.

@@ -38,6 +38,8 @@ type Options struct {
 	Awaited func() []uint64
 	// Send passes a message to a member's Handle, or loses it.
 	Send func(member uint64, data []byte)
+	// Respond, unless it is nil, returns the response to a request at once, in place of Serve.
+	Respond func(request []byte) []byte
 }
 
 // A Node asks its peers, and responds to them. Its methods are safe for concurrent use.
@@ -72,7 +74,11 @@ func (n *Node) Handle(member uint64, data []byte) {
 	m := message{from: member, number: binary.BigEndian.Uint64(data[1:]), body: data[headerBytes:]}
 	switch data[0] {
 	case request:
-		syncs.Offer(n.requests, m)
+		if n.o.Respond != nil {
+			n.send(member, response, m.number, n.o.Respond(m.body))
+		} else {
+			syncs.Offer(n.requests, m)
+		}
 	case response:
 		if inbox, ok := n.calls.Load(m.number); ok {
 			syncs.Offer(inbox.(chan message), m)

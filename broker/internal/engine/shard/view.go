@@ -6,6 +6,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
@@ -97,9 +98,9 @@ func (q *view) FullBacklog() *alarm.Backlog {
 // liveState is the state of a queue that other goroutines may read at any time; its owner stores it after each step.
 type liveState struct {
 	tally.Board
-	spec    atomic.Pointer[object.QueueSpec] // nil for queues that were not declared
-	timeout atomic.Int64                     // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
-	serial  atomic.Uint64                    // see Serial; zero until it is asked for
+	spec    atomic.Pointer[declaration] // nil for queues that were not declared
+	timeout atomic.Int64                // milliseconds that a consumer may hold a delivery; -1 when the queue has no timeout
+	serial  atomic.Uint64               // see Serial; zero until it is asked for
 }
 
 // Stats reads the queue's counts without waiting for its owner.
@@ -144,7 +145,7 @@ func (q *view) Exclusive() bool { return q.exclusive != 0 }
 // Spec returns the queue's declared spec.
 func (q *view) Spec() object.QueueSpec {
 	if s := q.live.spec.Load(); s != nil {
-		return *s
+		return s.spec
 	}
 	return object.QueueSpec{Durable: q.Durable()}
 }
@@ -174,7 +175,22 @@ func (q *view) Serial() uint64 {
 }
 
 // SetSpec sets the queue's declared spec. Reconfigure brings it into force.
-func (q *view) SetSpec(spec object.QueueSpec) { q.live.spec.Store(&spec) }
+func (q *view) SetSpec(spec object.QueueSpec) { q.live.spec.Store(&declaration{spec: spec}) }
+
+// A declaration is the spec of a queue, with the policies that were last matched for it.
+type declaration struct {
+	spec     object.QueueSpec
+	policies atomic.Pointer[policy.Match] // nil until they are matched
+}
+
+// Policies returns the place in which the hub keeps the queue's policies, so that no shard has to match patterns. SetSpec empties it.
+// It is nil for a queue that was not declared.
+func (q *view) Policies() *atomic.Pointer[policy.Match] {
+	if d := q.live.spec.Load(); d != nil {
+		return &d.policies
+	}
+	return nil
+}
 
 // Declared reports whether the queue is an object of the catalogue.
 func (q *view) Declared() bool { return q.log.Declared }

@@ -37,17 +37,21 @@ type Node struct {
 	relay   *metarpc.Relay
 	usage   *quota.Tracker
 	scatter *scatter.Node
+	rounds  *scatter.Node  // see AwaitPolicyRounds
 	timeout *syncs.Timeout // of AwaitWhileLeased
 }
 
 // Options of New.
 type Options struct {
-	Store       *lifecycle.Store
-	Metadata    *metadata.Store
-	Authority   *auth.Authority
-	AwaitReview func()          // see liveness.Options
-	Version     string          // of the program, which the other members show
-	Closing     <-chan struct{} // closed when the hub begins to stop
+	Store         *lifecycle.Store
+	Metadata      *metadata.Store
+	Authority     *auth.Authority
+	AwaitReview   func() // see liveness.Options
+	AwaitPolicies func() // see liveness.Options
+	// HasPolicyRound reports whether queues of a virtual host have yet to follow its installed policies. It must not wait.
+	HasPolicyRound func(host string) bool
+	Version        string          // of the program, which the other members show
+	Closing        <-chan struct{} // closed when the hub begins to stop
 }
 
 // New returns the node of a store, before its recovery.
@@ -58,7 +62,7 @@ func New(o Options) *Node {
 	}
 	n.keeper = liveness.New(liveness.Options{
 		Peers: peers, Metadata: n.metadata, Shards: n.store, Logger: n.store.Logger(), Running: n.store.Running(), Closing: n.closing,
-		AwaitReview: o.AwaitReview,
+		AwaitReview: o.AwaitReview, AwaitPolicies: o.AwaitPolicies,
 	})
 	n.timeout = syncs.NewTimeout(liveness.Timeout)
 	n.relay = metarpc.New(metarpc.Options{Peers: peers, Metadata: n.metadata, Keeper: n.keeper, AwaitDropped: n.store.AwaitDropped, Closing: n.closing})
@@ -72,6 +76,7 @@ func New(o Options) *Node {
 		Send: func(member uint64, data []byte) { peers.SendPeerMessage(member, replication.Management, data) },
 	})
 	peers.Handle(replication.Management, func(from replication.Process, data []byte) { n.scatter.Handle(from.Member, data) })
+	n.rounds = n.newRounds(peers, o.HasPolicyRound)
 	return n
 }
 

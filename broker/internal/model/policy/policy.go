@@ -66,8 +66,24 @@ type Applied struct {
 // the lowest of the queue's own, its policy's and its operator policy's counts; of everything else the queue's own, or else
 // its operator policy's, or else its policy's. A default is for arguments that neither the queue nor its policy sets.
 func (s *Set) Queue(name string, own, defaults object.Arguments) Applied {
+	return s.Match(name, own, defaults).Apply(own)
+}
+
+// A Match is the policies whose patterns have chosen a queue. It is immutable.
+type Match struct {
+	user, operator *policy
+	defaults       object.Arguments
+}
+
+// Match is the part of Queue that matches patterns, which can take long.
+func (s *Set) Match(name string, own, defaults object.Arguments) Match {
 	r, kinds := s.load(), queueKinds(own)
-	user, operator := r.users.find(name, kinds), r.operators.find(name, kinds)
+	return Match{r.users.find(name, kinds), r.operators.find(name, kinds), defaults}
+}
+
+// Apply is the rest of Set.Queue.
+func (m Match) Apply(own object.Arguments) Applied {
+	user, operator, defaults := m.user, m.operator, m.defaults
 	if user == nil && operator == nil && len(defaults) == 0 {
 		return Applied{Arguments: own}
 	}

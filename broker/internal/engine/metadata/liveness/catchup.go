@@ -71,8 +71,11 @@ func (l *loop) beginCatchUp() {
 		if c.err == nil && c.lease != 0 {
 			c.err = l.o.Shards.AwaitEphemerals(ctx, listed)
 		}
-		if c.err == nil && c.lease != 0 && listed.Continues != 0 && l.o.Metadata.AwaitRevision(l.o.Closing, revision) {
-			l.o.AwaitReview()
+		if c.err == nil && c.lease != 0 && l.o.Metadata.AwaitRevision(l.o.Closing, revision) {
+			l.o.AwaitPolicies()
+			if listed.Continues != 0 {
+				l.o.AwaitReview()
+			}
 		}
 		ended <- c
 	})

@@ -66,6 +66,8 @@ type Options struct {
 	Closing  <-chan struct{} // closed when the broker begins to stop; ends all waits
 	// AwaitReview returns when the clients have lost the rights that the installed catalogue does not give them.
 	AwaitReview func()
+	// AwaitPolicies returns when all queues follow the installed policies.
+	AwaitPolicies func()
 }
 
 // A Keeper keeps the lease of one process. Its methods are safe for concurrent use.
