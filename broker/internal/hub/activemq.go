@@ -21,6 +21,9 @@ func (qs *Queues) withHostDefaults(q *Queue, defaults object.Arguments) object.A
 	if !qs.host.IsActiveMQ() || q.Exclusive() || q.IsSession() {
 		return defaults
 	}
+	if len(defaults) == 0 {
+		return groupDefaults // each queue keeps the result
+	}
 	all := maps.Clone(groupDefaults)
 	maps.Copy(all, defaults)
 	return all

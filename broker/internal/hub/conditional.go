@@ -55,9 +55,6 @@ func (h editor) checkAndSubmitOnce(ctx context.Context, r metadata.Request) ([]o
 		return nil, err
 	}
 	h.awaitEnds(results, locks.asked)
-	if err := h.awaitPolicyRounds(ctx, results); err != nil {
-		return nil, err
-	}
 	return locks.answer(changes, results), nil
 }
 

@@ -46,6 +46,9 @@ func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, 
 	if err == nil && !o.DryRun {
 		err = h.editor().bindVirtualTopics(ctx, results)
 	}
+	if err == nil && !o.DryRun {
+		err = h.editor().awaitPolicyRounds(ctx, results)
+	}
 	return results, err
 }
 

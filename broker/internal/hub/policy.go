@@ -2,6 +2,7 @@ package hub
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -104,10 +105,10 @@ func (v *VirtualHost) hasPolicyRound() bool {
 	return done != nil && !syncs.Closed(*done)
 }
 
-// hasPolicyRound is VirtualHost.hasPolicyRound by the name of a virtual host.
+// hasPolicyRound is VirtualHost.hasPolicyRound by the name of a virtual host. A hub that stops gives its rounds up, so they never end.
 func (h *Hub) hasPolicyRound(host string) bool {
 	v, err := h.VirtualHost(host)
-	return err == nil && v.hasPolicyRound()
+	return err == nil && v.hasPolicyRound() || h.stopping()
 }
 
 // awaitPolicies returns when all queues and exchanges follow the installed policies.
@@ -125,24 +126,31 @@ func (h *Hub) awaitPolicies() {
 	}
 }
 
-// awaitPolicyRounds waits until the policies among some results are in force on all members. After the response to a request, no member may
-// drop a message by a former policy. It also waits for unchanged policies, since the request may repeat one that has timed out.
+// awaitPolicyRounds waits until the policies among some results are in force on all members that respond, so that none of them drops a
+// message by a former policy. It also waits for unchanged policies, since the request may repeat one that has timed out.
 func (h editor) awaitPolicyRounds(ctx context.Context, results []object.Result) error {
-	hosts := make(map[string]bool)
+	var hosts []string
 	for i := range results {
-		switch r := &results[i]; r.Kind {
-		case object.KindPolicy, object.KindOperatorPolicy, object.KindTopicPolicy:
-			hosts[r.VirtualHost] = true
+		r := &results[i]
+		isPolicy := r.Kind == object.KindPolicy || r.Kind == object.KindOperatorPolicy || r.Kind == object.KindTopicPolicy
+		if isPolicy && r.Reason == "" {
+			hosts = append(hosts, r.VirtualHost)
 		}
 	}
-	var names []string
-	for name := range hosts {
+	if len(hosts) == 0 {
+		return nil
+	}
+	slices.Sort(hosts)
+	hosts = slices.Compact(hosts)
+	for _, name := range hosts {
 		if v, err := h.VirtualHost(name); err == nil {
 			v.awaitPolicies()
-			names = append(names, name)
 		}
 	}
-	return h.node.AwaitPolicyRounds(ctx, names)
+	if h.stopping() {
+		return errcode.ErrClosed
+	}
+	return h.node.AwaitPolicyRounds(ctx, hosts)
 }
 
 // A policyRound has the queues and exchanges that have yet to follow a change of policies. Each gets the policies that are current at its
