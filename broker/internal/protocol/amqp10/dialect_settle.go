@@ -47,12 +47,13 @@ func (s *session) settleLocked(p *frame.Disposition, last uint32) error {
 			s.sendSettlement(first, last, outcome.Rejected(e))
 		}
 	}
+	wish := settlementWish{state: state}
 	next := p.First // the ids before it have their answers
 	for _, id := range s.lockedBetween(p.First, last) {
 		if id != next {
 			refuse(next, id-1, servicebus.ErrMessageLockLost)
 		}
-		if err := s.settleOne(id, state, transaction, !p.Settled); err != nil {
+		if err := s.settleOne(id, &wish, transaction, !p.Settled); err != nil {
 			refuse(id, id, servicebus.Fault(err))
 		}
 		next = id + 1
@@ -63,8 +64,37 @@ func (s *session) settleLocked(p *frame.Disposition, last uint32) error {
 	return nil
 }
 
+// A settlementWish is the state that one disposition gives to many deliveries. They share the change that is made of it, since a copy of its
+// properties for each delivery could take gigabytes.
+type settlementWish struct {
+	state   frame.State
+	changes map[*servicebus.Source]wishedChange
+}
+
+type wishedChange struct {
+	change       hub.LockChange
+	confirmation frame.State
+	err          error
+}
+
+// changeFor is servicebus.Source.Change.
+func (w *settlementWish) changeFor(source *servicebus.Source) (hub.LockChange, frame.State, error) {
+	if w.state.Code == frame.CodeAccepted { // the usual state needs no map
+		return source.Change(w.state)
+	}
+	c, isKnown := w.changes[source]
+	if !isKnown {
+		c.change, c.confirmation, c.err = source.Change(w.state)
+		if w.changes == nil {
+			w.changes = make(map[*servicebus.Source]wishedChange)
+		}
+		w.changes[source] = c
+	}
+	return c.change, c.confirmation, c.err
+}
+
 // settleOne adds the change of a delivery to the next flush, or to a transaction unless that is nil. After an error it is still locked.
-func (s *session) settleOne(id uint32, state frame.State, transaction []byte, awaited bool) error {
+func (s *session) settleOne(id uint32, wish *settlementWish, transaction []byte, awaited bool) error {
 	s.mu.Lock()
 	ds := s.locked
 	d, ok := ds.byID.Get(id)
@@ -72,7 +102,7 @@ func (s *session) settleOne(id uint32, state frame.State, transaction []byte, aw
 	if !ok {
 		return servicebus.ErrMessageLockLost
 	}
-	change, confirmation, err := d.source.Change(state)
+	change, confirmation, err := wish.changeFor(d.source)
 	if change.Token = d.token; err != nil {
 		return err
 	}
