@@ -8,16 +8,19 @@ const (
 	// maxMisses is how many routes a full cache turns away before it begins again. Caching a route costs about as much as
 	// finding it, so a client with more keys than fit must not refill the cache all the time.
 	maxMisses = 32 * maxCachedRoutes
+	// maxUncountedBytes limits the cache of a publisher without an account, such as a link or the broker's events. Clients choose their keys.
+	maxUncountedBytes = 32 << 10
 )
 
 // A cache has the routes of one publisher. The zero cache is empty.
 type cache struct {
-	sources map[string]*source // by exchange
-	last    *source            // of the newest lookup
-	size    int                // sources and routes
-	bytes   int                // an estimate of their memory
-	misses  int                // since it is full
-	clears  uint64             // how often it was emptied, together with the targets of the batch
+	maxBytes int                // from which it is full; zero leaves that to the account of its publisher
+	sources  map[string]*source // by exchange
+	last     *source            // of the newest lookup
+	size     int                // sources and routes
+	bytes    int                // an estimate of their memory
+	misses   int                // since it is full
+	clears   uint64             // how often it was emptied, together with the targets of the batch
 }
 
 // find returns the route of an exchange and key, which may be out of date. Done is nil, or a route that its holder gives up.
@@ -52,11 +55,13 @@ func (c *cache) clear(b *batch.Batch) {
 	for _, s := range c.sources {
 		s.routes = nil // a route that an endpoint still has would keep them all
 	}
-	*c = cache{clears: c.clears + 1}
+	*c = cache{maxBytes: c.maxBytes, clears: c.clears + 1}
 	b.Forget()
 }
 
-func (c *cache) full() bool { return c.size >= maxCachedRoutes }
+func (c *cache) full() bool {
+	return c.size >= maxCachedRoutes || c.maxBytes > 0 && c.bytes >= c.maxBytes
+}
 
 // source returns the source of an exchange, which may be out of date.
 func (c *cache) source(exchange []byte) *source {

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish/batch"
@@ -59,5 +60,16 @@ func TestClearedRoutesAreNotKeptByAnother(t *testing.T) {
 	last := c.find(&b, nil, []byte("x"), []byte("2"))
 	if c.clear(&b); len(last.source.routes) > 0 {
 		t.Errorf("the last route keeps %d routes", len(last.source.routes))
+	}
+}
+
+func TestCacheWithoutAnAccountIsBoundedInBytes(t *testing.T) {
+	var b batch.Batch
+	c, long := cache{maxBytes: maxUncountedBytes}, strings.Repeat("k", 1000)
+	for i := range 2 * maxMisses { // the cache begins again meanwhile
+		c.find(&b, nil, nil, []byte(long+strconv.Itoa(i%maxCachedRoutes)))
+		if c.bytes > maxUncountedBytes+2*len(long) {
+			t.Fatalf("the cache has %d bytes after %d lookups", c.bytes, i)
+		}
 	}
 }

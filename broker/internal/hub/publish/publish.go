@@ -103,6 +103,9 @@ func (h *Host) NewPublisher(o Options) *Publisher {
 		host: h, access: o.Access, origin: o.Origin, encoding: o.Encoding, hasModes: o.HasModes, peer: o.Peer, rateLimiter: o.RateLimiter,
 		sequences: o.Sequences, relays: o.Relays,
 	}
+	if o.Account == nil {
+		p.routes.maxBytes = maxUncountedBytes
+	}
 	if p.batch = batch.New(h.State, o.Confirmed); o.Confirmed != nil {
 		p.batch.SetObserver((*observer)(p))
 	}
