@@ -1,6 +1,9 @@
 package queue
 
-import "testing"
+import (
+	"testing"
+	"unsafe"
+)
 
 // TestReturnsAmongPackedItemsShareTheirPages: two consumers that leave have had every other item.
 func TestReturnsAmongPackedItemsShareTheirPages(t *testing.T) {
@@ -42,5 +45,19 @@ func TestSnapshotHasAnEditedPage(t *testing.T) {
 	}
 	if got != n+1 {
 		t.Errorf("the snapshot has %d of %d items", got, n+1)
+	}
+}
+
+// Consumers that leave return their items in front of the waiting ones, where they stay unpacked.
+func TestReturnedItemsCountAsMuchAsTheyHold(t *testing.T) {
+	const n = 100 * pageItems
+	q := New(Options{})
+	for _, first := range []uint64{n + 1, 1} {
+		for id := first; id < first+n; id++ {
+			q.Restore(Item{ID: id, Ref: Ref{Index: id}, Durable: true})
+		}
+	}
+	if counted, held := q.IndexBytes(), int64(len(q.levels[0].head.ring))*int64(unsafe.Sizeof(Item{})); counted < held || held < n {
+		t.Errorf("%d bytes are counted, and the head holds %d", counted, held)
 	}
 }

@@ -545,8 +545,9 @@ func (q *Queue) EachRef(first, last uint64, fn func(Ref)) {
 // Estimates of the memory that a stored item takes without its body, in bytes. Items that are not packed count as message.Overhead,
 // since the cache may keep their messages.
 const (
-	packedBytes    = 12  // in a page, with the position of its entry if it has one to itself
-	UnsettledBytes = 160 // with a consumer
+	packedBytes    = 12                           // in a page, with the position of its entry if it has one to itself
+	UnsettledBytes = 160                          // with a consumer
+	returnedBytes  = UnsettledBytes - packedBytes // more than packedBytes, in a long head whose ring may be half empty
 )
 
 // IndexBytes estimates the memory of the places of the items, waiting or with consumers.
@@ -562,6 +563,9 @@ func (q *Queue) IndexBytes() int64 {
 		l := &q.levels[i]
 		unpacked := min(l.head.len()+l.tail.len(), 2*maxUnpacked) // more are not stored, and MemoryBytes has their places
 		n += int64(unpacked)*message.Overhead + int64(l.n-unpacked)*packedBytes
+		if l.head.len() > 2*maxUnpacked && l.head.front().IsStored() { // consumers have returned them
+			n += int64(l.head.len()) * returnedBytes
+		}
 	}
 	return n
 }
