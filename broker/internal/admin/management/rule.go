@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rulesql"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -197,6 +198,7 @@ func tryRule(plan *ruleplan.Plan, in *rulesql.Input, out *client.RuleOutcome) {
 	} else if selected {
 		out.Selected, out.Result = true, string(runner.Result())
 		for _, a := range plan.Actions {
+			turn.AwaitHalt() // each output may have megabytes
 			add(a, runner.Fill(a, &output))
 		}
 	}

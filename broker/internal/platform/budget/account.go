@@ -151,9 +151,14 @@ func (a *Account) fitsBesideLasting(n int64) bool {
 // awaitHalt precedes the count of n bytes that are about to be allocated. The budget is free as soon as memory is released, but the heap only
 // after a collection. So large requests wait while the process is beyond its limit, unless their owner is tiny.
 func (a *Account) awaitHalt(n int64) {
-	if a != nil && n > smallRequest && turn.IsHalted() && a.owner.used.Load()+n > a.owner.budget.limit()/tinyFraction {
+	if a != nil && a.isHalted(n) {
 		turn.AwaitHalt()
 	}
+}
+
+// isHalted reports whether awaitHalt would wait.
+func (a *Account) isHalted(n int64) bool {
+	return n > smallRequest && turn.IsHalted() && a.owner.used.Load()+n > a.owner.budget.limit()/tinyFraction
 }
 
 // Fits reports whether TryTake would succeed.
@@ -165,6 +170,9 @@ func (a *Account) fits(n int64, f factor) bool {
 	}
 	if !a.owner.laneHasRoom(f) {
 		return false
+	}
+	if (a.kind == Writes || a.kind == States) && isClosed(a.used.Load()) {
+		return false // the clients of a deleted virtual host go on for a moment, and a closed account would never fill
 	}
 	b := a.owner.budget
 	return a.allows(a.Used()+n, a.owner.used.Load()+n, b.limit()-b.used.Load()-n, f) || a.fitsItsSource(n)

@@ -265,9 +265,32 @@ func TestOnlyTinyOwnersGetLargeMemoryDuringAHalt(t *testing.T) {
 			if !loan() || !message() || tiny() {
 				t.Errorf("the loan waits: %v; the message: %v; the tiny owner: %v", loan(), message(), tiny())
 			}
+			if b.Open(Connections, "greedy").MayDeliver(mebibyte) || !b.Open(Connections, "bystander").MayDeliver(100<<10) {
+				t.Error("a large delivery does not wait, or a tiny owner's delivery waits")
+			}
 		})
 		if loan() || message() {
 			t.Error("a request still waits after the halt")
+		}
+	})
+}
+
+func TestDeletedVirtualHostGetsNoMemoryThatNothingCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget()
+		writes, states := b.Open(Writes, "deleted"), b.Open(States, "deleted")
+		writes.Close()
+		states.Close()
+		if states.Take(mebibyte, "changed properties") == nil {
+			t.Error("a closed account takes states")
+		}
+		first := writes.Borrow(mebibyte, nil, nil)
+		still := waits(func() { writes.Borrow(mebibyte, nil, nil).Repay() })
+		if !still() {
+			t.Error("a closed account has two loans at once")
+		}
+		if first.Repay(); still() {
+			t.Error("the second loan still waits")
 		}
 	})
 }

@@ -33,7 +33,7 @@ func (a *Account) MayDeliver(n int64) bool {
 	if a.kind == Peers {
 		return a.HasRoom()
 	}
-	if !a.owner.laneHasRoom(usual) {
+	if !a.owner.laneHasRoom(usual) || a.isHalted(n) {
 		return isClosed(a.used.Load())
 	}
 	limit := a.owner.budget.limit()
@@ -144,6 +144,7 @@ func (l *line) add(d waitingDelivery) (first bool) {
 
 func (l *line) serve() {
 	for d, ok := l.next(); ok; d, ok = l.next() {
+		d.account.awaitHalt(d.bytes) // its end would not wake the next wait
 		d.account.owner.budget.Wait(func() bool { return d.account.MayDeliver(d.bytes) }, nil, nil)
 		d.account.Add(-d.account.placeBytes())
 		d.resume()

@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/rulesql"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
@@ -162,6 +163,7 @@ func (t *target) evaluate(r *round, messages []*message.Message) (b batch) {
 		} else if ok {
 			b.selected++
 			for _, a := range t.Plan.Actions {
+				turn.AwaitHalt() // each output may have megabytes
 				r.tasks = append(r.tasks, task{action: a, message: m, index: n})
 				k := &r.tasks[len(r.tasks)-1]
 				r.begin(k, r.runner.Fill(a, &k.Output))

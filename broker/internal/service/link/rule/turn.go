@@ -112,11 +112,15 @@ func (t *target) compute(ctx context.Context, r *round, makeBatch func() batch) 
 	defer t.OnCompute(false)
 	t.holding.release()
 	var needed int // for the outputs of the first message, if they were refused
+	isRepeated := false
 	for pause := (end.Backoff{Longest: object.DefaultLinkRetry}); ; {
 		shortage := t.holding.check(needed) // each attempt in vain would make megabytes of garbage
 		if shortage == nil {
 			if r.maxBytes = maxRoundBytes; !t.holding.account.Fits(2 * maxRoundBytes) {
 				r.maxBytes = modestBytes / 2
+			}
+			if isRepeated {
+				r.maxBytes = 0 // only the first message
 			}
 			r.runner.Reset(2 * r.maxBytes)
 			err = t.inTurn(ctx, func() (messages int) {
@@ -132,7 +136,8 @@ func (t *target) compute(ctx context.Context, r *round, makeBatch func() batch) 
 		if err != nil || shortage == nil {
 			return b, err
 		}
-		if b.messages > 1 { // a smaller batch may fit
+		isRepeated = true
+		if b.messages > 1 { // the first message alone may fit
 			needed = 0
 		}
 		if t.OnRetry(shortage); !syncs.Sleep(pause.Next(), ctx.Done()) {
