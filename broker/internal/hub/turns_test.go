@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -248,6 +249,22 @@ func TestRequestWaitsForTheRoundOfAnotherMember(t *testing.T) {
 			f.Errorf("during the round, %d requests are answered; the queue follows: %v; its node serves: %v", len(policy), slow.followsPolicy(), slow.serves())
 		}
 		close(round)
+		if r := <-policy; r.Outcome != object.Created {
+			f.Errorf("the policy is %s: %s", r.Outcome, r.Message)
+		}
+		f.finish()
+	})
+}
+
+func TestLostQuestionAboutRoundsIsRepeated(t *testing.T) {
+	withSeeds(t, func(f *failover) {
+		f.found()
+		f.resizeInOrder(3, func() {})
+		f.awaitLeases()
+		f.loseOf(replication.Policies, 100)
+		policy := f.nodes[0].startChange(timeoutPolicy)
+		time.Sleep(time.Second) // of the bubble's clock
+		f.loseOf(replication.Policies, 0)
 		if r := <-policy; r.Outcome != object.Created {
 			f.Errorf("the policy is %s: %s", r.Outcome, r.Message)
 		}

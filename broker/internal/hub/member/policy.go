@@ -20,6 +20,9 @@ import (
 const (
 	hostSeparator = "\x00"
 	roundInterval = 50 * time.Millisecond // between two questions
+	// A question is lost if its connection ends. So it is repeated, with a timeout that doubles within these bounds.
+	minQuestionTimeout = 250 * time.Millisecond
+	maxQuestionTimeout = 8 * time.Second
 )
 
 func (n *Node) newRounds(peers *replication.Node, hasRound func(host string) bool) *scatter.Node {
@@ -44,18 +47,29 @@ func (n *Node) AwaitPolicyRounds(ctx context.Context, hosts []string) error {
 		return nil
 	}
 	question := []byte(strings.Join(hosts, hostSeparator))
-	holdsLease := func(member uint64) bool { return slices.Contains(n.LeaseHolders(), member) }
 	for {
-		responses, silent := n.rounds.Ask(ctx, question)
-		switch {
-		case slices.ContainsFunc(silent, holdsLease):
-			return errRounds
-		case !slices.ContainsFunc(responses, func(r []byte) bool { return len(r) > 0 }):
-			return nil
-		case ctx.Err() != nil || !syncs.Sleep(roundInterval, n.closing):
+		responses, err := n.askAboutRounds(ctx, question)
+		if err != nil || !slices.ContainsFunc(responses, func(r []byte) bool { return len(r) > 0 }) {
+			return err
+		}
+		if ctx.Err() != nil || !syncs.Sleep(roundInterval, n.closing) {
 			return errRounds
 		}
 	}
+}
+
+// askAboutRounds returns the responses to a question, if all members with a lease have responded.
+func (n *Node) askAboutRounds(ctx context.Context, question []byte) ([][]byte, error) {
+	holdsLease := func(member uint64) bool { return slices.Contains(n.LeaseHolders(), member) }
+	for timeout := minQuestionTimeout; timeout <= maxQuestionTimeout && ctx.Err() == nil && !syncs.Closed(n.closing); timeout *= 2 {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		responses, silent := n.rounds.Ask(attempt, question)
+		cancel()
+		if !slices.ContainsFunc(silent, holdsLease) {
+			return responses, nil
+		}
+	}
+	return nil, errRounds
 }
 
 var errRounds = errcode.Errorf(errcode.Unavailable, "the policies are stored, but may not be in force on all members yet: repeat the request to wait for that")
