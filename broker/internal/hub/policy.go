@@ -192,21 +192,21 @@ func (qs *Queues) match(q *Queue) policy.Match {
 // lastMatch returns the policies that a queue had when it was last configured. Shards call it for all their queues at once, as when they
 // get a new leader, so it matches only the first time.
 func (qs *Queues) lastMatch(q *Queue) policy.Match {
-	kept := q.Unwrap().Policies()
+	kept := q.Unwrap().Derived()
 	if kept == nil {
 		return qs.match(q)
 	}
 	if kept.Load() == nil {
 		kept.CompareAndSwap(nil, new(qs.match(q))) // otherwise configure has stored a later match
 	}
-	return *kept.Load()
+	return *kept.Load().(*policy.Match)
 }
 
 // configure gives a queue the settings of its current spec and the current policies.
 func (qs *Queues) configure(q *Queue) {
 	qs.host.configuring.Lock()
 	defer qs.host.configuring.Unlock()
-	if kept := q.Unwrap().Policies(); kept != nil {
+	if kept := q.Unwrap().Derived(); kept != nil {
 		kept.Store(new(qs.match(q)))
 	}
 	q.Unwrap().Configure(qs.settings(q))

@@ -6,7 +6,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/tally"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/policy"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/alarm"
@@ -177,17 +176,17 @@ func (q *view) Serial() uint64 {
 // SetSpec sets the queue's declared spec. Reconfigure brings it into force.
 func (q *view) SetSpec(spec object.QueueSpec) { q.live.spec.Store(&declaration{spec: spec}) }
 
-// A declaration is the spec of a queue, with the policies that were last matched for it.
+// A declaration is the spec of a queue, with what the hub has derived from it.
 type declaration struct {
-	spec     object.QueueSpec
-	policies atomic.Pointer[policy.Match] // nil until they are matched
+	spec    object.QueueSpec
+	derived atomic.Value
 }
 
-// Policies returns the place in which the hub keeps the queue's policies, so that no shard has to match patterns. SetSpec empties it.
-// It is nil for a queue that was not declared.
-func (q *view) Policies() *atomic.Pointer[policy.Match] {
+// Derived returns the place in which the hub keeps a value that is costly to derive from the queue's spec. SetSpec empties the place. It is
+// nil for a queue that was not declared.
+func (q *view) Derived() *atomic.Value {
 	if d := q.live.spec.Load(); d != nil {
-		return &d.policies
+		return &d.derived
 	}
 	return nil
 }
