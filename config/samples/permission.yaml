@@ -5,10 +5,15 @@ metadata:
 spec:
   brokerRef: {name: broker}
   userRef: {name: shop}
-  configure: ^shop-
-  write: ^(orders|amq\.topic)$
-  read: ^(orders|shop-.*)$
+  # The rule "hot" acts as this user. It needs its queue rule:hot, and the topics that it reads and writes.
+  configure: ^(shop-.*|rule:hot)$
+  write: ^(orders|amq\.topic|rule:hot)$
+  read: ^(orders|shop-.*|amq\.topic|rule:hot)$
   topics:
   - filter: orders/#
     publish: true
     subscribe: true
+  - filter: sensors/#
+    subscribe: true
+  - filter: alerts/#
+    publish: true

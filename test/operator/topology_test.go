@@ -244,6 +244,7 @@ var _ = Describe("The operator", func() {
 		// The first reading may come before a node has taken the link or the rule. The next one follows within 30 seconds.
 		nodes := func() []string { return []string{reread(ctx, l).Status.Node, reread(ctx, r).Status.Node} }
 		Eventually(nodes).WithTimeout(time.Minute).ShouldNot(ContainElement(""))
+		Expect([]string{l.Status.LastError, r.Status.LastError}).To(HaveEach(BeEmpty()), "the sample's user may do what the link and the rule need")
 
 		o.stop()
 		again := startOperator(n, running, time.Minute)

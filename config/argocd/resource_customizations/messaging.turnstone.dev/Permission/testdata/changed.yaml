@@ -7,15 +7,19 @@ metadata:
 spec:
   brokerRef:
     name: broker
-  configure: ^shop-
-  read: ^(orders|shop-.*)$
+  configure: ^(shop-.*|rule:hot)$
+  read: ^(orders|shop-.*|amq\.topic|rule:hot)$
   topics:
   - filter: orders/#
     publish: true
     subscribe: true
+  - filter: sensors/#
+    subscribe: true
+  - filter: alerts/#
+    publish: true
   userRef:
     name: shop
-  write: ^(orders|amq\.topic)$
+  write: ^(orders|amq\.topic|rule:hot)$
 status:
   conditions:
   - lastTransitionTime: "2026-01-01T00:00:00Z"

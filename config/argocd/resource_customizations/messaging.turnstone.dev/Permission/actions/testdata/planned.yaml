@@ -9,12 +9,16 @@ metadata:
 spec:
   brokerRef:
     name: broker
-  configure: ^shop-
-  read: ^(orders|shop-.*)$
+  configure: ^(shop-.*|rule:hot)$
+  read: ^(orders|shop-.*|amq\.topic|rule:hot)$
   topics:
   - filter: orders/#
     publish: true
     subscribe: true
+  - filter: sensors/#
+    subscribe: true
+  - filter: alerts/#
+    publish: true
   userRef:
     name: shop
-  write: ^(orders|amq\.topic)$
+  write: ^(orders|amq\.topic|rule:hot)$
