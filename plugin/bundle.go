@@ -23,7 +23,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/console"
@@ -39,10 +39,10 @@ type collector struct {
 	since time.Duration
 
 	cluster *cluster.Cluster
-	broker  *v1alpha1.MessageBroker
+	broker  *v1.MessageBroker
 	bundle  *bundle.Bundle
 	pods    []corev1.Pod
-	users   map[string]*v1alpha1.User
+	users   map[string]*v1.User
 
 	mu      sync.Mutex        // guards the next two while several pods are asked
 	missing []string          // the parts that could not be gathered, and why
@@ -168,7 +168,7 @@ func (d *collector) manifests(name string, objects ...runtime.Object) error {
 
 func (d *collector) objects(ctx context.Context) error {
 	b := d.broker.DeepCopy()
-	b.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("MessageBroker"))
+	b.SetGroupVersionKind(v1.GroupVersion.WithKind("MessageBroker"))
 	if err := d.manifests("broker.yaml", b); err != nil {
 		return err
 	}
@@ -269,7 +269,7 @@ func (d *collector) events(ctx context.Context) error {
 // concerns reports whether an object belongs to the broker: ours by its kind, the others by their name, which begins
 // with the broker's.
 func (d *collector) concerns(o corev1.ObjectReference) bool {
-	return strings.HasPrefix(o.APIVersion, v1alpha1.GroupVersion.Group+"/") ||
+	return strings.HasPrefix(o.APIVersion, v1.GroupVersion.Group+"/") ||
 		o.Name == d.broker.Name || strings.HasPrefix(o.Name, d.broker.Name+"-") || strings.HasPrefix(o.Name, "data-"+d.broker.Name+"-")
 }
 

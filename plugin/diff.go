@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -85,7 +85,7 @@ func (p *plugin) diff(ctx context.Context, args []string, all bool, output forma
 	return answer(clean, nil)
 }
 
-func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.MessageBroker) (out []differing, same int, err error) {
+func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1.MessageBroker) (out []differing, same int, err error) {
 	objects, err := c.Topology(ctx, b.Namespace, b.Name)
 	if err != nil {
 		return nil, 0, err
@@ -122,10 +122,10 @@ func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.Mes
 	return out, same, nil
 }
 
-func usersOf(objects []v1alpha1.Topology) map[string]*v1alpha1.User {
-	out := make(map[string]*v1alpha1.User)
+func usersOf(objects []v1.Topology) map[string]*v1.User {
+	out := make(map[string]*v1.User)
 	for _, o := range objects {
-		if u, ok := o.(*v1alpha1.User); ok {
+		if u, ok := o.(*v1.User); ok {
 			out[u.Name] = u
 		}
 	}
@@ -133,7 +133,7 @@ func usersOf(objects []v1alpha1.Topology) map[string]*v1alpha1.User {
 }
 
 // diffObject compares one object, and removes its counterpart in the broker from has.
-func diffObject(o v1alpha1.Topology, users map[string]*v1alpha1.User, has map[object.Key]object.Object) (d differing, same bool, err error) {
+func diffObject(o v1.Topology, users map[string]*v1.User, has map[object.Key]object.Object) (d differing, same bool, err error) {
 	d = differing{Kind: o.GetObjectKind().GroupVersionKind().Kind, Name: o.GetName()}
 	wanted, err := topology.Translate(o, users)
 	if err != nil {
@@ -169,7 +169,7 @@ func diffObject(o v1alpha1.Topology, users map[string]*v1alpha1.User, has map[ob
 }
 
 // completed reports whether an object is a Link of mode once that has moved its messages, after which the broker has deleted it.
-func completed(o v1alpha1.Topology) bool {
+func completed(o v1.Topology) bool {
 	c := meta.FindStatusCondition(o.Common().Conditions, condition.Running)
 	return c != nil && c.Reason == condition.LinkCompleted
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -103,7 +103,7 @@ type process struct {
 }
 
 // runOn tells all pods before it waits for any, so that clients do not move from one to the next. It skips pods that are down.
-func (d *drain) runOn(ctx context.Context, c *cluster.Cluster, b *v1alpha1.MessageBroker, pods []corev1.Pod) error {
+func (d *drain) runOn(ctx context.Context, c *cluster.Cluster, b *v1.MessageBroker, pods []corev1.Pod) error {
 	var told []*process
 	var failed, skipped []error
 	for _, pod := range pods {

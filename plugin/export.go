@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/console"
@@ -78,9 +78,9 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 }
 
 // declaredLink returns the Link or the Rule that a broker's object belongs to; nil for other objects, and if it cannot be read.
-func declaredLink(ctx context.Context, c *cluster.Cluster, o object.Object) v1alpha1.Runner {
+func declaredLink(ctx context.Context, c *cluster.Cluster, o object.Object) v1.Runner {
 	namespace, name, ok := strings.Cut(o.Ref, "/")
-	l := map[object.Kind]v1alpha1.Runner{object.KindLink: &v1alpha1.Link{}, object.KindRule: &v1alpha1.Rule{}}[o.Kind]
+	l := map[object.Kind]v1.Runner{object.KindLink: &v1.Link{}, object.KindRule: &v1.Rule{}}[o.Kind]
 	if l == nil || !ok || c.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, l) != nil {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (p *plugin) importCommand() *cobra.Command {
 }
 
 // translate reads definitions and resources.
-func (p *plugin) translate(paths []string, recursive bool, vhost string, t manifest.Target) (out []v1alpha1.Topology, skipped []admin.Skipped, err error) {
+func (p *plugin) translate(paths []string, recursive bool, vhost string, t manifest.Target) (out []v1.Topology, skipped []admin.Skipped, err error) {
 	if f := p.flags.Namespace; f != nil {
 		t.Namespace = *f
 	}

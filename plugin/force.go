@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -24,7 +24,7 @@ type force struct {
 	timeout  time.Duration
 
 	cluster *cluster.Cluster
-	broker  *v1alpha1.MessageBroker
+	broker  *v1.MessageBroker
 }
 
 func (p *plugin) forceCommand() *cobra.Command {

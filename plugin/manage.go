@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/manage"
@@ -62,7 +62,7 @@ func (t *target) Connect(ctx context.Context, _ bool) (manage.Broker, error) {
 }
 
 // admin connects to the broker's admin API.
-func (t *target) admin(ctx context.Context) (*v1alpha1.MessageBroker, *cluster.Admin, error) {
+func (t *target) admin(ctx context.Context) (*v1.MessageBroker, *cluster.Admin, error) {
 	var name []string
 	if t.broker != "" {
 		name = []string{t.broker}

@@ -12,7 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -37,7 +37,7 @@ type liveMember struct {
 	Version  string `json:"version,omitempty"`
 }
 
-func recordedMembers(b *v1alpha1.MessageBroker) (out []memberStatus) {
+func recordedMembers(b *v1.MessageBroker) (out []memberStatus) {
 	for _, m := range b.Status.Members {
 		out = append(out, memberStatus{Name: m.Name, State: m.State, Leads: int(m.Leads), Obstacle: m.Obstacle})
 	}
@@ -70,7 +70,7 @@ func (s *brokerStatus) clients() (n int) {
 }
 
 // addUnready adds the reasons of pods that run and are not ready.
-func (s *brokerStatus) addUnready(ctx context.Context, c *cluster.Cluster, b *v1alpha1.MessageBroker, pods []corev1.Pod) {
+func (s *brokerStatus) addUnready(ctx context.Context, c *cluster.Cluster, b *v1.MessageBroker, pods []corev1.Pod) {
 	const timeout = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -16,7 +16,7 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -57,7 +57,7 @@ type planned struct {
 	MessagesLost int `json:"messagesLost,omitempty"`
 
 	wanted object.Object
-	source v1alpha1.Topology
+	source v1.Topology
 }
 
 // planner plans the manifests of all brokers.
@@ -176,15 +176,15 @@ func (p *planner) admit(ctx context.Context, r *planned) error {
 	if p.local || p.forbidden {
 		return nil
 	}
-	var tried v1alpha1.Topology
+	var tried v1.Topology
 	overtaken := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	err := retry.OnError(retry.DefaultBackoff, overtaken, func() error {
-		tried = r.source.DeepCopyObject().(v1alpha1.Topology)
+		tried = r.source.DeepCopyObject().(v1.Topology)
 		return p.dryRun(ctx, tried)
 	})
 	switch {
 	case err == nil:
-		tried.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(r.Kind))
+		tried.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(r.Kind))
 		r.source = tried
 	case apierrors.IsForbidden(err):
 		p.forbidden = true
@@ -199,7 +199,7 @@ func (p *planner) admit(ctx context.Context, r *planned) error {
 }
 
 // dryRun updates or creates an object in a dry run. It fails if the operator or a user writes the object meanwhile.
-func (p *planner) dryRun(ctx context.Context, o v1alpha1.Topology) error {
+func (p *planner) dryRun(ctx context.Context, o v1.Topology) error {
 	live := o.DeepCopyObject().(client.Object)
 	err := p.cluster.Client.Get(ctx, client.ObjectKeyFromObject(o), live)
 	if apierrors.IsNotFound(err) {
@@ -265,9 +265,9 @@ func (p *planner) of(key client.ObjectKey) []*planned {
 // onBroker plans the rows of a broker; without is their action when there is no such broker. The users that the rows
 // may name are the existing ones and those among manifests.
 func (p *planner) onBroker(ctx context.Context, key client.ObjectKey, without action, manifests []*planned,
-	ask func(context.Context, *cluster.Admin, []*planned, map[string]*v1alpha1.User) error) error {
+	ask func(context.Context, *cluster.Admin, []*planned, map[string]*v1.User) error) error {
 	rows := p.of(key)
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	err := p.cluster.Client.Get(ctx, key, b)
 	if apierrors.IsNotFound(err) {
 		for _, r := range rows {
@@ -293,19 +293,19 @@ func (p *planner) onBroker(ctx context.Context, key client.ObjectKey, without ac
 }
 
 // users returns the users that permissions may name: those in the manifests, and existing ones.
-func (p *planner) users(ctx context.Context, key client.ObjectKey, rows []*planned) (map[string]*v1alpha1.User, error) {
-	list := &v1alpha1.UserList{}
+func (p *planner) users(ctx context.Context, key client.ObjectKey, rows []*planned) (map[string]*v1.User, error) {
+	list := &v1.UserList{}
 	if err := p.cluster.Client.List(ctx, list, client.InNamespace(key.Namespace)); err != nil {
 		return nil, cluster.Explain(err)
 	}
-	out := make(map[string]*v1alpha1.User)
+	out := make(map[string]*v1.User)
 	for i, u := range list.Items {
 		if u.BrokerName() == key.Name {
 			out[u.Name] = &list.Items[i]
 		}
 	}
 	for _, r := range rows {
-		if u, ok := r.source.(*v1alpha1.User); ok {
+		if u, ok := r.source.(*v1.User); ok {
 			out[u.Name] = u
 		}
 	}
@@ -313,7 +313,7 @@ func (p *planner) users(ctx context.Context, key client.ObjectKey, rows []*plann
 }
 
 // ask sends the rows to the broker as a dry run, and compares them with its objects.
-func ask(ctx context.Context, a *cluster.Admin, rows []*planned, users map[string]*v1alpha1.User) error {
+func ask(ctx context.Context, a *cluster.Admin, rows []*planned, users map[string]*v1.User) error {
 	var changes []object.Change
 	var asked []*planned
 	for _, r := range rows {

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -46,7 +46,7 @@ func TestPlanRepeatsAnOvertakenDryRun(t *testing.T) {
 		"deleted": {nil, missing, missing},
 	} {
 		p := &planner{cluster: &cluster.Cluster{Client: &scriptedServer{answers: answers}}}
-		r := &planned{Kind: "Queue", source: new(v1alpha1.Queue)}
+		r := &planned{Kind: "Queue", source: new(v1.Queue)}
 		if err := p.admit(t.Context(), r); err != nil || r.Message != "" {
 			t.Errorf("the plan for an object that is %s meanwhile: %q, %v", meanwhile, r.Message, err)
 		}

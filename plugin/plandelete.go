@@ -8,7 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -38,7 +38,7 @@ func (p *planner) deleted(ctx context.Context) error {
 
 // find reads the object from Kubernetes: its own deletionPolicy counts, not the manifest's.
 func (p *planner) find(ctx context.Context, r *planned) error {
-	there := r.source.DeepCopyObject().(v1alpha1.Topology)
+	there := r.source.DeepCopyObject().(v1.Topology)
 	err := p.cluster.Client.Get(ctx, client.ObjectKeyFromObject(r.source), there)
 	switch {
 	case apierrors.IsNotFound(err):
@@ -46,14 +46,14 @@ func (p *planner) find(ctx context.Context, r *planned) error {
 	case err != nil:
 		return cluster.Explain(err)
 	default:
-		there.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(r.Kind))
+		there.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(r.Kind))
 		r.source, r.Broker = there, there.GetNamespace()+"/"+there.BrokerName()
 	}
 	return nil
 }
 
 // askDeletion sends all deletions to the broker as one dry run.
-func askDeletion(ctx context.Context, a *cluster.Admin, rows []*planned, users map[string]*v1alpha1.User) error {
+func askDeletion(ctx context.Context, a *cluster.Admin, rows []*planned, users map[string]*v1.User) error {
 	var changes []object.Change
 	var asked []*planned
 	for _, r := range rows {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -152,7 +152,7 @@ func (p *plugin) addAddress(c *cobra.Command) {
 func (p *plugin) connect() (*cluster.Cluster, error) { return cluster.New(p.flags) }
 
 // find returns the MessageBroker of a name, and its cluster.
-func (p *plugin) find(ctx context.Context, name string) (*cluster.Cluster, *v1alpha1.MessageBroker, error) {
+func (p *plugin) find(ctx context.Context, name string) (*cluster.Cluster, *v1.MessageBroker, error) {
 	c, err := p.connect()
 	if err != nil {
 		return nil, nil, err
@@ -162,13 +162,13 @@ func (p *plugin) find(ctx context.Context, name string) (*cluster.Cluster, *v1al
 }
 
 // chosen returns the MessageBroker that the arguments name or, without arguments, all of the namespace or of the cluster.
-func (p *plugin) chosen(ctx context.Context, args []string, all bool) (*cluster.Cluster, []v1alpha1.MessageBroker, error) {
+func (p *plugin) chosen(ctx context.Context, args []string, all bool) (*cluster.Cluster, []v1.MessageBroker, error) {
 	if len(args) > 0 {
 		c, b, err := p.find(ctx, args[0])
 		if err != nil {
 			return nil, nil, err
 		}
-		return c, []v1alpha1.MessageBroker{*b}, nil
+		return c, []v1.MessageBroker{*b}, nil
 	}
 	c, err := p.connect()
 	if err != nil {
@@ -186,7 +186,7 @@ func (p *plugin) chosen(ctx context.Context, args []string, all bool) (*cluster.
 }
 
 // reach is find, and connects to the broker's admin API.
-func (p *plugin) reach(ctx context.Context, name string) (*cluster.Cluster, *v1alpha1.MessageBroker, *cluster.Admin, error) {
+func (p *plugin) reach(ctx context.Context, name string) (*cluster.Cluster, *v1.MessageBroker, *cluster.Admin, error) {
 	c, b, err := p.find(ctx, name)
 	if err != nil {
 		return nil, nil, nil, err
@@ -212,19 +212,19 @@ func words(list ...string) cobra.CompletionFunc {
 
 // brokers completes the names of the brokers in the namespace.
 func (p *plugin) brokers(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return p.ofBrokers(c.Context(), inNamespace, (*v1alpha1.MessageBroker).GetName)
+	return p.ofBrokers(c.Context(), inNamespace, (*v1.MessageBroker).GetName)
 }
 
 // namespaces completes the namespaces that have brokers.
 func (p *plugin) namespaces(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return p.ofBrokers(c.Context(), everywhere, (*v1alpha1.MessageBroker).GetNamespace)
+	return p.ofBrokers(c.Context(), everywhere, (*v1.MessageBroker).GetNamespace)
 }
 
 // The namespaces in which brokers are listed.
 const inNamespace, everywhere = false, true
 
 // ofBrokers completes the values of a field of the brokers.
-func (p *plugin) ofBrokers(ctx context.Context, all bool, field func(*v1alpha1.MessageBroker) string) (values []string, _ cobra.ShellCompDirective) {
+func (p *plugin) ofBrokers(ctx context.Context, all bool, field func(*v1.MessageBroker) string) (values []string, _ cobra.ShellCompDirective) {
 	c, err := p.connect()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError

@@ -27,7 +27,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -40,14 +40,14 @@ import (
 
 // head begins the manifest of a kind in the broker.
 func head(kind, name string) string {
-	return fmt.Sprintf("---\napiVersion: messaging.turnstone.dev/v1alpha1\nkind: %s\nmetadata: {name: %s}\n", kind, name)
+	return fmt.Sprintf("---\napiVersion: messaging.turnstone.dev/v1\nkind: %s\nmetadata: {name: %s}\n", kind, name)
 }
 
 func queue(name, more string) string {
 	return head("Queue", name) + "spec: {brokerRef: {name: broker}" + more + "}\n"
 }
 
-func parse(namespace, text string) (out []v1alpha1.Topology) {
+func parse(namespace, text string) (out []v1.Topology) {
 	GinkgoHelper()
 	docs, err := manifest.ReadStream("-", []byte(text))
 	Expect(err).NotTo(HaveOccurred())
@@ -107,7 +107,7 @@ var _ = Describe("status", func() {
 			_, err := envtest.InstallCRDs(restConfig, roles)
 			Expect(err).NotTo(HaveOccurred())
 		})
-		Eventually(func() error { return api.List(ctx, &v1alpha1.RoleList{}) }).ShouldNot(Succeed())
+		Eventually(func() error { return api.List(ctx, &v1.RoleList{}) }).ShouldNot(Succeed())
 		b := newBroker(ctx)
 		apply(ctx, b.namespace, queue("orders", ""))
 		r := b.ask(ctx, "status")
@@ -116,7 +116,7 @@ var _ = Describe("status", func() {
 	})
 
 	DescribeTable("explains a broker without a pod", func(ctx SpecContext, replicas int32, paused bool, state condition.State, want, unwanted string) {
-		mb := &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "status-"}}
+		mb := &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "status-"}}
 		mb.Spec.Replicas = &replicas
 		Expect(api.Create(ctx, mb)).To(Succeed())
 		DeferCleanup(func(ctx SpecContext) { Expect(api.Delete(ctx, mb)).To(Succeed()) })
@@ -124,7 +124,7 @@ var _ = Describe("status", func() {
 		condition.Set(&mb.Status.Conditions, mb.Generation, state)
 		Expect(api.Status().Update(ctx, mb)).To(Succeed())
 		if paused {
-			mb.Annotations, mb.Spec.PriorityClassName = map[string]string{v1alpha1.AnnotationPaused: "true"}, "high"
+			mb.Annotations, mb.Spec.PriorityClassName = map[string]string{v1.AnnotationPaused: "true"}, "high"
 			Expect(api.Update(ctx, mb)).To(Succeed())
 		}
 		Expect(run(ctx, mb.Namespace, nil, "status", mb.Name).out).To(And(ContainSubstring(want), Not(ContainSubstring(unwanted))))

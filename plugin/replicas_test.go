@@ -26,7 +26,7 @@ import (
 	"k8s.io/streaming/pkg/httpstream/spdy"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -203,9 +203,9 @@ func (r *replicated) run(ctx context.Context, args ...string) result {
 func (r *replicated) status(ctx context.Context) string { return r.run(ctx, "status").out }
 
 // record writes the status that the operator would.
-func (r *replicated) record(ctx context.Context, state condition.State, members ...v1alpha1.Member) {
+func (r *replicated) record(ctx context.Context, state condition.State, members ...v1.Member) {
 	GinkgoHelper()
-	mb := &v1alpha1.MessageBroker{}
+	mb := &v1.MessageBroker{}
 	Expect(api.Get(ctx, kube.ObjectKey{Namespace: r.namespace, Name: brokerName}, mb)).To(Succeed())
 	mb.Status.ObservedGeneration, mb.Status.Members = mb.Generation, members
 	condition.Set(&mb.Status.Conditions, mb.Generation, state)
@@ -300,7 +300,7 @@ var _ = Describe("with three replicas", func() {
 		r.pods[1].stop()
 		r.pods[2].stop()
 		r.record(ctx, condition.Waiting(condition.Rolling, "1 of 3 pods have the current template"),
-			v1alpha1.Member{Name: "broker-0", State: "voter", Obstacle: "it restarts"}, v1alpha1.Member{Name: "broker-1", State: "voter", Leads: 3})
+			v1.Member{Name: "broker-0", State: "voter", Obstacle: "it restarts"}, v1.Member{Name: "broker-1", State: "voter", Leads: 3})
 		Expect(r.status(ctx)).To(And(
 			ContainSubstring("not Ready: Rolling: 1 of 3 pods have the current template\n"), ContainSubstring("members, as the operator last saw them"),
 			MatchRegexp(`broker-0 +voter +0 +it restarts\n +broker-1 +voter +3\n`), ContainSubstring(`no pod of MessageBroker "broker" answers`),

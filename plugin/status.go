@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -28,28 +28,28 @@ import (
 
 // brokerStatus is the output of status for one broker.
 type brokerStatus struct {
-	Namespace          string              `json:"namespace"`
-	Name               string              `json:"name"`
-	Ready              bool                `json:"ready"`
-	Verdict            *verdict            `json:"verdict,omitempty"` // why the broker is not ready
-	Mode               v1alpha1.Mode       `json:"mode,omitempty"`
-	MemberCount        int32               `json:"memberCount,omitempty"`
-	Paused             bool                `json:"paused,omitempty"`
-	Hibernated         bool                `json:"hibernated,omitempty"`
-	Version            string              `json:"version,omitempty"`
-	Replicas           int32               `json:"replicas"`
-	DesiredReplicas    int32               `json:"desiredReplicas"`
-	ReadyReplicas      int32               `json:"readyReplicas"`
-	Conditions         []metav1.Condition  `json:"conditions,omitempty"`
-	Endpoints          *v1alpha1.Endpoints `json:"endpoints,omitempty"`
-	CertificateExpires *metav1.Time        `json:"certificateExpires,omitempty"`
-	Live               *liveStatus         `json:"live,omitempty"`
-	Pods               []podStatus         `json:"pods,omitempty"`
-	Members            []memberStatus      `json:"members,omitempty"`
-	MembersSeenBy      string              `json:"membersSeenBy,omitempty"` // empty if they are from the status of the MessageBroker
-	Kinds              []kindStatus        `json:"kinds,omitempty"`
-	NotReady           []objectStatus      `json:"notReady,omitempty"`
-	Problems           []string            `json:"problems,omitempty"`
+	Namespace          string             `json:"namespace"`
+	Name               string             `json:"name"`
+	Ready              bool               `json:"ready"`
+	Verdict            *verdict           `json:"verdict,omitempty"` // why the broker is not ready
+	Mode               v1.Mode            `json:"mode,omitempty"`
+	MemberCount        int32              `json:"memberCount,omitempty"`
+	Paused             bool               `json:"paused,omitempty"`
+	Hibernated         bool               `json:"hibernated,omitempty"`
+	Version            string             `json:"version,omitempty"`
+	Replicas           int32              `json:"replicas"`
+	DesiredReplicas    int32              `json:"desiredReplicas"`
+	ReadyReplicas      int32              `json:"readyReplicas"`
+	Conditions         []metav1.Condition `json:"conditions,omitempty"`
+	Endpoints          *v1.Endpoints      `json:"endpoints,omitempty"`
+	CertificateExpires *metav1.Time       `json:"certificateExpires,omitempty"`
+	Live               *liveStatus        `json:"live,omitempty"`
+	Pods               []podStatus        `json:"pods,omitempty"`
+	Members            []memberStatus     `json:"members,omitempty"`
+	MembersSeenBy      string             `json:"membersSeenBy,omitempty"` // empty if they are from the status of the MessageBroker
+	Kinds              []kindStatus       `json:"kinds,omitempty"`
+	NotReady           []objectStatus     `json:"notReady,omitempty"`
+	Problems           []string           `json:"problems,omitempty"`
 
 	unreachable string // why the broker gave no answer
 	unserved    string // why the broker, which has answered, does not serve
@@ -150,7 +150,7 @@ func answer(yes bool, err error) error {
 	return err
 }
 
-func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.MessageBroker, live bool) (brokerStatus, error) {
+func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1.MessageBroker, live bool) (brokerStatus, error) {
 	s := brokerStatus{
 		Namespace: b.Namespace, Name: b.Name, Mode: b.Status.Mode, MemberCount: b.Status.MemberCount, Version: b.Status.Version,
 		Replicas: b.Status.Replicas, Conditions: b.Status.Conditions,
@@ -165,7 +165,7 @@ func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1alpha1.M
 	}
 	switch outdated := b.Status.ObservedGeneration != b.Generation; {
 	case outdated && s.Paused:
-		s.Problems = append(s.Problems, "the newest generation is not applied until the annotation "+v1alpha1.AnnotationPaused+" is removed")
+		s.Problems = append(s.Problems, "the newest generation is not applied until the annotation "+v1.AnnotationPaused+" is removed")
 	case outdated:
 		s.Problems = append(s.Problems, "the operator has not reconciled the newest generation yet: is it running?")
 	}
@@ -214,7 +214,7 @@ func (s *brokerStatus) addPod(pod corev1.Pod) {
 	}
 }
 
-func (s *brokerStatus) addObject(o v1alpha1.Topology) {
+func (s *brokerStatus) addObject(o v1.Topology) {
 	kind := o.GetObjectKind().GroupVersionKind().Kind
 	if n := len(s.Kinds); n == 0 || s.Kinds[n-1].Kind != kind {
 		s.Kinds = append(s.Kinds, kindStatus{Kind: kind})
@@ -235,7 +235,7 @@ func (s *brokerStatus) addObject(o v1alpha1.Topology) {
 }
 
 // addLive calls the broker, with a short timeout: status is also for brokers with faults.
-func (s *brokerStatus) addLive(ctx context.Context, p *plugin, c *cluster.Cluster, b *v1alpha1.MessageBroker, pods []corev1.Pod) {
+func (s *brokerStatus) addLive(ctx context.Context, p *plugin, c *cluster.Cluster, b *v1.MessageBroker, pods []corev1.Pod) {
 	const timeout = 5 * time.Second
 	if p.address == "" && len(cluster.Running(pods)) == 0 {
 		if !b.Hibernates() {
@@ -256,7 +256,7 @@ func (s *brokerStatus) addLive(ctx context.Context, p *plugin, c *cluster.Cluste
 	s.Problems = append(s.Problems, s.unreachable)
 }
 
-func (s *brokerStatus) askLive(ctx context.Context, p *plugin, c *cluster.Cluster, b *v1alpha1.MessageBroker) error {
+func (s *brokerStatus) askLive(ctx context.Context, p *plugin, c *cluster.Cluster, b *v1.MessageBroker) error {
 	a, err := c.Admin(ctx, b, p.address)
 	if err != nil {
 		return err
@@ -285,7 +285,7 @@ func (s *brokerStatus) askLive(ctx context.Context, p *plugin, c *cluster.Cluste
 	return err
 }
 
-func askNode(ctx context.Context, a *cluster.Admin, b *v1alpha1.MessageBroker) (*liveStatus, []string, error) {
+func askNode(ctx context.Context, a *cluster.Admin, b *v1.MessageBroker) (*liveStatus, []string, error) {
 	stop, err := a.SafeToStop(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -385,7 +385,7 @@ func listed(wide bool, secure, plain []string) string {
 
 // modeText is empty under an operator that does not report the mode.
 func (s *brokerStatus) modeText() string {
-	if s.Mode != v1alpha1.ModeCluster || s.MemberCount == 0 {
+	if s.Mode != v1.ModeCluster || s.MemberCount == 0 {
 		return string(s.Mode)
 	}
 	return fmt.Sprintf("%s of %s", s.Mode, plural(int(s.MemberCount), "member", "members"))

@@ -28,7 +28,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 	metrics "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/server"
@@ -96,7 +96,7 @@ func newObjects(ctx context.Context) (b *broker, dir, ca string) {
 	ns.GenerateName = "plugin-"
 	Expect(api.Create(ctx, ns)).To(Succeed())
 	b = &broker{namespace: ns.Name, log: &lines{}}
-	mb := &v1alpha1.MessageBroker{}
+	mb := &v1.MessageBroker{}
 	mb.Namespace, mb.Name = b.namespace, brokerName
 	Expect(api.Create(ctx, mb)).To(Succeed())
 	dir = GinkgoT().TempDir()
@@ -223,7 +223,7 @@ func startOperator(brokers ...*broker) {
 	skip := true
 	m, err := ctrl.NewManager(restConfig, ctrl.Options{Scheme: cluster.Scheme, Metrics: metrics.Options{BindAddress: "0"}, Controller: ctrlconfig.Controller{SkipNameValidation: &skip}})
 	Expect(err).NotTo(HaveOccurred())
-	pool := &connection.Pool{Reader: m.GetClient(), Address: func(mb *v1alpha1.MessageBroker) string {
+	pool := &connection.Pool{Reader: m.GetClient(), Address: func(mb *v1.MessageBroker) string {
 		for _, b := range brokers {
 			if b.namespace == mb.Namespace {
 				return b.url

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/console/top"
@@ -102,7 +102,7 @@ func (w *watcher) print(out io.Writer, p top.Picture) error {
 // A sampler takes the samples of top: the queues from one pod, and the connections from each.
 type sampler struct {
 	cluster *cluster.Cluster
-	broker  *v1alpha1.MessageBroker
+	broker  *v1.MessageBroker
 	vhost   string
 
 	first     *cluster.Admin

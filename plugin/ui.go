@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/loopback"
@@ -87,7 +87,7 @@ func hostPort(address string) (string, error) {
 }
 
 // announce prints the address of the page, and the command that shows the administrator's password.
-func (u *ui) announce(b *v1alpha1.MessageBroker, page string) {
+func (u *ui) announce(b *v1.MessageBroker, page string) {
 	secret, kubectl := resource.AdminSecret(b.Name), "kubectl"
 	if file := *u.flags.KubeConfig; file != "" {
 		kubectl += " --kubeconfig " + shellWord(file)

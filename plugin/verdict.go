@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -32,7 +32,7 @@ var outages = []string{condition.NoQuorum, condition.Degraded, condition.BrokerU
 
 // judge sets the verdict. The stored conditions are as old as the operator's last reconcile, so what the plugin has seen comes first.
 // They add only what it cannot see, such as an unfinished change, and the operator's explanation of a fault.
-func (s *brokerStatus) judge(b *v1alpha1.MessageBroker) {
+func (s *brokerStatus) judge(b *v1.MessageBroker) {
 	const stale = ": the status is out of date. If that lasts, check that the operator runs and reaches the broker"
 	seen, stored := s.observed(b), meta.FindStatusCondition(s.Conditions, condition.Ready)
 	switch {
@@ -53,7 +53,7 @@ func (s *brokerStatus) judge(b *v1alpha1.MessageBroker) {
 }
 
 // observed returns the fault that the pods and the broker's answer show; nil for none.
-func (s *brokerStatus) observed(b *v1alpha1.MessageBroker) *verdict {
+func (s *brokerStatus) observed(b *v1.MessageBroker) *verdict {
 	wanted := s.DesiredReplicas
 	if s.Paused && s.Replicas > 0 { // a new number of replicas waits for the end of the pause
 		wanted = s.Replicas

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -18,9 +18,9 @@ var _ = Describe("status without an operator", func() {
 	It("takes its verdict from the pods and the broker", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		store := func(state condition.State) {
-			mb := &v1alpha1.MessageBroker{}
+			mb := &v1.MessageBroker{}
 			Expect(api.Get(ctx, kube.ObjectKey{Namespace: b.namespace, Name: brokerName}, mb)).To(Succeed())
-			mb.Status = v1alpha1.MessageBrokerStatus{ObservedGeneration: mb.Generation, Replicas: 1, ReadyReplicas: 1, Mode: v1alpha1.ModeCluster, MemberCount: 1}
+			mb.Status = v1.MessageBrokerStatus{ObservedGeneration: mb.Generation, Replicas: 1, ReadyReplicas: 1, Mode: v1.ModeCluster, MemberCount: 1}
 			condition.Set(&mb.Status.Conditions, mb.Generation, state)
 			mb.Status.Conditions = append(mb.Status.Conditions,
 				metav1.Condition{Type: condition.ClientsServed, Status: metav1.ConditionTrue, Reason: "Serving", LastTransitionTime: metav1.Now()})

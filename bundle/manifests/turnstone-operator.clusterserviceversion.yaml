@@ -6,7 +6,7 @@ metadata:
     alm-examples: |-
       [
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Binding",
           "metadata": {
             "name": "orders-from-mqtt"
@@ -21,7 +21,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "MessageBroker",
           "metadata": {
             "name": "broker"
@@ -34,7 +34,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Exchange",
           "metadata": {
             "name": "orders"
@@ -47,7 +47,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Link",
           "metadata": {
             "name": "retry"
@@ -69,7 +69,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "OperatorPolicy",
           "metadata": {
             "name": "cap"
@@ -85,7 +85,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Permission",
           "metadata": {
             "name": "shop"
@@ -118,7 +118,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Policy",
           "metadata": {
             "name": "orders-dead"
@@ -137,7 +137,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Queue",
           "metadata": {
             "name": "orders"
@@ -155,7 +155,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Role",
           "metadata": {
             "name": "sensors"
@@ -180,7 +180,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Rule",
           "metadata": {
             "name": "hot"
@@ -209,7 +209,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "TopicPolicy",
           "metadata": {
             "name": "legacy"
@@ -232,7 +232,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "User",
           "metadata": {
             "name": "shop"
@@ -256,7 +256,7 @@ metadata:
           }
         },
         {
-          "apiVersion": "messaging.turnstone.dev/v1alpha1",
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "VirtualHost",
           "metadata": {
             "name": "staging"
@@ -296,7 +296,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: Exchange is an AMQP exchange.
       displayName: Exchange
       kind: Exchange
@@ -307,7 +307,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: 'Link moves messages between this broker and another system, or
         within this broker: a shovel, a bridge of MQTT, an upstream of federation
         or a webhook.'
@@ -320,7 +320,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: MessageBroker is a message broker for MQTT and AMQP.
       displayName: MessageBroker
       kind: MessageBroker
@@ -331,7 +331,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: OperatorPolicy sets upper limits for all queues whose names match
         a pattern, like an operator policy of RabbitMQ.
       displayName: OperatorPolicy
@@ -343,7 +343,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: Permission grants a user access to exchanges, queues and topics
         of a virtual host.
       displayName: Permission
@@ -355,7 +355,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: Policy sets arguments of all queues and exchanges whose names match
         a pattern, existing ones included, like a policy of RabbitMQ.
       displayName: Policy
@@ -367,7 +367,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: Queue is an AMQP queue.
       displayName: Queue
       kind: Queue
@@ -378,7 +378,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: Role grants permissions in a virtual host to many users, in addition
         to the Permission of each.
       displayName: Role
@@ -390,7 +390,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: Rule selects and reshapes messages with a statement in SQL, and
         sends the results to topics, queues, the documents of devices, the history
         and web services.
@@ -403,7 +403,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: TopicPolicy restricts which users may publish and subscribe to
         topics and how much they may send, for MQTT topics and AMQP routing keys.
         It can also set limits of queues by name.
@@ -416,7 +416,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: User is an account of the broker, with its password, limits and
         tags.
       displayName: User
@@ -428,7 +428,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
     - description: VirtualHost is a namespace for exchanges and queues in a broker,
         with limits of its own.
       displayName: VirtualHost
@@ -440,7 +440,7 @@ spec:
         path: conditions
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
-      version: v1alpha1
+      version: v1
   description: |-
     Turnstone is a message broker that speaks MQTT (3.1, 3.1.1, 5.0) and AMQP over one message model. This operator runs it:
     a MessageBroker is a running, secured broker, and VirtualHosts, Exchanges, Queues, Bindings, Users, Permissions and policies give it its

@@ -1,5 +1,5 @@
 # MQTT publishes to the exchange amq.topic, with dots for slashes: the topic orders/new arrives in the queue orders.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: orders-from-mqtt
@@ -9,7 +9,7 @@ spec:
   destination: orders
   routingKey: orders.new
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: orders-from-amqp

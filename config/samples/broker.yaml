@@ -1,5 +1,5 @@
 # A broker: the Service broker, the Secrets broker-default-user and broker-admin, a volume that outlives it.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: MessageBroker
 metadata:
   name: broker

@@ -1,5 +1,5 @@
 # A shovel within the broker. Without "paused", it moves the messages of the queue shop-retry to the exchange orders.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: retry

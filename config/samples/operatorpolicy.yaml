@@ -1,5 +1,5 @@
 # No queue holds more than ten million messages, regardless of its own arguments.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: OperatorPolicy
 metadata:
   name: cap

@@ -1,5 +1,5 @@
 # Sets a dead-letter exchange for all order queues, including existing ones.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Policy
 metadata:
   name: orders-dead

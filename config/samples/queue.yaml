@@ -1,5 +1,5 @@
 # A durable queue. Its dead letters go to orders-dead.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: orders
@@ -11,7 +11,7 @@ spec:
     exchange: ""
     routingKey: orders-dead
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: orders-dead

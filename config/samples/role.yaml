@@ -1,5 +1,5 @@
 # Permissions of every User whose name begins with sensor-. The first rule that matches a topic decides.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Role
 metadata:
   name: sensors

@@ -1,5 +1,5 @@
 # A rule that republishes the readings above 30 degrees, and reports those that are not JSON.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Rule
 metadata:
   name: hot

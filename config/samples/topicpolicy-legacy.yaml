@@ -1,5 +1,5 @@
 # Devices that publish to old/ID/data reach data/ID, and each device is subscribed to its commands when it connects.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: TopicPolicy
 metadata:
   name: legacy

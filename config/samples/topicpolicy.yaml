@@ -1,5 +1,5 @@
 # Nothing larger than a megabyte below orders, over MQTT as over AMQP.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: TopicPolicy
 metadata:
   name: orders

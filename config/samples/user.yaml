@@ -1,5 +1,5 @@
 # The password is generated and stored in the Secret shop-user-credentials.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: shop

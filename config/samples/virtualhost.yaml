@@ -1,5 +1,5 @@
 # A separate namespace in the broker. The default virtual host, /, is built in.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: VirtualHost
 metadata:
   name: staging

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -58,7 +58,7 @@ func (s *scope) noteNamespaces() {
 }
 
 // sharedUserNames returns what a User can do to the users of each login source by its name, and the remedy.
-func sharedUserNames(sources []v1alpha1.LoginSource) (hazards []string) {
+func sharedUserNames(sources []v1.LoginSource) (hazards []string) {
 	for _, source := range sources {
 		asksAboutPasswords := source.LDAP != nil || source.HTTP != nil
 		switch {
@@ -86,17 +86,17 @@ func (s *scope) keepBudget(ctx context.Context) error {
 }
 
 // closesAdminPort reports whether a policy restricts the admin port to the peers that the operator chooses.
-func closesAdminPort(spec *v1alpha1.NetworkPolicy, policy *networkingv1.NetworkPolicy) bool {
+func closesAdminPort(spec *v1.NetworkPolicy, policy *networkingv1.NetworkPolicy) bool {
 	if disabled(spec) || spec != nil && len(spec.AdminFrom) > 0 {
 		return false
 	}
 	return !resource.OpensAdminPort(policy)
 }
 
-func disabled(n *v1alpha1.NetworkPolicy) bool { return n != nil && n.Enabled != nil && !*n.Enabled }
+func disabled(n *v1.NetworkPolicy) bool { return n != nil && n.Enabled != nil && !*n.Enabled }
 
 // networkPolicy returns the policy of a broker with its defaults, and warns of an admin port that is open to all.
-func (s *scope) networkPolicy(ctx context.Context, b *v1alpha1.MessageBroker) (*networkingv1.NetworkPolicy, error) {
+func (s *scope) networkPolicy(ctx context.Context, b *v1.MessageBroker) (*networkingv1.NetworkPolicy, error) {
 	s.clear(condition.AdminRestricted)
 	policy := resource.NetworkPolicy(b, s.Namespace)
 	if s.Namespace == "" { // no peer describes an operator outside of the cluster
@@ -117,7 +117,7 @@ func (s *scope) networkPolicy(ctx context.Context, b *v1alpha1.MessageBroker) (*
 }
 
 // admit applies a NetworkPolicy, or removes it if the broker must not have one.
-func (s *scope) admit(ctx context.Context, b *v1alpha1.MessageBroker, policy *networkingv1.NetworkPolicy) error {
+func (s *scope) admit(ctx context.Context, b *v1.MessageBroker, policy *networkingv1.NetworkPolicy) error {
 	if disabled(b.Spec.NetworkPolicy) {
 		return s.remove(ctx, policy)
 	}

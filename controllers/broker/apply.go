@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -86,7 +86,7 @@ func (s *scope) mergeManagers(ctx context.Context, u *unstructured.Unstructured)
 
 func (s *scope) own(o client.Object) {
 	o.SetOwnerReferences([]metav1.OwnerReference{{
-		APIVersion: v1alpha1.GroupVersion.String(), Kind: "MessageBroker", Name: s.broker.Name, UID: s.broker.UID, Controller: new(true),
+		APIVersion: v1.GroupVersion.String(), Kind: "MessageBroker", Name: s.broker.Name, UID: s.broker.UID, Controller: new(true),
 	}})
 }
 

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/replica"
 )
@@ -22,7 +22,7 @@ func isOutage(c *metav1.Condition) bool {
 }
 
 // setAvailable sets whether clients are served. That follows from the pods alone, whatever has become of the steps.
-func (s *scope) setAvailable(st *v1alpha1.MessageBrokerStatus) {
+func (s *scope) setAvailable(st *v1.MessageBrokerStatus) {
 	if s.pods == nil {
 		return
 	}
@@ -61,7 +61,7 @@ func (s *scope) unavailable() (reason, message string) {
 
 // intended returns the planned reason for which no clients are served, or else the reason of the outage. A start lasts until clients
 // are served. The restart of a single pod lasts until then too, or until the new pod has a problem.
-func (s *scope) intended(st *v1alpha1.MessageBrokerStatus, outage string) string {
+func (s *scope) intended(st *v1.MessageBrokerStatus, outage string) string {
 	if outage == condition.Hibernated || outage == condition.QuorumLost {
 		return outage
 	}

@@ -6,7 +6,7 @@ import (
 
 	apiwait "k8s.io/apimachinery/pkg/util/wait"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // Brokers are created and deleted in waves, and each takes dozens of requests. Few workers do that at a time, so that the other
@@ -17,7 +17,7 @@ const (
 )
 
 // isBackground reports whether a broker is being deleted, or had no pod at its last reconcile because it is new or hibernates.
-func isBackground(b *v1alpha1.MessageBroker) bool {
+func isBackground(b *v1.MessageBroker) bool {
 	return !b.DeletionTimestamp.IsZero() || b.Status.Replicas == 0 && (b.Status.Image == "" || b.Hibernates())
 }
 

@@ -15,7 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -26,7 +26,7 @@ func backups(ctx context.Context, s *scope) (wait, error) {
 	if err := s.dropBackups(ctx); err != nil || s.broker.Spec.Backup == nil {
 		return wait{}, err
 	}
-	s.backup = cmp.Or(s.broker.Status.Backup, &v1alpha1.BackupStatus{}).DeepCopy()
+	s.backup = cmp.Or(s.broker.Status.Backup, &v1.BackupStatus{}).DeepCopy()
 	no, err := s.storeSecret(ctx, s.broker.Spec.Backup.S3.SecretName)
 	if err != nil {
 		return wait{}, err

@@ -29,7 +29,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/foreign"
@@ -90,8 +90,8 @@ const secretIndex = "spec.secrets"
 
 // Setup adds the controller to a manager.
 func (r *Reconciler) Setup(ctx context.Context, m ctrl.Manager) error {
-	err := m.GetFieldIndexer().IndexField(ctx, &v1alpha1.MessageBroker{}, secretIndex, func(o client.Object) []string {
-		return referenced(o.(*v1alpha1.MessageBroker))
+	err := m.GetFieldIndexer().IndexField(ctx, &v1.MessageBroker{}, secretIndex, func(o client.Object) []string {
+		return referenced(o.(*v1.MessageBroker))
 	})
 	if err != nil {
 		return fmt.Errorf("index MessageBrokers by Secret: %w", err)
@@ -102,7 +102,7 @@ func (r *Reconciler) Setup(ctx context.Context, m ctrl.Manager) error {
 			MaxConcurrentReconciles: workers,
 			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](retryAfter, retryAtLast),
 		}).
-		For(&v1alpha1.MessageBroker{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
+		For(&v1.MessageBroker{}, builder.WithPredicates(predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
 		WatchesRawSource(r.Foreign.Source(handler.EnqueueRequestsFromMapFunc(r.bySecret))).
 		WatchesRawSource(source.Func(func(_ context.Context, q requestQueue) error {
 			r.queue.Store(&q)
@@ -116,7 +116,7 @@ func (r *Reconciler) Setup(ctx context.Context, m ctrl.Manager) error {
 
 // bySecret returns requests for the brokers that read a Secret of users.
 func (r *Reconciler) bySecret(ctx context.Context, o client.Object) (requests []reconcile.Request) {
-	var brokers v1alpha1.MessageBrokerList
+	var brokers v1.MessageBrokerList
 	if err := r.Client.List(ctx, &brokers, client.InNamespace(o.GetNamespace()), client.MatchingFields{secretIndex: o.GetName()}); err != nil {
 		return nil // a reconcile follows within a minute in any case
 	}
@@ -152,7 +152,7 @@ func byInstance(_ context.Context, o client.Object) []reconcile.Request {
 //  2. Run the steps in order.
 //  3. Write the status, even if a step failed, and schedule the next reconcile.
 func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Result, error) {
-	var b v1alpha1.MessageBroker
+	var b v1.MessageBroker
 	if err := r.Client.Get(ctx, req.NamespacedName, &b); err != nil {
 		r.accepted.Delete(req.NamespacedName)
 		r.turn.end(req.NamespacedName)

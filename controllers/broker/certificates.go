@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -240,7 +240,7 @@ func (s *scope) listenerCertificates(ctx context.Context, was resource.Shown, ne
 	return nil
 }
 
-func (s *scope) listenerCertificate(ctx context.Context, l v1alpha1.ListenerCertificate, before certificate.Pair) (certificate.Pair, error) {
+func (s *scope) listenerCertificate(ctx context.Context, l v1.ListenerCertificate, before certificate.Pair) (certificate.Pair, error) {
 	if l.SecretRef != nil {
 		given, no, err := s.givenCertificate(ctx, l.SecretRef.Name)
 		if no == nil || err != nil {
@@ -324,7 +324,7 @@ func (p clientPart) read(ctx context.Context, s *scope) (*trouble, error) {
 
 // issuedCertificate requests a certificate from an issuer of cert-manager, and reads the result. No failure there
 // blocks a serving broker. A trouble returned together with a source concerns a certificate that is usable meanwhile.
-func (s *scope) issuedCertificate(ctx context.Context, issuer v1alpha1.IssuerReference) (resource.Shown, *trouble, error) {
+func (s *scope) issuedCertificate(ctx context.Context, issuer v1.IssuerReference) (resource.Shown, *trouble, error) {
 	wanted := resource.Certificate(s.broker, s.reach(), issuer)
 	if err := s.apply(ctx, wanted); err != nil {
 		return resource.Shown{}, s.kindMissing(ctx, err, condition.CertManagerMissing, "install cert-manager, or name a Secret in spec.tls.secretRef"), ctx.Err()
@@ -349,7 +349,7 @@ func (s *scope) issuedCertificate(ctx context.Context, issuer v1alpha1.IssuerRef
 }
 
 // issuerPending returns the trouble that an issuer has not signed the requested certificate, with cert-manager's message.
-func (s *scope) issuerPending(ctx context.Context, asked *unstructured.Unstructured, issuer v1alpha1.IssuerReference, former string) *trouble {
+func (s *scope) issuerPending(ctx context.Context, asked *unstructured.Unstructured, issuer v1.IssuerReference, former string) *trouble {
 	said := ""
 	if o, found, err := s.observe(ctx, asked); err == nil && found {
 		said = readyMessage(o)
@@ -379,7 +379,7 @@ func (s *scope) dropCertificate(ctx context.Context) error {
 }
 
 // referenced returns the Secrets of users that a broker reads.
-func referenced(b *v1alpha1.MessageBroker) (names []string) {
+func referenced(b *v1.MessageBroker) (names []string) {
 	for _, f := range resource.LoginFiles(b) {
 		names = append(names, f.Secret)
 	}
@@ -390,7 +390,7 @@ func referenced(b *v1alpha1.MessageBroker) (names []string) {
 		names = append(names, b.Spec.Restore.S3.SecretName)
 	}
 	if c := b.Spec.Credentials; c != nil {
-		for _, from := range []*v1alpha1.PasswordReference{c.Admin, c.DefaultUser} {
+		for _, from := range []*v1.PasswordReference{c.Admin, c.DefaultUser} {
 			if from != nil {
 				names = append(names, from.Name)
 			}

@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -66,7 +66,7 @@ func contentHash(data map[string]string) string {
 
 // confirmAll is confirm for all pods. The status shows one that lacks the configuration, if there is any.
 func (s *scope) confirmAll(ctx context.Context, all []*adminapi.Client) error {
-	var behind *v1alpha1.ConfigurationStatus
+	var behind *v1.ConfigurationStatus
 	for _, c := range all {
 		if err := s.confirm(ctx, c); err != nil {
 			return err
@@ -92,7 +92,7 @@ func (s *scope) confirm(ctx context.Context, c *adminapi.Client) error {
 	if state.Content == "" && state.Problem == "" && len(state.Pending) == 0 && holdsConfig(state, s.config) {
 		state.Content = s.content // it was started with it, or is an older broker that does not report it
 	}
-	s.inForce = &v1alpha1.ConfigurationStatus{Wanted: short(s.content), InForce: short(state.Content), Pending: state.Pending}
+	s.inForce = &v1.ConfigurationStatus{Wanted: short(s.content), InForce: short(state.Content), Pending: state.Pending}
 	switch {
 	case state.Content == s.content:
 		s.inForce.Pending = nil

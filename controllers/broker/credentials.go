@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -26,7 +26,7 @@ import (
 func credentials(ctx context.Context, s *scope) (wait, error) {
 	from := s.broker.Spec.Credentials
 	if from == nil {
-		from = &v1alpha1.Credentials{}
+		from = &v1.Credentials{}
 	}
 	s.clear(condition.CredentialsReady)
 	admin, w, err := s.keepCredential(ctx, resource.AdminSecret(s.broker.Name), resource.AdminUser, from.Admin)
@@ -39,7 +39,7 @@ func credentials(ctx context.Context, s *scope) (wait, error) {
 }
 
 // keepCredential maintains the Secret of a user. Without a password it returns no Secret, and a trouble.
-func (s *scope) keepCredential(ctx context.Context, secret, user string, from *v1alpha1.PasswordReference) (*corev1.Secret, wait, error) {
+func (s *scope) keepCredential(ctx context.Context, secret, user string, from *v1.PasswordReference) (*corev1.Secret, wait, error) {
 	build := func(password string) *corev1.Secret {
 		return resource.CredentialSecret(s.broker, secret, user, password, s.bundle)
 	}
@@ -73,7 +73,7 @@ func (s *scope) keepCredential(ctx context.Context, secret, user string, from *v
 }
 
 // givenPassword returns the password in a user's Secret. While it is missing, the current one stays in use.
-func (s *scope) givenPassword(ctx context.Context, from v1alpha1.PasswordReference) (string, *trouble, error) {
+func (s *scope) givenPassword(ctx context.Context, from v1.PasswordReference) (string, *trouble, error) {
 	secret, no, err := s.foreignSecret(ctx, from.Name)
 	if err != nil {
 		return "", nil, err

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -28,7 +28,7 @@ const finalizer = "messaging.turnstone.dev/volume"
 // guard adds the finalizer to a MessageBroker before it has objects that its deletion would remove. One that always
 // retains its volume needs none.
 func guard(ctx context.Context, s *scope) (wait, error) {
-	if s.broker.Spec.Storage.DeletionPolicy != v1alpha1.DeletionDelete || s.broker.Spec.Storage.Ephemeral || s.guarded() {
+	if s.broker.Spec.Storage.DeletionPolicy != v1.DeletionDelete || s.broker.Spec.Storage.Ephemeral || s.guarded() {
 		return wait{}, nil
 	}
 	before := s.broker.DeepCopy()
@@ -99,14 +99,14 @@ func (s *scope) adoptData(ctx context.Context) error {
 		if !ours || slices.ContainsFunc(of, func(r metav1.OwnerReference) bool { return r.UID == s.broker.UID }) {
 			return of
 		}
-		return append(of, metav1.OwnerReference{APIVersion: v1alpha1.GroupVersion.String(), Kind: "MessageBroker", Name: s.broker.Name, UID: s.broker.UID})
+		return append(of, metav1.OwnerReference{APIVersion: v1.GroupVersion.String(), Kind: "MessageBroker", Name: s.broker.Name, UID: s.broker.UID})
 	}
 	for _, name := range s.credentialSecrets() {
 		if err := s.changeOwners(ctx, &corev1.Secret{}, name, own); err != nil {
 			return err
 		}
 	}
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		if err := s.changeOwners(ctx, &corev1.PersistentVolumeClaim{}, resource.Claim(s.broker.Name, i), own); err != nil {
 			return err
 		}
@@ -148,7 +148,7 @@ func (s *scope) retain(ctx context.Context) (done bool, err error) {
 			return false, nil
 		}
 	}
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		if err := s.removeOwner(ctx, &corev1.PersistentVolumeClaim{}, resource.Claim(s.broker.Name, i), "StatefulSet"); err != nil {
 			return false, err
 		}

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -67,7 +67,7 @@ func (s *scope) readClaims(ctx context.Context, set *appsv1.StatefulSet) error {
 	if set != nil {
 		pods = max(pods, replicasOf(set))
 	}
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		if i >= max(pods, s.recorded) && s.lasts(s.volume) && (s.volume.Annotations[annotationImage] != "" || recordedReplicas(s.volume) > 0) {
 			break
 		}
@@ -115,7 +115,7 @@ func recordedReplicas(claim *corev1.PersistentVolumeClaim) int {
 		return 0
 	}
 	n, err := strconv.Atoi(claim.Annotations[annotationReplicas])
-	if err != nil || n < 0 || n > v1alpha1.MaxReplicas {
+	if err != nil || n < 0 || n > v1.MaxReplicas {
 		return 0
 	}
 	return n

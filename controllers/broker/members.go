@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/replica"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -194,11 +194,11 @@ func (s *scope) memberCount() int32 {
 }
 
 // memberStatus returns the members for the status; nil for a single pod.
-func (s *scope) memberStatus() (all []v1alpha1.Member) {
+func (s *scope) memberStatus() (all []v1.Member) {
 	if s.replicas < 2 {
 		return nil
 	}
-	all = make([]v1alpha1.Member, s.replicas)
+	all = make([]v1.Member, s.replicas)
 	for i := range all {
 		all[i].Name = resource.Pod(s.broker.Name, i)
 	}
@@ -217,7 +217,7 @@ func removedClaims(ctx context.Context, s *scope) (wait, error) {
 		return wait{}, nil
 	}
 	var removed []*corev1.PersistentVolumeClaim
-	for i := s.replicas; i < v1alpha1.MaxReplicas; i++ {
+	for i := s.replicas; i < v1.MaxReplicas; i++ {
 		claim, err := s.claimOf(ctx, i)
 		if err != nil {
 			return wait{}, err

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/replica"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -26,7 +26,7 @@ func listPods(ctx context.Context, s *scope) (wait, error) {
 	if err := s.Live.List(ctx, &list, client.InNamespace(s.broker.Namespace), client.MatchingLabels(resource.Selector(s.broker.Name))); err != nil {
 		return wait{}, fmt.Errorf("list pods: %w", err)
 	}
-	s.pods = make([]*corev1.Pod, v1alpha1.MaxReplicas)
+	s.pods = make([]*corev1.Pod, v1.MaxReplicas)
 	for i := range s.pods {
 		if at := slices.IndexFunc(list.Items, func(p corev1.Pod) bool { return p.Name == resource.Pod(s.broker.Name, i) }); at >= 0 {
 			s.pods[i] = &list.Items[at]

@@ -14,7 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/replica"
@@ -37,7 +37,7 @@ func membership(ctx context.Context, s *scope) (wait, error) {
 		set = resource.NotedPods(s.volume)
 	}
 	if s.replicas = s.recorded; s.replicas == 0 && set != nil && resource.RunsMembers(set) && !s.isOfPredecessor(set) { // all claims are new
-		s.replicas = min(replicasOf(set), v1alpha1.MaxReplicas)
+		s.replicas = min(replicasOf(set), v1.MaxReplicas)
 	}
 	s.replicas = max(s.replicas, 1)
 	s.awaitsClass = set != nil && s.changesClass(set) && !s.losesVolume()
@@ -71,7 +71,7 @@ func replicasOf(set *appsv1.StatefulSet) int {
 }
 
 // decided returns the broker with the number of pods that its cluster needs now, and with spec.standalone set.
-func (s *scope) decided() *v1alpha1.MessageBroker {
+func (s *scope) decided() *v1.MessageBroker {
 	b := s.broker.DeepCopy()
 	b.Spec.Replicas, b.Spec.Standalone = new(int32(s.replicas)), new(!s.clustered)
 	return b

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -22,8 +22,8 @@ import (
 // way is a route from outside to a listener.
 type way struct {
 	route    *unstructured.Unstructured
-	gateways []v1alpha1.GatewayReference // those that must accept it; none for an Ingress
-	instead  string                      // the field to use in clusters without the kind
+	gateways []v1.GatewayReference // those that must accept it; none for an Ingress
+	instead  string                // the field to use in clusters without the kind
 }
 
 // routes applies the routes from outside to listeners. If the cluster has no Gateway API, or refuses an Ingress, the
@@ -118,15 +118,15 @@ func (s *scope) offered(kind schema.GroupVersionKind) schema.GroupVersionKind {
 }
 
 // refusedBy returns which Gateway has not accepted a route, and why; it is empty when all have.
-func refusedBy(route client.Object, kind string, gateways []v1alpha1.GatewayReference, namespace string) string {
+func refusedBy(route client.Object, kind string, gateways []v1.GatewayReference, namespace string) string {
 	u, ok := route.(*unstructured.Unstructured)
 	if !ok {
 		return fmt.Sprintf("the %s was just created", kind)
 	}
 	var status struct {
 		Parents []struct {
-			ParentRef  v1alpha1.GatewayReference `json:"parentRef"`
-			Conditions []metav1.Condition        `json:"conditions"`
+			ParentRef  v1.GatewayReference `json:"parentRef"`
+			Conditions []metav1.Condition  `json:"conditions"`
 		} `json:"parents"`
 	}
 	raw, _, _ := unstructured.NestedMap(u.Object, "status")

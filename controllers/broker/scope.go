@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -27,7 +27,7 @@ type scope struct {
 	// The input of the reconcile.
 
 	*Reconciler
-	broker *v1alpha1.MessageBroker
+	broker *v1.MessageBroker
 	now    time.Time
 	window maintenance.Period // the open or next maintenance window, by maintenanceWindow
 	given  resource.Defaults  // defaults of its pod, with the metadata that all of its objects inherit
@@ -84,9 +84,9 @@ type scope struct {
 	admin   *adminapi.Client // nil: the broker did not accept the operator's password
 	health  *adminapi.Health // nil: not asked, or it did not answer
 	keys    []string         // the configuration keys that it knows
-	inForce *v1alpha1.ConfigurationStatus
-	usage   *v1alpha1.Usage
-	backup  *v1alpha1.BackupStatus // by backups; nil without spec.backup
+	inForce *v1.ConfigurationStatus
+	usage   *v1.Usage
+	backup  *v1.BackupStatus // by backups; nil without spec.backup
 
 	// Findings that any step may add.
 
@@ -178,7 +178,7 @@ const (
 	pollInterval = 10 * time.Second // for objects that users bring; their events come earlier, if there are any
 )
 
-func newScope(r *Reconciler, b *v1alpha1.MessageBroker) *scope {
+func newScope(r *Reconciler, b *v1.MessageBroker) *scope {
 	s := &scope{Reconciler: r, broker: b, now: r.Now(), given: r.Defaults.PodDefaults(b), notes: map[string]*metav1.Condition{}, done: map[string]bool{}}
 	if e := b.Status.Endpoints; e != nil {
 		s.external = e.External

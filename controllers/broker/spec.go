@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -24,9 +24,9 @@ const annotationAccepted = "messaging.turnstone.dev/accepted"
 // An acceptedSpec has the last valid values of the fields on which nearly every object depends. While the spec has an invalid value,
 // the scope's copy of the spec gets the accepted value instead, so that other changes are applied.
 type acceptedSpec struct {
-	Configuration     *v1alpha1.Configuration     `json:"configuration,omitempty"`
-	InheritedMetadata *v1alpha1.InheritedMetadata `json:"inheritedMetadata,omitempty"`
-	LoginSources      []v1alpha1.LoginSource      `json:"loginSources,omitempty"`
+	Configuration     *v1.Configuration     `json:"configuration,omitempty"`
+	InheritedMetadata *v1.InheritedMetadata `json:"inheritedMetadata,omitempty"`
+	LoginSources      []v1.LoginSource      `json:"loginSources,omitempty"`
 }
 
 // lastAccepted returns the broker's ConfigMap and its record. Each is nil if there is none.

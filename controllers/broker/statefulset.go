@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -151,7 +151,7 @@ func (s *scope) podWith(d resource.Defaults, running *appsv1.StatefulSet, image 
 	}
 	sized.Spec.Storage.Size = s.size
 	if s.guarded() { // the operator handles the deletion of the volume
-		sized.Spec.Storage.DeletionPolicy = v1alpha1.DeletionRetain
+		sized.Spec.Storage.DeletionPolicy = v1.DeletionRetain
 	}
 	wanted, err := resource.StatefulSet(sized, d, image, s.config)
 	if err != nil {

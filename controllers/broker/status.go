@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -36,7 +36,7 @@ func (s *scope) report(ctx context.Context) (time.Duration, error) {
 }
 
 // status is computed from the scope alone.
-func (s *scope) status(st *v1alpha1.MessageBrokerStatus) {
+func (s *scope) status(st *v1.MessageBrokerStatus) {
 	s.setAvailable(st)
 	overdue := s.trackProgress(st)
 	st.ObservedGeneration = s.broker.Generation
@@ -57,15 +57,15 @@ func (s *scope) status(st *v1alpha1.MessageBrokerStatus) {
 	st.Selector = resource.SelectorText(s.broker.Name)
 	st.Endpoints = resource.Endpoints(s.broker)
 	st.Endpoints.External, st.Endpoints.ServiceBus, st.Endpoints.Devices = s.external, s.serviceBusEndpoint(), s.deviceEndpoint()
-	st.Binding = &v1alpha1.LocalReference{Name: resource.DefaultUserSecret(s.broker.Name)}
-	st.AdminSecret = &v1alpha1.LocalReference{Name: resource.AdminSecret(s.broker.Name)}
+	st.Binding = &v1.LocalReference{Name: resource.DefaultUserSecret(s.broker.Name)}
+	st.AdminSecret = &v1.LocalReference{Name: resource.AdminSecret(s.broker.Name)}
 	if s.pods != nil {
 		st.Replicas, st.ReadyReplicas = int32(count(s.pods, exists)), int32(count(s.pods, serves))
 	}
 	if s.finished("replicas") {
-		st.Mode, st.MemberCount, st.Members = v1alpha1.ModeStandalone, s.memberCount(), s.memberStatus()
+		st.Mode, st.MemberCount, st.Members = v1.ModeStandalone, s.memberCount(), s.memberStatus()
 		if s.clustered {
-			st.Mode = v1alpha1.ModeCluster
+			st.Mode = v1.ModeCluster
 		}
 	}
 	st.Pods = fmt.Sprintf("%d/%d", st.ReadyReplicas, s.broker.WantedReplicas())
@@ -158,7 +158,7 @@ func (s *scope) emitEvent(severity, reason, text string) {
 // pause records in the status that the broker is paused: nothing else is written.
 func (s *scope) pause(ctx context.Context) error {
 	before := s.broker.DeepCopy()
-	s.note(condition.Paused, metav1.ConditionTrue, condition.ByAnnotation, "nothing is written while the annotation "+v1alpha1.AnnotationPaused+" is \"true\"")
+	s.note(condition.Paused, metav1.ConditionTrue, condition.ByAnnotation, "nothing is written while the annotation "+v1.AnnotationPaused+" is \"true\"")
 	s.note(condition.ClientsServed, metav1.ConditionUnknown, condition.ByAnnotation, "the operator does not look at a paused broker")
 	for _, kind := range []string{condition.Paused, condition.ClientsServed} {
 		meta.SetStatusCondition(&s.broker.Status.Conditions, *s.notes[kind])

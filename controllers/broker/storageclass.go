@@ -12,7 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -33,7 +33,7 @@ func (s *scope) noteClassChange(ctx context.Context, set *appsv1.StatefulSet) er
 	if set == nil || !s.changesClass(set) {
 		return nil
 	}
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		var claim *corev1.PersistentVolumeClaim
 		var err error
 		if i < len(s.claims) {

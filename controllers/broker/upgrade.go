@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -54,7 +54,7 @@ func (s *scope) lastImage(running *appsv1.StatefulSet) string {
 }
 
 // servesTemplate reports whether the template of a StatefulSet has served. Several pods may serve on beside a template that fails.
-func servesTemplate(set *appsv1.StatefulSet, st v1alpha1.MessageBrokerStatus) bool {
+func servesTemplate(set *appsv1.StatefulSet, st v1.MessageBrokerStatus) bool {
 	pods := set.Status
 	if replicasOf(set) > 1 {
 		return pods.ObservedGeneration == set.Generation && pods.UpdatedReplicas == pods.Replicas && pods.ReadyReplicas > 0
@@ -75,7 +75,7 @@ func (s *scope) image(ctx context.Context) (string, error) {
 		return cmp.Or(s.broker.Spec.Image, s.Image), nil
 	}
 	offer := fmt.Sprintf("the operator would run image %s, the broker has %s", s.Image, was)
-	if s.broker.Spec.Upgrades != v1alpha1.UpgradesAutomatic {
+	if s.broker.Spec.Upgrades != v1.UpgradesAutomatic {
 		s.turn.end(s.key())
 		s.note(condition.UpgradeAvailable, metav1.ConditionTrue, condition.OwnerDecides, offer+": name it in spec.image, or set spec.upgrades: Automatic")
 		return was, nil
@@ -99,7 +99,7 @@ func (s *scope) image(ctx context.Context) (string, error) {
 }
 
 // isUpgrading reports whether the status of a broker has an upgrade under way.
-func isUpgrading(b *v1alpha1.MessageBroker) bool {
+func isUpgrading(b *v1.MessageBroker) bool {
 	c := meta.FindStatusCondition(b.Status.Conditions, condition.UpgradeAvailable)
 	return c != nil && c.Reason == condition.Upgrading
 }
@@ -107,7 +107,7 @@ func isUpgrading(b *v1alpha1.MessageBroker) bool {
 // interrupted returns the broker whose upgrade another run of the operator began and did not finish; it is this one
 // if there is none.
 func (s *scope) interrupted(ctx context.Context) (types.NamespacedName, error) {
-	var list v1alpha1.MessageBrokerList
+	var list v1.MessageBrokerList
 	if err := s.Client.List(ctx, &list); err != nil {
 		return types.NamespacedName{}, fmt.Errorf("list MessageBrokers: %w", err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
@@ -19,7 +19,7 @@ func (s *scope) measure(ctx context.Context, c *adminapi.Client) error {
 	if err != nil {
 		return err
 	}
-	s.usage = &v1alpha1.Usage{Connections: o.Connections, Queues: o.Queues, Messages: o.Messages}
+	s.usage = &v1.Usage{Connections: o.Connections, Queues: o.Queues, Messages: o.Messages}
 	if view := s.members.View(); view != nil { // the overview has the connections of one pod
 		s.usage.Connections = 0
 		for _, m := range view.Members {
@@ -40,7 +40,7 @@ func roundUp(bytes int64) int64 {
 }
 
 // noticeable reports whether usage changed enough for a write: by a tenth, or from or to nothing.
-func noticeable(was, is *v1alpha1.Usage) bool {
+func noticeable(was, is *v1.Usage) bool {
 	if was == nil {
 		return true
 	}

@@ -5,19 +5,19 @@ import (
 
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // A status is written for changes that people would notice, and not for every message.
 func TestNoticeable(t *testing.T) {
-	usage := func(connections, messages int64, used string) *v1alpha1.Usage {
+	usage := func(connections, messages int64, used string) *v1.Usage {
 		u, size := apiresource.MustParse(used), apiresource.MustParse("10Gi")
-		return &v1alpha1.Usage{Connections: connections, Queues: 5, Messages: messages, StorageUsed: &u, StorageSize: &size}
+		return &v1.Usage{Connections: connections, Queues: 5, Messages: messages, StorageUsed: &u, StorageSize: &size}
 	}
 	grown := usage(100, 1000, "1Gi")
 	grown.StorageSize = new(apiresource.MustParse("20Gi"))
 	for _, c := range []struct {
-		was, is *v1alpha1.Usage
+		was, is *v1.Usage
 		want    bool
 	}{
 		{nil, usage(0, 0, "1Gi"), true},

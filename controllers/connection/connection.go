@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/metrics"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -35,7 +35,7 @@ type Pool struct {
 	// Reader reads the Secrets of MessageBrokers; Live reads connection Secrets, which are not the operator's and in no cache.
 	Reader, Live client.Reader
 	// Address returns the URL of a broker's admin API; nil for the broker's Service.
-	Address func(*v1alpha1.MessageBroker) string
+	Address func(*v1.MessageBroker) string
 	// Proxy is the HTTP proxy of an operator outside of the brokers' network; nil is none.
 	Proxy *url.URL
 	// Networks are the networks that connection Secrets may name; empty for none.
@@ -56,7 +56,7 @@ type entry struct {
 var ErrHibernated = errors.New("it is Hibernated: spec.replicas is 0")
 
 // To returns the client of a broker, which is a MessageBroker or has a name that External made. It does not connect.
-func (p *Pool) To(ctx context.Context, b *v1alpha1.MessageBroker) (*admin.Client, error) {
+func (p *Pool) To(ctx context.Context, b *v1.MessageBroker) (*admin.Client, error) {
 	name := client.ObjectKeyFromObject(b)
 	if secret, ok := SecretOf(b.Name); ok {
 		return p.toExternal(ctx, name, secret)
@@ -69,7 +69,7 @@ func (p *Pool) To(ctx context.Context, b *v1alpha1.MessageBroker) (*admin.Client
 }
 
 // ToPod returns the client of one pod of a MessageBroker. It uses the pod's IP address: the DNS may still have its predecessor's.
-func (p *Pool) ToPod(ctx context.Context, b *v1alpha1.MessageBroker, pod *corev1.Pod) (*admin.Client, error) {
+func (p *Pool) ToPod(ctx context.Context, b *v1.MessageBroker, pod *corev1.Pod) (*admin.Client, error) {
 	if pod.Status.PodIP == "" {
 		return nil, fmt.Errorf("pod %s has no address yet", pod.Name)
 	}
@@ -80,7 +80,7 @@ func (p *Pool) ToPod(ctx context.Context, b *v1alpha1.MessageBroker, pod *corev1
 // podSeparator joins the names of a broker and its pod in a key of the clients. No name of an object has it.
 const podSeparator = "|"
 
-func (p *Pool) administrator(ctx context.Context, b *v1alpha1.MessageBroker, name types.NamespacedName, address string) (*admin.Client, error) {
+func (p *Pool) administrator(ctx context.Context, b *v1.MessageBroker, name types.NamespacedName, address string) (*admin.Client, error) {
 	credentials, err := p.secret(ctx, b.Namespace, AdminSecret(b.Name))
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (p *Pool) administrator(ctx context.Context, b *v1alpha1.MessageBroker, nam
 }
 
 // As returns a client of a MessageBroker's admin API for any of its users. The caller closes it.
-func (p *Pool) As(ctx context.Context, b *v1alpha1.MessageBroker, user, password string) (*admin.Client, error) {
+func (p *Pool) As(ctx context.Context, b *v1.MessageBroker, user, password string) (*admin.Client, error) {
 	trusted, err := p.trust(ctx, b)
 	if err != nil {
 		return nil, err
@@ -148,14 +148,14 @@ func (p *Pool) secret(ctx context.Context, namespace, name string) (*corev1.Secr
 	return s, nil
 }
 
-func (p *Pool) address(b *v1alpha1.MessageBroker) string {
+func (p *Pool) address(b *v1.MessageBroker) string {
 	if p.Address != nil {
 		return p.Address(b)
 	}
 	return fmt.Sprintf("https://%s:%d", serverName(b), AdminPort)
 }
 
-func serverName(b *v1alpha1.MessageBroker) string {
+func serverName(b *v1.MessageBroker) string {
 	return fmt.Sprintf("%s.%s.svc", b.Name, b.Namespace)
 }
 
@@ -164,7 +164,7 @@ func (p *Pool) Drop(name types.NamespacedName) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.dropLocked(name)
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		p.dropLocked(types.NamespacedName{Namespace: name.Namespace, Name: name.Name + podSeparator + resource.Pod(name.Name, i)})
 	}
 }

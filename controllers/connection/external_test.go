@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // oneSecret is a reader that returns the same Secret for every name.
@@ -47,7 +47,7 @@ func TestNetworksApplyBehindAProxy(t *testing.T) {
 			Live:  oneSecret{data: map[string][]byte{KeyURL: []byte("https://" + c.host + ":15671"), KeyToken: []byte("t")}},
 			Proxy: &url.URL{Scheme: "http", Host: "proxy.example"}, Networks: c.networks,
 		}
-		_, err := p.To(t.Context(), &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Name: External("there")}})
+		_, err := p.To(t.Context(), &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Name: External("there")}})
 		if _, refused := errors.AsType[*SecretError](err); refused == c.allowed || c.allowed && err != nil {
 			t.Errorf("%s in %v: %v", c.host, c.networks, err)
 		}

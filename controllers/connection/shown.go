@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -23,7 +23,7 @@ type trust struct {
 	shown     shown
 }
 
-func (p *Pool) trust(ctx context.Context, b *v1alpha1.MessageBroker) (t trust, err error) {
+func (p *Pool) trust(ctx context.Context, b *v1.MessageBroker) (t trust, err error) {
 	if t.authority, err = p.secret(ctx, b.Namespace, AuthoritySecret(b.Name)); err == nil {
 		t.shown, err = p.shown(ctx, b)
 	}
@@ -31,7 +31,7 @@ func (p *Pool) trust(ctx context.Context, b *v1alpha1.MessageBroker) (t trust, e
 }
 
 // TLS returns the configuration for connections to any listener of a broker: they are verified like those to its admin API.
-func (p *Pool) TLS(ctx context.Context, b *v1alpha1.MessageBroker) (*tls.Config, error) {
+func (p *Pool) TLS(ctx context.Context, b *v1.MessageBroker) (*tls.Config, error) {
 	t, err := p.trust(ctx, b)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ type shown struct {
 	secret       *corev1.Secret
 }
 
-func (p *Pool) shown(ctx context.Context, b *v1alpha1.MessageBroker) (shown, error) {
+func (p *Pool) shown(ctx context.Context, b *v1.MessageBroker) (shown, error) {
 	s := &corev1.Secret{}
 	err := p.Reader.Get(ctx, types.NamespacedName{Namespace: b.Namespace, Name: resource.ServerSecret(b.Name)}, s)
 	if apierrors.IsNotFound(err) {

@@ -7,7 +7,7 @@ import (
 	"time"
 	_ "time/tzdata" // the operator's image has no time zones
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 const (
@@ -23,7 +23,7 @@ type Period struct {
 }
 
 // At returns the period to which a time belongs. Without windows, every time is open.
-func At(windows []v1alpha1.MaintenanceWindow, now time.Time) (Period, error) {
+func At(windows []v1.MaintenanceWindow, now time.Time) (Period, error) {
 	p := Period{Open: len(windows) == 0}
 	for i, w := range windows {
 		open, next, err := at(w, now)
@@ -41,7 +41,7 @@ func At(windows []v1alpha1.MaintenanceWindow, now time.Time) (Period, error) {
 }
 
 // at reports whether a window is open, and when it opens next. The start is a time on the wall clock, and the duration is elapsed time.
-func at(w v1alpha1.MaintenanceWindow, now time.Time) (open bool, next time.Time, err error) {
+func at(w v1.MaintenanceWindow, now time.Time) (open bool, next time.Time, err error) {
 	zone, err := time.LoadLocation(w.TimeZone)
 	if err != nil || zone == time.Local {
 		return false, next, fmt.Errorf("timeZone: %q is not a name such as Europe/Berlin", w.TimeZone)

@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 func TestAt(t *testing.T) {
-	type windows = []v1alpha1.MaintenanceWindow
-	nightly := v1alpha1.MaintenanceWindow{Start: "22:30", Duration: "4h"}
-	sundays := v1alpha1.MaintenanceWindow{Days: []string{"Sunday"}, Start: "04:00", Duration: "1d", TimeZone: "Europe/Berlin"}
+	type windows = []v1.MaintenanceWindow
+	nightly := v1.MaintenanceWindow{Start: "22:30", Duration: "4h"}
+	sundays := v1.MaintenanceWindow{Days: []string{"Sunday"}, Start: "04:00", Duration: "1d", TimeZone: "Europe/Berlin"}
 	for _, c := range []struct {
 		windows   windows
 		now, want string // 2026-03-29 is the Sunday on which summer time begins in Berlin

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -31,13 +31,13 @@ func (a answer) CloseIdleConnections() { *a.closed = true }
 
 func TestKubernetesRequestsAreCountedByResource(t *testing.T) {
 	for path, resource := range map[string]string{
-		"/api/v1/namespaces/n/secrets/s":                                      "secrets",
-		"/api/v1/secrets":                                                     "secrets",
-		"/api/v1/namespaces/n":                                                "namespaces",
-		"/apis/apps/v1/namespaces/n/statefulsets":                             "statefulsets",
-		"/apis/messaging.turnstone.dev/v1alpha1/namespaces/n/queues/q":        "queues",
-		"/apis/messaging.turnstone.dev/v1alpha1/namespaces/n/queues/q/status": "queues/status",
-		"/apis/messaging.turnstone.dev/v1alpha1/queues":                       "queues",
+		"/api/v1/namespaces/n/secrets/s":                                "secrets",
+		"/api/v1/secrets":                                               "secrets",
+		"/api/v1/namespaces/n":                                          "namespaces",
+		"/apis/apps/v1/namespaces/n/statefulsets":                       "statefulsets",
+		"/apis/messaging.turnstone.dev/v1/namespaces/n/queues/q":        "queues",
+		"/apis/messaging.turnstone.dev/v1/namespaces/n/queues/q/status": "queues/status",
+		"/apis/messaging.turnstone.dev/v1/queues":                       "queues",
 		"/healthz": "other",
 		"/apis":    "other",
 	} {
@@ -58,7 +58,7 @@ func TestRequestsAreCounted(t *testing.T) {
 	}
 	closed := false
 	kubernetes, admin := Kubernetes(answer{code: 409, closed: &closed}), Admin(answer{err: errors.New("down")})
-	send(kubernetes, http.MethodPatch, "/apis/messaging.turnstone.dev/v1alpha1/namespaces/n/queues/q/status")
+	send(kubernetes, http.MethodPatch, "/apis/messaging.turnstone.dev/v1/namespaces/n/queues/q/status")
 	send(kubernetes, http.MethodGet, "/api/v1/secrets?watch=true")
 	send(admin, http.MethodGet, "/v1/queues/a/b")
 	for _, c := range []struct {
@@ -81,12 +81,12 @@ func TestRequestsAreCounted(t *testing.T) {
 // cache returns lists that a test has made.
 type cache struct {
 	client.Reader
-	brokers []v1alpha1.MessageBroker
+	brokers []v1.MessageBroker
 }
 
 func (c cache) List(_ context.Context, to client.ObjectList, _ ...client.ListOption) error {
 	switch to := to.(type) {
-	case *v1alpha1.MessageBrokerList:
+	case *v1.MessageBrokerList:
 		to.Items = c.brokers
 	}
 	return nil
@@ -97,12 +97,12 @@ func TestObjectsHaveExactlyOneState(t *testing.T) {
 		condition.Set(&out, generation, s)
 		return out
 	}
-	queue := func(c []metav1.Condition) (q v1alpha1.Queue) {
+	queue := func(c []metav1.Condition) (q v1.Queue) {
 		q.Generation, q.Status.Conditions = 2, c
 		return q
 	}
 	counts := map[Standing]int{}
-	for _, q := range []v1alpha1.Queue{
+	for _, q := range []v1.Queue{
 		queue(nil),
 		queue(conditions(1, condition.OK("Synced", ""))),
 		queue(conditions(2, condition.OK("Synced", ""))), queue(conditions(2, condition.OK("Synced", ""))),
@@ -112,11 +112,11 @@ func TestObjectsHaveExactlyOneState(t *testing.T) {
 		counts[StandingOf("Queue", &q)]++
 	}
 	c := cache{}
-	broker := v1alpha1.MessageBroker{}
+	broker := v1.MessageBroker{}
 	broker.Namespace, broker.Name, broker.Status.Conditions = "n", "b", conditions(0, condition.Waiting("Pending", ""))
 	broker.Status.Conditions = append(broker.Status.Conditions, metav1.Condition{Type: condition.BackupSucceeded, Status: metav1.ConditionFalse},
 		metav1.Condition{Type: condition.ClientsServed, Status: metav1.ConditionTrue, Reason: condition.Available})
-	c.brokers = []v1alpha1.MessageBroker{broker}
+	c.brokers = []v1.MessageBroker{broker}
 
 	collected := &collector{count: objects.count, broker: objects.broker, available: objects.available, backup: objects.backup}
 	if n := testutil.CollectAndCount(collected); n != 0 {

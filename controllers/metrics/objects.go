@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -97,7 +97,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 // brokers counts the MessageBrokers, and reports metrics of each. Unknown values are left out.
 func (c *collector) brokers(ctx context.Context, from client.Reader, to chan<- prometheus.Metric) map[Standing]int {
 	counts := map[Standing]int{}
-	list := &v1alpha1.MessageBrokerList{}
+	list := &v1.MessageBrokerList{}
 	if from.List(ctx, list, client.UnsafeDisableDeepCopy) != nil {
 		return counts
 	}
@@ -119,7 +119,7 @@ func (c *collector) brokers(ctx context.Context, from client.Reader, to chan<- p
 }
 
 // backedUp is 0 if the newest backup of a broker or its newest verification failed, else 1.
-func backedUp(b *v1alpha1.MessageBroker) float64 {
+func backedUp(b *v1.MessageBroker) float64 {
 	for _, kind := range []string{condition.BackupSucceeded, condition.BackupVerified} {
 		if meta.IsStatusConditionFalse(b.Status.Conditions, kind) {
 			return 0
@@ -145,9 +145,9 @@ func stateOf(o runtime.Object) (state, reason string) {
 
 func conditionsOf(o runtime.Object) []metav1.Condition {
 	switch o := o.(type) {
-	case *v1alpha1.MessageBroker:
+	case *v1.MessageBroker:
 		return o.Status.Conditions
-	case v1alpha1.Topology:
+	case v1.Topology:
 		return o.Common().Conditions
 	}
 	return nil

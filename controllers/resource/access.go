@@ -10,11 +10,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // ServiceAccount returns that of the pods, unless the spec names another one. It has no permissions, and the pods no token of it.
-func ServiceAccount(b *v1alpha1.MessageBroker) *corev1.ServiceAccount {
+func ServiceAccount(b *v1.MessageBroker) *corev1.ServiceAccount {
 	a := &corev1.ServiceAccount{
 		TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: meta(b, accountName(b)), AutomountServiceAccountToken: new(false),
 	}
@@ -26,7 +26,7 @@ func ServiceAccount(b *v1alpha1.MessageBroker) *corev1.ServiceAccount {
 
 // accountName returns the name in the spec or that of the broker, except for a broker called default: every
 // namespace has a ServiceAccount of that name.
-func accountName(b *v1alpha1.MessageBroker) string {
+func accountName(b *v1.MessageBroker) string {
 	if s := b.Spec.ServiceAccount; s != nil && s.Name != "" {
 		return s.Name
 	}
@@ -39,7 +39,7 @@ func accountName(b *v1alpha1.MessageBroker) string {
 // NetworkPolicy allows connections of clients to the listeners only, and of the broker only for backups and logins; LinksPolicy
 // adds the links. The admin port is always open for the namespace of the operator; an empty one means that the operator runs outside of
 // the cluster.
-func NetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
+func NetworkPolicy(b *v1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
 	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, b.Name)}
 	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}
 	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
@@ -78,9 +78,9 @@ const MonitoringNamespace = "monitoring"
 
 // DefaultNetworkPolicy returns the policy of a new broker without spec.networkPolicy. All clients may connect, and to
 // the admin port the operator and monitoring, or all if a Service exposes it.
-func DefaultNetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
+func DefaultNetworkPolicy(b *v1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
 	b = b.DeepCopy()
-	b.Spec.NetworkPolicy = &v1alpha1.NetworkPolicy{AdminFrom: []networkingv1.NetworkPolicyPeer{namespacePeer(MonitoringNamespace)}}
+	b.Spec.NetworkPolicy = &v1.NetworkPolicy{AdminFrom: []networkingv1.NetworkPolicyPeer{namespacePeer(MonitoringNamespace)}}
 	n := NetworkPolicy(b, operator)
 	if ExposesAdmin(b) {
 		n.Spec.Ingress[slices.IndexFunc(n.Spec.Ingress, hasAdminPort)].From = nil
@@ -89,7 +89,7 @@ func DefaultNetworkPolicy(b *v1alpha1.MessageBroker, operator string) *networkin
 }
 
 // ExposesAdmin reports whether the spec asks for a Service that exposes the admin port outside of the cluster.
-func ExposesAdmin(b *v1alpha1.MessageBroker) bool {
+func ExposesAdmin(b *v1.MessageBroker) bool {
 	if s := b.Spec.AdminService; s != nil && leavesCluster(s.Type) {
 		return true
 	}
@@ -126,7 +126,7 @@ func admitTo(ports []port, from ...networkingv1.NetworkPolicyPeer) networkingv1.
 }
 
 // PodDisruptionBudget allows the eviction of one pod at a time: a node can be drained, and two of them not at once.
-func PodDisruptionBudget(b *v1alpha1.MessageBroker) *policyv1.PodDisruptionBudget {
+func PodDisruptionBudget(b *v1.MessageBroker) *policyv1.PodDisruptionBudget {
 	p := &policyv1.PodDisruptionBudget{TypeMeta: typeMeta("policy/v1", "PodDisruptionBudget"), ObjectMeta: meta(b, b.Name)}
 	p.Spec.MaxUnavailable = new(intstr.FromInt32(1))
 	p.Spec.Selector = &metav1.LabelSelector{MatchLabels: Selector(b.Name)}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -13,16 +13,16 @@ import (
 // the listeners and the virtual hosts instead.
 
 // stompOf returns spec.stomp, or the default that spec.activeMQ gives it.
-func stompOf(s *v1alpha1.MessageBrokerSpec) *v1alpha1.STOMP {
+func stompOf(s *v1.MessageBrokerSpec) *v1.STOMP {
 	if s.STOMP == nil && s.ActiveMQ != nil {
-		return &v1alpha1.STOMP{WebSocket: true}
+		return &v1.STOMP{WebSocket: true}
 	}
 	return s.STOMP
 }
 
 // checkProtocols returns an error if spec.listeners leaves out all listeners of a protocol that has its own field. spec.activeMQ alone
 // needs none of them, since its destinations are for AMQP 1.0 too.
-func checkProtocols(b *v1alpha1.MessageBroker) error {
+func checkProtocols(b *v1.MessageBroker) error {
 	lacks := func(features ...*feature) bool {
 		return !slices.ContainsFunc(portsOf(b), func(p port) bool { return slices.Contains(features, p.needs) })
 	}
@@ -36,7 +36,7 @@ func checkProtocols(b *v1alpha1.MessageBroker) error {
 }
 
 // activeMQOf returns spec.activeMQ for the broker's configuration.
-func activeMQOf(b *v1alpha1.MessageBroker) (c config.ActiveMQ) {
+func activeMQOf(b *v1.MessageBroker) (c config.ActiveMQ) {
 	a := b.Spec.ActiveMQ
 	if a == nil {
 		return c

@@ -10,12 +10,12 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 )
 
 // brokerWith returns a broker with the fields of a spec in YAML.
-func brokerWith(t *testing.T, spec string) *v1alpha1.MessageBroker {
+func brokerWith(t *testing.T, spec string) *v1.MessageBroker {
 	t.Helper()
 	b := broker()
 	if err := yaml.UnmarshalStrict([]byte(spec), &b.Spec); err != nil {
@@ -95,7 +95,7 @@ func TestListenersOfSTOMPAndOpenWire(t *testing.T) {
 
 func TestOnlyTheSpecSelectsActiveMQ(t *testing.T) {
 	b := broker()
-	b.Spec.Configuration = &v1alpha1.Configuration{Additional: &apiextensionsv1.JSON{Raw: []byte(`{"activemq":{"virtualHosts":["a"]}}`)}}
+	b.Spec.Configuration = &v1.Configuration{Additional: &apiextensionsv1.JSON{Raw: []byte(`{"activemq":{"virtualHosts":["a"]}}`)}}
 	if _, err := Config(b); err == nil || !strings.Contains(err.Error(), "must not be set here") {
 		t.Errorf("error %v", err)
 	}

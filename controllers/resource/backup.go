@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // BackupName and VerificationName return the names of a broker's CronJobs: one backs it up, one restores a backup to
@@ -59,16 +59,16 @@ func JobLabels(broker string) map[string]string {
 }
 
 // Prefix returns the prefix of a broker's backups in the bucket.
-func Prefix(b *v1alpha1.MessageBroker, s v1alpha1.S3) string {
+func Prefix(b *v1.MessageBroker, s v1.S3) string {
 	return cmp.Or(s.Prefix, b.Namespace+"/"+b.Name)
 }
 
-func storeURL(b *v1alpha1.MessageBroker, s v1alpha1.S3) string {
+func storeURL(b *v1.MessageBroker, s v1.S3) string {
 	return fmt.Sprintf("s3://%s/%s", s.Bucket, Prefix(b, s))
 }
 
 // RestoreSource returns the address of the backup from which a broker starts.
-func RestoreSource(b *v1alpha1.MessageBroker) string {
+func RestoreSource(b *v1.MessageBroker) string {
 	source := storeURL(b, b.Spec.Restore.S3)
 	if name := b.Spec.Restore.Name; name != "" {
 		source += "/" + name
@@ -78,7 +78,7 @@ func RestoreSource(b *v1alpha1.MessageBroker) string {
 
 // Backup returns the CronJob that backs a broker up by its admin API. ServerName is a name for which the broker has
 // a certificate; if that is not the name of the Service, clusterIP is its address.
-func Backup(b *v1alpha1.MessageBroker, image, serverName, clusterIP string) *batchv1.CronJob {
+func Backup(b *v1.MessageBroker, image, serverName, clusterIP string) *batchv1.CronJob {
 	s := b.Spec.Backup
 	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})
 	var aliases []corev1.HostAlias
@@ -108,7 +108,7 @@ func Backup(b *v1alpha1.MessageBroker, image, serverName, clusterIP string) *bat
 const backupWait = "2m"
 
 // Verification returns the CronJob that restores the newest backup every night into a volume as large as that of the broker.
-func Verification(b *v1alpha1.MessageBroker, image string) *batchv1.CronJob {
+func Verification(b *v1.MessageBroker, image string) *batchv1.CronJob {
 	s := b.Spec.Backup
 	c := jobContainer(b, image, "verify", "restore", "--verify", "--data", volumeDir, "--result", terminationAt, storeURL(b, s.S3))
 	c.Resources = resources(b.Spec.Resources) // it opens the data like a broker
@@ -132,7 +132,7 @@ func withIdentity(c *corev1.Container, secret string) []corev1.Volume {
 }
 
 // scratchVolume returns a volume like that of the broker, which is deleted with its pod.
-func scratchVolume(b *v1alpha1.MessageBroker) corev1.Volume {
+func scratchVolume(b *v1.MessageBroker) corev1.Volume {
 	v := corev1.Volume{Name: claim}
 	if b.Spec.Storage.Ephemeral {
 		v.EmptyDir = &corev1.EmptyDirVolumeSource{}
@@ -145,13 +145,13 @@ func scratchVolume(b *v1alpha1.MessageBroker) corev1.Volume {
 }
 
 // nightly returns a time after four o'clock, which differs from broker to broker.
-func nightly(b *v1alpha1.MessageBroker) string {
+func nightly(b *v1.MessageBroker) string {
 	h := fnv.New32a()
 	h.Write([]byte(b.Namespace + "/" + b.Name))
 	return fmt.Sprintf("%d 4 * * *", h.Sum32()%60)
 }
 
-func cronJob(b *v1alpha1.MessageBroker, name, schedule string, c corev1.Container, volumes ...corev1.Volume) *batchv1.CronJob {
+func cronJob(b *v1.MessageBroker, name, schedule string, c corev1.Container, volumes ...corev1.Volume) *batchv1.CronJob {
 	j := &batchv1.CronJob{TypeMeta: typeMeta("batch/v1", "CronJob"), ObjectMeta: meta(b, name)}
 	j.Spec = batchv1.CronJobSpec{
 		Schedule: schedule, TimeZone: new("Etc/UTC"), Suspend: new(b.Spec.Backup.Suspend || b.Hibernates()),
@@ -174,7 +174,7 @@ func cronJob(b *v1alpha1.MessageBroker, name, schedule string, c corev1.Containe
 }
 
 // jobContainer runs the broker's program for a task other than serving.
-func jobContainer(b *v1alpha1.MessageBroker, image, name string, args ...string) corev1.Container {
+func jobContainer(b *v1.MessageBroker, image, name string, args ...string) corev1.Container {
 	return corev1.Container{
 		Name: name, Image: image, ImagePullPolicy: b.Spec.ImagePullPolicy, Args: args, SecurityContext: containerSecurity(),
 		TerminationMessagePath: terminationAt, TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
@@ -183,7 +183,7 @@ func jobContainer(b *v1alpha1.MessageBroker, image, name string, args ...string)
 }
 
 // within returns requests for a small program, within the limits of the broker, which a quota may require.
-func within(r *v1alpha1.Resources) corev1.ResourceRequirements {
+func within(r *v1.Resources) corev1.ResourceRequirements {
 	out := resources(nil)
 	if r == nil {
 		return out
@@ -199,7 +199,7 @@ func within(r *v1alpha1.Resources) corev1.ResourceRequirements {
 
 // restoreBackup makes the pod of a new broker first restore a backup to its volume. Later starts of the pod find it
 // there, and need neither the backup nor its Secret.
-func restoreBackup(p *corev1.PodSpec, b *v1alpha1.MessageBroker, image string) {
+func restoreBackup(p *corev1.PodSpec, b *v1.MessageBroker, image string) {
 	s := b.Spec.Restore.S3
 	c := jobContainer(b, image, RestoreContainer, "restore", "--data", dataDir, "--result", terminationAt, RestoreSource(b))
 	c.Resources = resources(b.Spec.Resources)
@@ -211,7 +211,7 @@ func restoreBackup(p *corev1.PodSpec, b *v1alpha1.MessageBroker, image string) {
 }
 
 // storeVariables returns the settings of an object store, under the names that programs for Amazon S3 use.
-func storeVariables(s v1alpha1.S3, optional bool) []corev1.EnvVar {
+func storeVariables(s v1.S3, optional bool) []corev1.EnvVar {
 	var out []corev1.EnvVar
 	if s.SecretName != "" { // otherwise the cloud's admission webhook adds the variables and the token of the pod's identity
 		out = []corev1.EnvVar{
@@ -238,7 +238,7 @@ func secretVariable(name, secret, key string, optional bool) corev1.EnvVar {
 	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: ref}}
 }
 
-func storeAuthority(s v1alpha1.S3) corev1.Volume {
+func storeAuthority(s v1.S3) corev1.Volume {
 	if s.SecretName == "" {
 		return corev1.Volume{Name: storeVolume, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 	}
@@ -248,7 +248,7 @@ func storeAuthority(s v1alpha1.S3) corev1.Volume {
 }
 
 // BackupPolicy returns the NetworkPolicy of the pods of jobs: they reach DNS, the admin API of the broker and the store.
-func BackupPolicy(b *v1alpha1.MessageBroker) *networkingv1.NetworkPolicy {
+func BackupPolicy(b *v1.MessageBroker) *networkingv1.NetworkPolicy {
 	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, BackupName(b.Name))}
 	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: jobSelector(b.Name)}
 	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
@@ -264,13 +264,13 @@ func jobSelector(broker string) map[string]string {
 }
 
 // restoring reports whether the pod of a broker may be about to read a backup.
-func restoring(b *v1alpha1.MessageBroker) bool {
+func restoring(b *v1.MessageBroker) bool {
 	return b.Spec.Restore != nil && !apimeta.IsStatusConditionTrue(b.Status.Conditions, "Ready")
 }
 
 // toStore allows pods to use DNS and to reach an object store, wherever that is. One that runs in the cluster may
 // have another port than its Service, and policies apply to the former.
-func toStore(s v1alpha1.S3) []networkingv1.NetworkPolicyEgressRule {
+func toStore(s v1.S3) []networkingv1.NetworkPolicyEgressRule {
 	const https = 443
 	store := tcpPorts(https)
 	if s.Endpoint != "" {

@@ -9,13 +9,13 @@ import (
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 func TestGoldenBackup(t *testing.T) {
 	b := asked()
-	b.Spec.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", Keep: 7, Verify: true, S3: v1alpha1.S3{Bucket: "backups", Region: "eu-1", SecretName: "store"}}
-	b.Spec.Restore = &v1alpha1.Restore{S3: v1alpha1.S3{Bucket: "backups", Prefix: "production/orders", Endpoint: "http://store:9000", SecretName: "store"}}
+	b.Spec.Backup = &v1.Backup{Schedule: "0 3 * * *", Keep: 7, Verify: true, S3: v1.S3{Bucket: "backups", Region: "eu-1", SecretName: "store"}}
+	b.Spec.Restore = &v1.Restore{S3: v1.S3{Bucket: "backups", Prefix: "production/orders", Endpoint: "http://store:9000", SecretName: "store"}}
 	b.Spec.PodTemplate = nil
 	c, err := Config(b)
 	if err != nil {
@@ -32,7 +32,7 @@ func TestGoldenBackup(t *testing.T) {
 // A quota that wants limits, or small limits of the broker, must not keep its backups from running.
 func TestBackupStaysWithinTheLimitsOfTheBroker(t *testing.T) {
 	limits := corev1.ResourceList{corev1.ResourceMemory: apiresource.MustParse("128Mi"), corev1.ResourceCPU: apiresource.MustParse("2")}
-	got := within(&v1alpha1.Resources{Limits: limits, Requests: limits})
+	got := within(&v1.Resources{Limits: limits, Requests: limits})
 	if got.Requests.Memory().String() != "128Mi" || got.Requests.Cpu().String() != "100m" || !got.Limits.Cpu().Equal(limits[corev1.ResourceCPU]) {
 		t.Errorf("%+v", got)
 	}
@@ -60,7 +60,7 @@ func TestResultOfAJob(t *testing.T) {
 }
 
 func TestInheritedMetadataIsChecked(t *testing.T) {
-	for text, m := range map[string]*v1alpha1.InheritedMetadata{
+	for text, m := range map[string]*v1.InheritedMetadata{
 		"":                              {Labels: map[string]string{"team": "plant"}, Annotations: map[string]string{"example.com/a": "any text"}},
 		"inheritedMetadata.labels":      {Labels: map[string]string{"team": "no value of a label"}},
 		"inheritedMetadata.annotations": {Annotations: map[string]string{"no key": ""}},
@@ -73,11 +73,11 @@ func TestInheritedMetadataIsChecked(t *testing.T) {
 
 func TestInherit(t *testing.T) {
 	o := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"own": "1"}}}
-	Inherit(o, &v1alpha1.InheritedMetadata{Labels: map[string]string{"own": "2", "team": "plant"}, Annotations: map[string]string{"cost": "7"}})
+	Inherit(o, &v1.InheritedMetadata{Labels: map[string]string{"own": "2", "team": "plant"}, Annotations: map[string]string{"cost": "7"}})
 	if o.Labels["own"] != "1" || o.Labels["team"] != "plant" || o.Annotations["cost"] != "7" {
 		t.Errorf("%v %v", o.Labels, o.Annotations)
 	}
-	Inherit(o, &v1alpha1.InheritedMetadata{Labels: map[string]string{"team": "shop"}})
+	Inherit(o, &v1.InheritedMetadata{Labels: map[string]string{"team": "shop"}})
 	if len(o.Labels) != 2 || o.Labels["team"] != "shop" || len(o.Annotations) != 1 {
 		t.Errorf("%v %v", o.Labels, o.Annotations)
 	}
@@ -89,8 +89,8 @@ func TestInherit(t *testing.T) {
 
 func TestEncryptedBackupsGetTheirKeys(t *testing.T) {
 	b := asked()
-	b.Spec.Backup = &v1alpha1.Backup{Recipients: []string{"age1a", "age1b"}, IdentitySecretName: "key"}
-	b.Spec.Restore = &v1alpha1.Restore{IdentitySecretName: "key"}
+	b.Spec.Backup = &v1.Backup{Recipients: []string{"age1a", "age1b"}, IdentitySecretName: "key"}
+	b.Spec.Restore = &v1.Restore{IdentitySecretName: "key"}
 	if args := strings.Join(Backup(b, "", "", "").Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args, " "); !strings.HasSuffix(args, "--recipient age1a --recipient age1b") {
 		t.Errorf("the backup runs with %s", args)
 	}

@@ -10,11 +10,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // CertificateSource returns the source of a broker's certificate in the form of AnnotationSource.
-func CertificateSource(b *v1alpha1.MessageBroker) string {
+func CertificateSource(b *v1.MessageBroker) string {
 	switch t := b.Spec.TLS; {
 	case t == nil:
 		return ""
@@ -28,7 +28,7 @@ func CertificateSource(b *v1alpha1.MessageBroker) string {
 
 // AnswersTo returns why the Secret of an issued certificate belongs to an earlier request: cert-manager leaves the
 // previous certificate in it until the issuer has signed the next one. It is empty if it belongs to the current request.
-func AnswersTo(b *v1alpha1.MessageBroker, r Reach, issuer v1alpha1.IssuerReference, issued *corev1.Secret) string {
+func AnswersTo(b *v1.MessageBroker, r Reach, issuer v1.IssuerReference, issued *corev1.Secret) string {
 	const name, kind = "cert-manager.io/issuer-name", "cert-manager.io/issuer-kind"
 	if by := issued.Annotations[name]; by != "" && (by != issuer.Name || cmp.Or(issued.Annotations[kind], "Issuer") != issuer.Kind) {
 		return fmt.Sprintf("the present one is of %s %q", cmp.Or(issued.Annotations[kind], "Issuer"), by)
@@ -40,7 +40,7 @@ func AnswersTo(b *v1alpha1.MessageBroker, r Reach, issuer v1alpha1.IssuerReferen
 }
 
 // Certificate returns the request for a certificate of cert-manager. It is unstructured: the cluster may not have cert-manager.
-func Certificate(b *v1alpha1.MessageBroker, r Reach, issuer v1alpha1.IssuerReference) *unstructured.Unstructured {
+func Certificate(b *v1.MessageBroker, r Reach, issuer v1.IssuerReference) *unstructured.Unstructured {
 	// The labels make the operator see changes of the Secret.
 	labels := map[string]any{}
 	for k, v := range Labels(b.Name) {
@@ -86,7 +86,7 @@ var (
 )
 
 // Foreign returns an object of such a kind without a spec.
-func Foreign(b *v1alpha1.MessageBroker, kind schema.GroupVersionKind, name string) *unstructured.Unstructured {
+func Foreign(b *v1.MessageBroker, kind schema.GroupVersionKind, name string) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{}
 	u.SetGroupVersionKind(kind)
 	u.SetNamespace(b.Namespace)

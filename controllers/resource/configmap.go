@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
@@ -29,7 +29,7 @@ const (
 const ConfigFile = "turnstone.yaml"
 
 // Config returns the broker's configuration with the result of LoginSources. It fails if the broker would refuse it.
-func Config(b *v1alpha1.MessageBroker, sources ...config.LoginSource) (config.Config, error) {
+func Config(b *v1.MessageBroker, sources ...config.LoginSource) (config.Config, error) {
 	if err := cmp.Or(checkFleets(b), checkListeners(b), checkProtocols(b)); err != nil {
 		return config.Config{}, err
 	}
@@ -97,7 +97,7 @@ func DecidesKey(key string) bool {
 }
 
 // addKeys overrides a configuration with the keys of configuration.additional, which have no fields.
-func addKeys(c config.Config, u *v1alpha1.Configuration) (config.Config, error) {
+func addKeys(c config.Config, u *v1.Configuration) (config.Config, error) {
 	if u == nil || u.Additional == nil {
 		return c, nil
 	}
@@ -120,7 +120,7 @@ var certificateNames = map[string]string{
 }
 
 // askClients sets how clients' certificates are verified.
-func askClients(c *config.Config, t *v1alpha1.TLS) {
+func askClients(c *config.Config, t *v1.TLS) {
 	if t == nil || t.ClientAuthentication == nil {
 		return
 	}
@@ -129,13 +129,13 @@ func askClients(c *config.Config, t *v1alpha1.TLS) {
 	if a.CRLSecretRef != nil {
 		c.TLS.CRLFile = tlsDir + "/" + KeyClientCRL
 	}
-	must := a.Mode == v1alpha1.ClientsMustAuthenticate
+	must := a.Mode == v1.ClientsMustAuthenticate
 	c.TLS.RequireClientCert, c.TLS.AdminWithoutCert = must, must
 	c.Auth.CertificateName = certificateNames[a.UserFrom]
 }
 
 // choose overrides the defaults with the user's keys.
-func choose(c *config.Config, u *v1alpha1.Configuration) error {
+func choose(c *config.Config, u *v1.Configuration) error {
 	if u == nil {
 		return nil
 	}
@@ -198,7 +198,7 @@ func overlay(to, from any) error {
 }
 
 // ConfigMap returns the ConfigMap with the broker's configuration.
-func ConfigMap(b *v1alpha1.MessageBroker, c config.Config) (*corev1.ConfigMap, error) {
+func ConfigMap(b *v1.MessageBroker, c config.Config) (*corev1.ConfigMap, error) {
 	text, err := forFormerBrokers(c).Render()
 	if err != nil {
 		return nil, fmt.Errorf("render configuration: %w", err)

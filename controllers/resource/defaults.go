@@ -10,19 +10,19 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // Defaults are the operator's settings for brokers whose own spec has none.
 type Defaults struct {
 	// InheritedMetadata is merged with that of a broker, whose own values take precedence.
-	InheritedMetadata *v1alpha1.InheritedMetadata `json:"inheritedMetadata,omitempty"`
-	NetworkPolicy     *v1alpha1.NetworkPolicy     `json:"networkPolicy,omitempty"`
-	ImagePullSecrets  []v1alpha1.LocalReference   `json:"imagePullSecrets,omitempty"`
-	Resources         *v1alpha1.Resources         `json:"resources,omitempty"`
-	NodeSelector      map[string]string           `json:"nodeSelector,omitempty"`
-	Tolerations       []corev1.Toleration         `json:"tolerations,omitempty"`
-	PriorityClassName string                      `json:"priorityClassName,omitempty"`
+	InheritedMetadata *v1.InheritedMetadata `json:"inheritedMetadata,omitempty"`
+	NetworkPolicy     *v1.NetworkPolicy     `json:"networkPolicy,omitempty"`
+	ImagePullSecrets  []v1.LocalReference   `json:"imagePullSecrets,omitempty"`
+	Resources         *v1.Resources         `json:"resources,omitempty"`
+	NodeSelector      map[string]string     `json:"nodeSelector,omitempty"`
+	Tolerations       []corev1.Toleration   `json:"tolerations,omitempty"`
+	PriorityClassName string                `json:"priorityClassName,omitempty"`
 }
 
 // ParseDefaults reads defaults as JSON; an empty text has none. Unknown keys are errors.
@@ -39,7 +39,7 @@ func ParseDefaults(text string) (d Defaults, err error) {
 }
 
 // Fill returns a copy of a broker that has the defaults.
-func (d Defaults) Fill(b *v1alpha1.MessageBroker) *v1alpha1.MessageBroker {
+func (d Defaults) Fill(b *v1.MessageBroker) *v1.MessageBroker {
 	b = b.DeepCopy()
 	s := &b.Spec
 	s.InheritedMetadata = joined(d.InheritedMetadata, s.InheritedMetadata)
@@ -65,7 +65,7 @@ func (d Defaults) Fill(b *v1alpha1.MessageBroker) *v1alpha1.MessageBroker {
 }
 
 // joined merges two sets of metadata, of which the second takes precedence; nil if there is none.
-func joined(under, over *v1alpha1.InheritedMetadata) *v1alpha1.InheritedMetadata {
+func joined(under, over *v1.InheritedMetadata) *v1.InheritedMetadata {
 	if under == nil || over == nil {
 		if under != nil {
 			return under
@@ -87,7 +87,7 @@ func mapsOver(under, over map[string]string) map[string]string {
 
 // PodDefaults returns the defaults that apply to a broker's pod, with the broker's inherited metadata. They restart
 // no pod: a StatefulSet keeps those with which its pod started.
-func (d Defaults) PodDefaults(b *v1alpha1.MessageBroker) Defaults {
+func (d Defaults) PodDefaults(b *v1.MessageBroker) Defaults {
 	d.NetworkPolicy = nil
 	d.InheritedMetadata = joined(d.InheritedMetadata, b.Spec.InheritedMetadata)
 	return d

@@ -6,11 +6,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 func TestNodePortsWithoutTLSStayInside(t *testing.T) {
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	b.Spec.Listeners, b.Spec.Service.Type = []string{"mqtt"}, corev1.ServiceTypeNodePort
 	exposed := Exposed(b, false)
 	if own := ClientService(b, exposed); len(exposed) > 0 || own.Spec.Type != corev1.ServiceTypeClusterIP || checkListeners(b) != nil {
@@ -19,9 +19,9 @@ func TestNodePortsWithoutTLSStayInside(t *testing.T) {
 }
 
 func TestNewListenerKeepsAnOldLoadBalancer(t *testing.T) {
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	b.Spec.Listeners = []string{"mqtts"}
-	b.Spec.Service = v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtts", "https"}}
+	b.Spec.Service = v1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtts", "https"}}
 	own := ClientService(b, nil)
 	b.Spec.Listeners = []string{"mqtts", "mqtt"}
 	if got := Withheld(b, own); !slices.Equal(got, []string{"mqtt"}) {

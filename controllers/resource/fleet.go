@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
@@ -30,14 +30,14 @@ var devicePort = port{name: config.SecureFleetScheme, number: PortDevices}
 // DeviceServiceName returns the name of the Service that DeviceService returns.
 func DeviceServiceName(broker string) string { return broker + "-devices" }
 
-func hasFleets(b *v1alpha1.MessageBroker) bool { return len(b.Spec.Fleets) > 0 }
+func hasFleets(b *v1.MessageBroker) bool { return len(b.Spec.Fleets) > 0 }
 
-func deviceHost(b *v1alpha1.MessageBroker) string {
+func deviceHost(b *v1.MessageBroker) string {
 	return Host(types.NamespacedName{Namespace: b.Namespace, Name: DeviceServiceName(b.Name)})
 }
 
 // listenersOf returns the ports of a broker's container: those of portsOf, and the port of its fleets.
-func listenersOf(b *v1alpha1.MessageBroker) []port {
+func listenersOf(b *v1.MessageBroker) []port {
 	if !hasFleets(b) {
 		return portsOf(b)
 	}
@@ -46,7 +46,7 @@ func listenersOf(b *v1alpha1.MessageBroker) []port {
 
 // fleetsOf returns the fleets for the broker's configuration. The name of their Service always leads to one: to the fleet without host
 // names, or else to the first.
-func fleetsOf(b *v1alpha1.MessageBroker) (all []config.Fleet) {
+func fleetsOf(b *v1.MessageBroker) (all []config.Fleet) {
 	for _, f := range b.Spec.Fleets {
 		all = append(all, config.Fleet{
 			VirtualHost: f.VHost, Dialect: f.Dialect, HostNames: slices.Clone(f.HostNames), Endpoint: f.Endpoint, Region: f.Region, Account: f.Account,
@@ -59,17 +59,17 @@ func fleetsOf(b *v1alpha1.MessageBroker) (all []config.Fleet) {
 	return all
 }
 
-func isAtService(b *v1alpha1.MessageBroker, f config.Fleet) bool {
+func isAtService(b *v1.MessageBroker, f config.Fleet) bool {
 	return len(f.HostNames) == 0 || slices.Contains(f.HostNames, deviceHost(b))
 }
 
 // checkFleets returns an error if other parts of the spec need fleets, and it has none.
-func checkFleets(b *v1alpha1.MessageBroker) error {
+func checkFleets(b *v1.MessageBroker) error {
 	switch t := b.Spec.TLS; {
 	case hasFleets(b):
 	case b.Spec.DeviceService != nil:
 		return errors.New("deviceService: needs spec.fleets")
-	case t != nil && slices.ContainsFunc(t.Listeners, func(l v1alpha1.ListenerCertificate) bool { return l.Listener == devicePort.name }):
+	case t != nil && slices.ContainsFunc(t.Listeners, func(l v1.ListenerCertificate) bool { return l.Listener == devicePort.name }):
 		return errors.New("tls.listeners: iots needs spec.fleets")
 	case slices.ContainsFunc(b.Spec.Routes, isDeviceRoute):
 		return errors.New("routes: iots needs spec.fleets")
@@ -77,10 +77,10 @@ func checkFleets(b *v1alpha1.MessageBroker) error {
 	return nil
 }
 
-func isDeviceRoute(r v1alpha1.ListenerRoute) bool { return r.Listener == devicePort.name }
+func isDeviceRoute(r v1.ListenerRoute) bool { return r.Listener == devicePort.name }
 
 // fleetNames returns the names that the spec gives to devices, which the certificate must have.
-func fleetNames(b *v1alpha1.MessageBroker) (names []string) {
+func fleetNames(b *v1.MessageBroker) (names []string) {
 	for _, f := range b.Spec.Fleets {
 		host, _, err := net.SplitHostPort(f.Endpoint)
 		if err != nil {
@@ -94,7 +94,7 @@ func fleetNames(b *v1alpha1.MessageBroker) (names []string) {
 
 // DeviceService returns the Service of a broker's fleets. Its ports are opaque to proxies: each serves MQTT and HTTP, and the broker must
 // see the devices' certificates.
-func DeviceService(b *v1alpha1.MessageBroker) *corev1.Service {
+func DeviceService(b *v1.MessageBroker) *corev1.Service {
 	s := service(b, DeviceServiceName(b.Name))
 	s.Spec.Type, s.Spec.Ports = corev1.ServiceTypeClusterIP, nil
 	for _, number := range [...]int32{PortMQTTS, PortDevices, portHTTPS} {
@@ -125,7 +125,7 @@ func ExternalOfDevices(addresses []corev1.LoadBalancerIngress) (urls []string) {
 }
 
 // DeviceEndpoint returns the URL of a broker's fleets inside the cluster.
-func DeviceEndpoint(b *v1alpha1.MessageBroker) string { return deviceURL(deviceHost(b)) }
+func DeviceEndpoint(b *v1.MessageBroker) string { return deviceURL(deviceHost(b)) }
 
 func deviceURL(host string) string {
 	return devicePort.name + "://" + net.JoinHostPort(host, strconv.Itoa(PortMQTTS))
@@ -140,7 +140,7 @@ func ServesDevices(p *corev1.Pod) bool {
 
 // AWSVariables returns the environment with which the SDKs and the command line of AWS reach a broker as a user; nil if no fleet has
 // their dialect. Among several such fleets it prefers the fleet at the Service's name, and then the first.
-func AWSVariables(b *v1alpha1.MessageBroker, user, key string) map[string][]byte {
+func AWSVariables(b *v1.MessageBroker, user, key string) map[string][]byte {
 	fleets := (&config.Config{Fleets: fleetsOf(b)}).AllFleets()
 	fleets = slices.DeleteFunc(fleets, func(f config.Fleet) bool { return f.Dialect != config.DialectAWSIoT })
 	if len(fleets) == 0 {

@@ -10,17 +10,17 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
-func withFleets(fleets ...v1alpha1.Fleet) *v1alpha1.MessageBroker {
+func withFleets(fleets ...v1.Fleet) *v1.MessageBroker {
 	b := broker()
 	b.Spec.Fleets = fleets
 	return b
 }
 
 func TestFleetsHaveAServiceOfTheirOwn(t *testing.T) {
-	b := withFleets(v1alpha1.Fleet{Dialect: "aws-iot"})
+	b := withFleets(v1.Fleet{Dialect: "aws-iot"})
 	c, err := Config(b)
 	if err != nil || !slices.Contains(c.Listeners, "iots://:8443") || !slices.Contains(c.Listeners, "mqtts://:8883") || c.Auth.EncryptionKeyFile == "" {
 		t.Errorf("listeners %v, key file %q, error %v", c.Listeners, c.Auth.EncryptionKeyFile, err)
@@ -44,7 +44,7 @@ func TestFleetsHaveAServiceOfTheirOwn(t *testing.T) {
 		t.Error("fleets change the Service of other clients")
 	}
 
-	b.Spec.DeviceService = &v1alpha1.DeviceService{ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal}
+	b.Spec.DeviceService = &v1.DeviceService{ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal}
 	if s := DeviceService(b).Spec; s.Type != corev1.ServiceTypeClusterIP || s.ExternalTrafficPolicy != "" {
 		t.Errorf("inside the cluster, the Service is %+v", s)
 	}
@@ -52,21 +52,21 @@ func TestFleetsHaveAServiceOfTheirOwn(t *testing.T) {
 	if s := DeviceService(b).Spec; s.Type != corev1.ServiceTypeLoadBalancer || s.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
 		t.Errorf("the load balancer is %+v", s)
 	}
-	rules, _, _ := unstructured.NestedSlice(ListenerRoute(b, v1alpha1.ListenerRoute{Listener: "iots"}, TCPRouteKind).Object, "spec", "rules")
+	rules, _, _ := unstructured.NestedSlice(ListenerRoute(b, v1.ListenerRoute{Listener: "iots"}, TCPRouteKind).Object, "spec", "rules")
 	if to := rules[0].(map[string]any)["backendRefs"].([]any)[0].(map[string]any); to["name"] != b.Name+"-devices" || to["port"] != int64(8443) {
 		t.Errorf("the route leads to %v", to)
 	}
 }
 
 func TestCertificatesHaveTheNamesOfFleets(t *testing.T) {
-	b := withFleets(v1alpha1.Fleet{HostNames: []string{"a.example"}, Endpoint: "b.example:8883"}, v1alpha1.Fleet{VHost: "other", Endpoint: "c.example"})
+	b := withFleets(v1.Fleet{HostNames: []string{"a.example"}, Endpoint: "b.example:8883"}, v1.Fleet{VHost: "other", Endpoint: "c.example"})
 	r := Reach{External: ExternalOfDevices([]corev1.LoadBalancerIngress{{IP: "192.0.2.1"}})}
 	for _, name := range []string{"a.example", "b.example", "c.example", "192.0.2.1", deviceHost(b)} {
 		if !slices.Contains(ServerNames(b, r), name) {
 			t.Errorf("the certificate is not for %s", name)
 		}
 	}
-	b.Spec.TLS = &v1alpha1.TLS{DNSNames: []string{"mq.example"}}
+	b.Spec.TLS = &v1.TLS{DNSNames: []string{"mq.example"}}
 	if names := issuedNames(b, r); !slices.Equal(names, []string{"mq.example", "a.example", "b.example", "c.example"}) {
 		t.Errorf("an issuer is asked for %v", names)
 	}
@@ -74,14 +74,14 @@ func TestCertificatesHaveTheNamesOfFleets(t *testing.T) {
 
 func TestAWSVariablesLeadToAFleetWithTheDialect(t *testing.T) {
 	service := deviceHost(broker())
-	named := v1alpha1.Fleet{VHost: "named", Dialect: "aws-iot", HostNames: []string{"a.example"}, Region: "eu-west-1"}
+	named := v1.Fleet{VHost: "named", Dialect: "aws-iot", HostNames: []string{"a.example"}, Region: "eu-west-1"}
 	for _, c := range []struct {
-		fleets       []v1alpha1.Fleet
+		fleets       []v1.Fleet
 		host, region string
 	}{
-		{[]v1alpha1.Fleet{named}, service, "eu-west-1"},
-		{[]v1alpha1.Fleet{named, {Dialect: "aws-iot"}}, service, "us-east-1"},
-		{[]v1alpha1.Fleet{{}, named}, "a.example", "eu-west-1"},
+		{[]v1.Fleet{named}, service, "eu-west-1"},
+		{[]v1.Fleet{named, {Dialect: "aws-iot"}}, service, "us-east-1"},
+		{[]v1.Fleet{{}, named}, "a.example", "eu-west-1"},
 	} {
 		b := withFleets(c.fleets...)
 		v := AWSVariables(b, "user", "key")
@@ -92,21 +92,21 @@ func TestAWSVariablesLeadToAFleetWithTheDialect(t *testing.T) {
 			t.Errorf("fleets %+v: %v", c.fleets, err)
 		}
 	}
-	if v := AWSVariables(withFleets(v1alpha1.Fleet{}), "user", "key"); v != nil {
+	if v := AWSVariables(withFleets(v1.Fleet{}), "user", "key"); v != nil {
 		t.Errorf("without the dialect, the variables are %s", v)
 	}
 }
 
 func TestWrongFleetsAreRefused(t *testing.T) {
-	for sentence, spec := range map[string]func(*v1alpha1.MessageBrokerSpec){
-		"deviceService: needs spec.fleets": func(s *v1alpha1.MessageBrokerSpec) { s.DeviceService = &v1alpha1.DeviceService{} },
-		"routes: iots needs spec.fleets":   func(s *v1alpha1.MessageBrokerSpec) { s.Routes = []v1alpha1.ListenerRoute{{Listener: "iots"}} },
-		"tls.listeners: iots needs": func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{Listeners: []v1alpha1.ListenerCertificate{{Listener: "iots"}}}
+	for sentence, spec := range map[string]func(*v1.MessageBrokerSpec){
+		"deviceService: needs spec.fleets": func(s *v1.MessageBrokerSpec) { s.DeviceService = &v1.DeviceService{} },
+		"routes: iots needs spec.fleets":   func(s *v1.MessageBrokerSpec) { s.Routes = []v1.ListenerRoute{{Listener: "iots"}} },
+		"tls.listeners: iots needs": func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{Listeners: []v1.ListenerCertificate{{Listener: "iots"}}}
 		},
-		"it needs hostNames":        func(s *v1alpha1.MessageBrokerSpec) { s.Fleets = []v1alpha1.Fleet{{}, {VHost: "other"}} },
-		"account must be 12 digits": func(s *v1alpha1.MessageBrokerSpec) { s.Fleets = []v1alpha1.Fleet{{Account: "1"}} },
-		"is no host name":           func(s *v1alpha1.MessageBrokerSpec) { s.Fleets = []v1alpha1.Fleet{{HostNames: []string{"a b"}}} },
+		"it needs hostNames":        func(s *v1.MessageBrokerSpec) { s.Fleets = []v1.Fleet{{}, {VHost: "other"}} },
+		"account must be 12 digits": func(s *v1.MessageBrokerSpec) { s.Fleets = []v1.Fleet{{Account: "1"}} },
+		"is no host name":           func(s *v1.MessageBrokerSpec) { s.Fleets = []v1.Fleet{{HostNames: []string{"a b"}}} },
 	} {
 		b := broker()
 		spec(&b.Spec)

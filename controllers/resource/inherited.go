@@ -10,7 +10,7 @@ import (
 	metav1validation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // AnnotationInherited lists the keys that an object has from spec.inheritedMetadata, so that they can be removed again.
@@ -24,7 +24,7 @@ type inheritedKeys struct {
 
 // Inherit gives an object the labels and annotations that all objects of its broker have, and removes those that it
 // inherited before. The object's own ones stay.
-func Inherit(o metav1.Object, m *v1alpha1.InheritedMetadata) {
+func Inherit(o metav1.Object, m *v1.InheritedMetadata) {
 	labels, annotations := maps.Clone(o.GetLabels()), maps.Clone(o.GetAnnotations())
 	var before, now inheritedKeys
 	if json.Unmarshal([]byte(annotations[AnnotationInherited]), &before) == nil {
@@ -47,7 +47,7 @@ func Inherit(o metav1.Object, m *v1alpha1.InheritedMetadata) {
 }
 
 // CheckInherited returns an error if metadata are invalid for every object.
-func CheckInherited(m *v1alpha1.InheritedMetadata) error {
+func CheckInherited(m *v1.InheritedMetadata) error {
 	if m == nil {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
@@ -49,7 +49,7 @@ const usersSuffix = "-users"
 
 // serviceAccountSources returns two sources of tokens with the common settings in s: one for service accounts that have a User, and one
 // for the others, which have only roles.
-func serviceAccountSources(b *v1alpha1.MessageBroker, s config.LoginSource, given v1alpha1.ServiceAccountSource, issuer Issuer) ([]config.LoginSource, error) {
+func serviceAccountSources(b *v1.MessageBroker, s config.LoginSource, given v1.ServiceAccountSource, issuer Issuer) ([]config.LoginSource, error) {
 	s.Token = &config.TokenSource{Issuer: issuer.Name, Audiences: given.Audiences, KeysURL: given.KeysURL}
 	if len(given.Audiences) == 0 {
 		s.Token.Audiences = []string{Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})}
@@ -79,6 +79,6 @@ func serviceAccountSources(b *v1alpha1.MessageBroker, s config.LoginSource, give
 	if s.InternalUsers {
 		return []config.LoginSource{users}, nil
 	}
-	s.RoleUsersPrefix = v1alpha1.ServiceAccountPrefix
+	s.RoleUsersPrefix = v1.ServiceAccountPrefix
 	return []config.LoginSource{users, s}, nil
 }

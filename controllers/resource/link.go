@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/privatenet"
 )
@@ -28,7 +28,7 @@ type LinkURLs struct {
 //
 // A policy applies to the pod and the port behind a Service, which the URL does not tell. So a URL that names a Service opens all TCP
 // ports of that Service's namespace. The broker itself still checks the Service's address against the allowed networks.
-func LinksPolicy(b *v1alpha1.MessageBroker, allowedNetworks []string, urls LinkURLs) *networkingv1.NetworkPolicy {
+func LinksPolicy(b *v1.MessageBroker, allowedNetworks []string, urls LinkURLs) *networkingv1.NetworkPolicy {
 	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, b.Name+"-links")}
 	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}
 	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeEgress}
@@ -60,7 +60,7 @@ func LinksPolicy(b *v1alpha1.MessageBroker, allowedNetworks []string, urls LinkU
 }
 
 // portsToOpen returns the sorted ports of the URLs whose hosts may be reached outside of the pod. It adds the namespaces of their Services.
-func portsToOpen(b *v1alpha1.MessageBroker, urls []string, namespaces map[string]bool, mayReach func(host string) bool) []int32 {
+func portsToOpen(b *v1.MessageBroker, urls []string, namespaces map[string]bool, mayReach func(host string) bool) []int32 {
 	ports := make(map[int32]bool)
 	for _, text := range urls {
 		u, err := url.Parse(text)

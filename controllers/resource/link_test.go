@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 func TestLinksPolicy(t *testing.T) {
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	b.Namespace, b.Name = "own", "broker"
 	for _, c := range []struct{ networks, urls, want string }{
 		{"", "", ""},
@@ -43,7 +43,7 @@ func TestLinksPolicy(t *testing.T) {
 }
 
 func TestLinksPolicyOpensNoPrivateNetworkForTenants(t *testing.T) {
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	b.Namespace, b.Name = "own", "broker"
 	private := LinkURLs{Tenants: []string{"http://hook", "amqp://rabbit.old.svc", "http://10.20.30.40", "http://[fd00::1]", "http://[::ffff:10.0.0.1]"}}
 	for _, allowed := range [][]string{nil, {"0.0.0.0/0", "::/0"}} {

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
@@ -23,7 +23,7 @@ var loginFields = strings.NewReplacer("bindPasswordFile", "bindPasswordSecretRef
 var pageLoginFields = strings.NewReplacer("auth.pageLogin", "configuration.pageLogin", "auth.sources", "loginSources")
 
 // LoginSources returns the broker's auth.sources, given the issuer of service accounts. It fails if the broker would refuse them.
-func LoginSources(b *v1alpha1.MessageBroker, issuer Issuer) (chain []config.LoginSource, err error) {
+func LoginSources(b *v1.MessageBroker, issuer Issuer) (chain []config.LoginSource, err error) {
 	for n, given := range b.Spec.LoginSources {
 		sources, err := loginSource(b, given, issuer)
 		for _, s := range sources {
@@ -43,7 +43,7 @@ func LoginSources(b *v1alpha1.MessageBroker, issuer Issuer) (chain []config.Logi
 }
 
 // loginSource converts one entry of the spec. An error begins with the entry's field.
-func loginSource(b *v1alpha1.MessageBroker, given v1alpha1.LoginSource, issuer Issuer) ([]config.LoginSource, error) {
+func loginSource(b *v1.MessageBroker, given v1.LoginSource, issuer Issuer) ([]config.LoginSource, error) {
 	s, files := convertSource(given)
 	if err := files.checkNames(); err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func loginSource(b *v1alpha1.MessageBroker, given v1alpha1.LoginSource, issuer I
 }
 
 // convertSource returns an entry of the spec with files in place of its Secrets, and those files.
-func convertSource(given v1alpha1.LoginSource) (s config.LoginSource, files loginFiles) {
+func convertSource(given v1.LoginSource) (s config.LoginSource, files loginFiles) {
 	if err := overlay(&s, given); err != nil {
 		panic("resource: a field of a login source has another type than its key: " + err.Error())
 	}
@@ -103,7 +103,7 @@ func convertSource(given v1alpha1.LoginSource) (s config.LoginSource, files logi
 }
 
 // convertPageLogin returns the web page's login with a file in place of its Secret, and that file.
-func convertPageLogin(u *v1alpha1.Configuration) (p config.PageLogin, files loginFiles) {
+func convertPageLogin(u *v1.Configuration) (p config.PageLogin, files loginFiles) {
 	if u == nil || u.PageLogin == nil {
 		return p, nil
 	}
@@ -114,14 +114,14 @@ func convertPageLogin(u *v1alpha1.Configuration) (p config.PageLogin, files logi
 }
 
 // asksServer reports whether the broker connects to a server for a source.
-func asksServer(given v1alpha1.LoginSource) bool {
+func asksServer(given v1.LoginSource) bool {
 	s, _ := convertSource(given)
 	return s.AsksServer() || given.ServiceAccounts != nil && given.ServiceAccounts.KeysURL != ""
 }
 
 // toLoginServers allows pods to reach the servers of their login sources. The ports of the URLs would not do: a policy applies to the
 // port behind a Service, and discovery may lead to another server.
-func toLoginServers(b *v1alpha1.MessageBroker) []networkingv1.NetworkPolicyEgressRule {
+func toLoginServers(b *v1.MessageBroker) []networkingv1.NetworkPolicyEgressRule {
 	if !slices.ContainsFunc(b.Spec.LoginSources, asksServer) {
 		return nil
 	}

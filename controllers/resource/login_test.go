@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
@@ -49,7 +49,7 @@ func TestScenarios(t *testing.T) {
 
 func TestServiceAccountsNeedTheIssuer(t *testing.T) {
 	b := broker()
-	b.Spec.LoginSources = []v1alpha1.LoginSource{{Name: "pods", ServiceAccounts: &v1alpha1.ServiceAccountSource{KeysURL: "https://k.example"}}}
+	b.Spec.LoginSources = []v1.LoginSource{{Name: "pods", ServiceAccounts: &v1.ServiceAccountSource{KeysURL: "https://k.example"}}}
 	sources, err := LoginSources(b, Issuer{})
 	if err != nil || len(sources) != 2 {
 		t.Fatalf("got %d sources: %v", len(sources), err)
@@ -109,7 +109,7 @@ func TestLoginFieldsEqualTheirKeys(t *testing.T) {
 
 func TestErrorsOfPageLoginNameItsFields(t *testing.T) {
 	b := broker()
-	b.Spec.Configuration = &v1alpha1.Configuration{PageLogin: &v1alpha1.PageLogin{Source: "compny", ClientID: "page"}}
+	b.Spec.Configuration = &v1.Configuration{PageLogin: &v1.PageLogin{Source: "compny", ClientID: "page"}}
 	const want = `configuration.pageLogin.source: "compny" is no entry of loginSources with the key token`
 	if _, err := Config(b); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)

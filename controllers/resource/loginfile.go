@@ -18,7 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
@@ -32,12 +32,12 @@ const (
 )
 
 // LoginSecret returns the Secret with the files of a broker's login sources.
-func LoginSecret(b *v1alpha1.MessageBroker) *corev1.Secret {
+func LoginSecret(b *v1.MessageBroker) *corev1.Secret {
 	return &corev1.Secret{TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(b, b.Name+"-"+loginVolume), Data: map[string][]byte{}}
 }
 
 // MountLoginFiles mounts the LoginSecret, which need not exist, in the broker's container.
-func MountLoginFiles(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
+func MountLoginFiles(p *corev1.PodSpec, b *v1.MessageBroker) {
 	v := secretVolume(loginVolume, LoginSecret(b).Name)
 	v.Secret.Optional = new(true)
 	p.Volumes = append(p.Volumes, v)
@@ -62,7 +62,7 @@ type LoginFile struct {
 }
 
 // LoginFiles returns the files of all login sources, and of the web page's login.
-func LoginFiles(b *v1alpha1.MessageBroker) (all []LoginFile) {
+func LoginFiles(b *v1.MessageBroker) (all []LoginFile) {
 	for _, given := range b.Spec.LoginSources {
 		_, files := convertSource(given)
 		for _, f := range files {
@@ -125,7 +125,7 @@ func (f LoginFile) Keep(to, former *corev1.Secret) bool {
 type loginFiles []LoginFile
 
 // add adds a file, and returns its path in the pod; empty without a reference.
-func (l *loginFiles) add(field string, ref *v1alpha1.SecretKeyReference, check func([]byte) error) string {
+func (l *loginFiles) add(field string, ref *v1.SecretKeyReference, check func([]byte) error) string {
 	if ref == nil {
 		return ""
 	}
@@ -134,7 +134,7 @@ func (l *loginFiles) add(field string, ref *v1alpha1.SecretKeyReference, check f
 	return loginDir + "/" + f.nameOf(ref.Key)
 }
 
-func (l *loginFiles) addTLS(field string, given *v1alpha1.ClientTLS, to *config.ClientTLS) {
+func (l *loginFiles) addTLS(field string, given *v1.ClientTLS, to *config.ClientTLS) {
 	if given == nil {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // DefaultClusterDomain ends the full names of Services in most clusters. Many clusters with another domain resolve it too.
@@ -21,7 +21,7 @@ type Reach struct {
 }
 
 // ServerNames returns the names and IP addresses for which a certificate of the broker's own authority must be valid.
-func ServerNames(b *v1alpha1.MessageBroker, r Reach) []string {
+func ServerNames(b *v1.MessageBroker, r Reach) []string {
 	names := append(r.names(b), b.Name, "localhost", "127.0.0.1", "::1")
 	if b.Spec.AdminService != nil {
 		names = append(names, AdminServiceName(b.Name))
@@ -36,7 +36,7 @@ func ServerNames(b *v1alpha1.MessageBroker, r Reach) []string {
 }
 
 // issuedNames returns the names and IP addresses in the request for a certificate of cert-manager.
-func issuedNames(b *v1alpha1.MessageBroker, r Reach) []string {
+func issuedNames(b *v1.MessageBroker, r Reach) []string {
 	if names := b.Spec.TLS.DNSNames; len(names) > 0 {
 		return unique(slices.Concat(names, fleetNames(b)))
 	}
@@ -44,13 +44,13 @@ func issuedNames(b *v1alpha1.MessageBroker, r Reach) []string {
 }
 
 // BoundNames returns the names in the bindings of a broker.
-func BoundNames(b *v1alpha1.MessageBroker) []string {
+func BoundNames(b *v1.MessageBroker) []string {
 	return append([]string{Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})}, podHosts(b)...)
 }
 
 // names returns every name at which a client meets the broker's certificate, the name of the Service first. They are the
 // same for any number of pods, so scaling does not wait for a certificate.
-func (r Reach) names(b *v1alpha1.MessageBroker) []string {
+func (r Reach) names(b *v1.MessageBroker) []string {
 	names := append(r.inCluster(b, b.Name), b.Name+"."+b.Namespace)
 	names = append(names, r.inCluster(b, "*."+NodesService(b.Name))...)
 	if admin := AdminServiceName(b.Name); b.Spec.AdminService != nil {
@@ -72,7 +72,7 @@ func (r Reach) names(b *v1alpha1.MessageBroker) []string {
 }
 
 // inCluster returns the name of a Service with and without the cluster's domain.
-func (r Reach) inCluster(b *v1alpha1.MessageBroker, service string) []string {
+func (r Reach) inCluster(b *v1.MessageBroker, service string) []string {
 	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: service})
 	names := []string{host, host + "." + DefaultClusterDomain}
 	if r.ClusterDomain != "" {

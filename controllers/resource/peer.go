@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 )
 
@@ -35,17 +35,17 @@ const (
 func PeersName(broker string) string { return broker + "-peers" }
 
 // PodHost returns the DNS name of a pod of a broker.
-func PodHost(b *v1alpha1.MessageBroker, pod string) string {
+func PodHost(b *v1.MessageBroker, pod string) string {
 	return pod + "." + Host(types.NamespacedName{Namespace: b.Namespace, Name: NodesService(b.Name)})
 }
 
 // PeerAddress returns the address by which the cluster knows a pod.
-func PeerAddress(b *v1alpha1.MessageBroker, pod string) string {
+func PeerAddress(b *v1.MessageBroker, pod string) string {
 	return net.JoinHostPort(PodHost(b, pod), strconv.Itoa(PortPeer))
 }
 
 // isMember reports whether the pods have a peer listener. The caller has decided spec.standalone where it was unset.
-func isMember(b *v1alpha1.MessageBroker) bool { return b.Spec.Standalone != nil && !*b.Spec.Standalone }
+func isMember(b *v1.MessageBroker) bool { return b.Spec.Standalone != nil && !*b.Spec.Standalone }
 
 // RunsMembers reports whether the pods of a StatefulSet have a peer listener.
 func RunsMembers(s *appsv1.StatefulSet) bool {
@@ -55,7 +55,7 @@ func RunsMembers(s *appsv1.StatefulSet) bool {
 }
 
 // makeMember adds the peer listener to a pod, and spreads the pods unless the spec places them.
-func makeMember(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
+func makeMember(p *corev1.PodSpec, b *v1.MessageBroker) {
 	p.Volumes = append(p.Volumes, secretVolume(peersVolume, PeersName(b.Name), KeyCA, corev1.TLSCertKey, corev1.TLSPrivateKeyKey))
 	c := &p.Containers[0]
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: peersVolume, MountPath: peersDir, ReadOnly: true})
@@ -65,13 +65,13 @@ func makeMember(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
 		p.InitContainers[i].Env = append(p.InitContainers[i].Env, memberVariables(b)...)
 	}
 	spread(p, b)
-	if b.Spec.AntiAffinity == v1alpha1.AntiAffinityRequired {
+	if b.Spec.AntiAffinity == v1.AntiAffinityRequired {
 		separate(p, b)
 	}
 }
 
 // separate forbids two pods on one node. The scheduler requires all terms, so the spec's own terms hold too.
-func separate(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
+func separate(p *corev1.PodSpec, b *v1.MessageBroker) {
 	p.Affinity = cmp.Or(p.Affinity, &corev1.Affinity{})
 	anti := cmp.Or(p.Affinity.PodAntiAffinity, &corev1.PodAntiAffinity{})
 	anti.RequiredDuringSchedulingIgnoredDuringExecution = append(anti.RequiredDuringSchedulingIgnoredDuringExecution,
@@ -79,7 +79,7 @@ func separate(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
 	p.Affinity.PodAntiAffinity = anti
 }
 
-func memberVariables(b *v1alpha1.MessageBroker) []corev1.EnvVar {
+func memberVariables(b *v1.MessageBroker) []corev1.EnvVar {
 	return []corev1.EnvVar{
 		{Name: "TURNSTONE_NAME", ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: "metadata.name"}}},
 		{Name: "TURNSTONE_FOUNDER", Value: Pod(b.Name, 0)},
@@ -94,7 +94,7 @@ func memberVariables(b *v1alpha1.MessageBroker) []corev1.EnvVar {
 
 // spread prefers other zones and other nodes. The nodes are no second constraint: the scheduler does not score a node that lacks
 // the key of any constraint, and many clusters have no zones.
-func spread(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
+func spread(p *corev1.PodSpec, b *v1.MessageBroker) {
 	if len(p.TopologySpreadConstraints) > 0 || p.Affinity != nil && p.Affinity.PodAntiAffinity != nil {
 		return
 	}
@@ -112,12 +112,12 @@ func spread(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
 }
 
 // PeersSecret returns the Secret with the certificate that all pods show to each other, and the authorities that they trust.
-func PeersSecret(b *v1alpha1.MessageBroker, pair certificate.Pair, bundle []byte) *corev1.Secret {
+func PeersSecret(b *v1.MessageBroker, pair certificate.Pair, bundle []byte) *corev1.Secret {
 	return tlsSecret(b, PeersName(b.Name), pair, bundle)
 }
 
 // PeersPolicy returns the NetworkPolicy that lets the pods of a broker find and reach each other.
-func PeersPolicy(b *v1alpha1.MessageBroker) *networkingv1.NetworkPolicy {
+func PeersPolicy(b *v1.MessageBroker) *networkingv1.NetworkPolicy {
 	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, PeersName(b.Name))}
 	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}
 	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}

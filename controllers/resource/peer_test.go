@@ -7,11 +7,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 )
 
-func clustered(t *testing.T, replicas int32) (*v1alpha1.MessageBroker, *corev1.ConfigMap, *appsv1.StatefulSet) {
+func clustered(t *testing.T, replicas int32) (*v1.MessageBroker, *corev1.ConfigMap, *appsv1.StatefulSet) {
 	t.Helper()
 	b := broker()
 	b.Spec.Replicas, b.Spec.Standalone = &replicas, new(false)

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // PodMonitors configure how Prometheus reads the metrics of all brokers of an operator.
@@ -48,7 +48,7 @@ func MonitoringSecret(broker string) string { return broker + "-monitoring" }
 const AnnotationScraped = "messaging.turnstone.dev/scraped"
 
 // PodMonitor makes Prometheus read the metrics of a broker. ServerName is a name for which the admin API has a certificate.
-func PodMonitor(b *v1alpha1.MessageBroker, m PodMonitors, serverName string) *unstructured.Unstructured {
+func PodMonitor(b *v1.MessageBroker, m PodMonitors, serverName string) *unstructured.Unstructured {
 	u := Foreign(b, PodMonitorKind, b.Name)
 	labels := maps.Clone(m.Labels)
 	if labels == nil {
@@ -72,7 +72,7 @@ func PodMonitor(b *v1alpha1.MessageBroker, m PodMonitors, serverName string) *un
 	return u
 }
 
-func metricsEndpoint(b *v1alpha1.MessageBroker, m PodMonitors, path, serverName string) map[string]any {
+func metricsEndpoint(b *v1.MessageBroker, m PodMonitors, path, serverName string) map[string]any {
 	from := func(secret, key string) map[string]any { return map[string]any{"name": secret, "key": key} }
 	tls := map[string]any{"serverName": serverName, "ca": map[string]any{"secret": from(AdminAuthority(b))}}
 	e := map[string]any{

@@ -11,7 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // Ports of a broker.
@@ -38,7 +38,7 @@ type port struct {
 	traits trait
 	scheme string   // in the URLs of clients, if that is not the name
 	needs  *feature // nil for a port that every broker can have
-	node   func(*v1alpha1.NodePorts) int32
+	node   func(*v1.NodePorts) int32
 }
 
 // A trait is a set of facts about the clients of a port.
@@ -53,42 +53,42 @@ const (
 // A feature is a part of the spec that adds ports.
 type feature struct {
 	field string
-	isOn  func(*v1alpha1.MessageBrokerSpec) bool
+	isOn  func(*v1.MessageBrokerSpec) bool
 }
 
 var (
-	webSocket = &feature{"spec.webSocket", func(s *v1alpha1.MessageBrokerSpec) bool { return s.WebSocket != nil }}
-	stomp     = &feature{"spec.stomp", func(s *v1alpha1.MessageBrokerSpec) bool { return stompOf(s) != nil }}
-	webSTOMP  = &feature{"spec.stomp.webSocket", func(s *v1alpha1.MessageBrokerSpec) bool { return stompOf(s) != nil && stompOf(s).WebSocket }}
-	openWire  = &feature{"spec.openWire", func(s *v1alpha1.MessageBrokerSpec) bool { return s.OpenWire != nil || s.ActiveMQ != nil }}
+	webSocket = &feature{"spec.webSocket", func(s *v1.MessageBrokerSpec) bool { return s.WebSocket != nil }}
+	stomp     = &feature{"spec.stomp", func(s *v1.MessageBrokerSpec) bool { return stompOf(s) != nil }}
+	webSTOMP  = &feature{"spec.stomp.webSocket", func(s *v1.MessageBrokerSpec) bool { return stompOf(s) != nil && stompOf(s).WebSocket }}
+	openWire  = &feature{"spec.openWire", func(s *v1.MessageBrokerSpec) bool { return s.OpenWire != nil || s.ActiveMQ != nil }}
 )
 
 // ports has the order of a pod's ports and listeners. Another order would restart the pods.
 var ports = []port{
-	{"mqtt", PortMQTT, loginInURL, "", nil, func(n *v1alpha1.NodePorts) int32 { return n.MQTT }},
-	{"mqtts", PortMQTTS, loginInURL | withTLS, "", nil, func(n *v1alpha1.NodePorts) int32 { return n.MQTTS }},
-	{"amqp", PortAMQP, loginInURL, "", nil, func(n *v1alpha1.NodePorts) int32 { return n.AMQP }},
-	{"amqps", PortAMQPS, loginInURL | withTLS, "", nil, func(n *v1alpha1.NodePorts) int32 { return n.AMQPS }},
-	{"https", PortAdmin, overHTTP | withTLS, "", nil, func(n *v1alpha1.NodePorts) int32 { return n.Admin }},
-	{"ws", PortWS, overHTTP, "", webSocket, func(n *v1alpha1.NodePorts) int32 { return n.WS }},
-	{"wss", PortWSS, overHTTP | withTLS, "", webSocket, func(n *v1alpha1.NodePorts) int32 { return n.WSS }},
-	{"stomp", PortSTOMP, loginInURL, "", stomp, func(n *v1alpha1.NodePorts) int32 { return n.STOMP }},
-	{"stomps", PortSTOMPS, loginInURL | withTLS, "", stomp, func(n *v1alpha1.NodePorts) int32 { return n.STOMPS }},
-	{"stompws", PortSTOMPWS, overHTTP, "ws", webSTOMP, func(n *v1alpha1.NodePorts) int32 { return n.STOMPWS }},
-	{"stompwss", PortSTOMPWSS, overHTTP | withTLS, "wss", webSTOMP, func(n *v1alpha1.NodePorts) int32 { return n.STOMPWSS }},
-	{"openwire", PortOpenWire, 0, "tcp", openWire, func(n *v1alpha1.NodePorts) int32 { return n.OpenWire }},
-	{"openwires", PortOpenWires, withTLS, "ssl", openWire, func(n *v1alpha1.NodePorts) int32 { return n.OpenWires }},
+	{"mqtt", PortMQTT, loginInURL, "", nil, func(n *v1.NodePorts) int32 { return n.MQTT }},
+	{"mqtts", PortMQTTS, loginInURL | withTLS, "", nil, func(n *v1.NodePorts) int32 { return n.MQTTS }},
+	{"amqp", PortAMQP, loginInURL, "", nil, func(n *v1.NodePorts) int32 { return n.AMQP }},
+	{"amqps", PortAMQPS, loginInURL | withTLS, "", nil, func(n *v1.NodePorts) int32 { return n.AMQPS }},
+	{"https", PortAdmin, overHTTP | withTLS, "", nil, func(n *v1.NodePorts) int32 { return n.Admin }},
+	{"ws", PortWS, overHTTP, "", webSocket, func(n *v1.NodePorts) int32 { return n.WS }},
+	{"wss", PortWSS, overHTTP | withTLS, "", webSocket, func(n *v1.NodePorts) int32 { return n.WSS }},
+	{"stomp", PortSTOMP, loginInURL, "", stomp, func(n *v1.NodePorts) int32 { return n.STOMP }},
+	{"stomps", PortSTOMPS, loginInURL | withTLS, "", stomp, func(n *v1.NodePorts) int32 { return n.STOMPS }},
+	{"stompws", PortSTOMPWS, overHTTP, "ws", webSTOMP, func(n *v1.NodePorts) int32 { return n.STOMPWS }},
+	{"stompwss", PortSTOMPWSS, overHTTP | withTLS, "wss", webSTOMP, func(n *v1.NodePorts) int32 { return n.STOMPWSS }},
+	{"openwire", PortOpenWire, 0, "tcp", openWire, func(n *v1.NodePorts) int32 { return n.OpenWire }},
+	{"openwires", PortOpenWires, withTLS, "ssl", openWire, func(n *v1.NodePorts) int32 { return n.OpenWires }},
 }
 
 func (p port) is(t trait) bool { return p.traits&t == t }
 
 // isOffered reports whether spec.listeners may select the port.
-func (p port) isOffered(b *v1alpha1.MessageBroker) bool {
+func (p port) isOffered(b *v1.MessageBroker) bool {
 	return p.needs == nil || p.needs.isOn(&b.Spec)
 }
 
 // url returns the URL of the port at a host, without a login.
-func (p port) url(b *v1alpha1.MessageBroker, host string) string {
+func (p port) url(b *v1.MessageBroker, host string) string {
 	text := cmp.Or(p.scheme, p.name) + "://" + net.JoinHostPort(host, strconv.Itoa(int(p.number)))
 	if p.needs == webSocket {
 		text += b.Spec.WebSocket.Path
@@ -103,7 +103,7 @@ func (p port) urlKey() string { return p.name + "_url" }
 var clientPaths = map[int32]string{PortAMQP: "/%2F", PortAMQPS: "/%2F"}
 
 // clientURL returns the URL by which a user connects to the port at a host.
-func (p port) clientURL(b *v1alpha1.MessageBroker, host string, login *url.Userinfo) string {
+func (p port) clientURL(b *v1.MessageBroker, host string, login *url.Userinfo) string {
 	if p.is(loginInURL) {
 		return fmt.Sprintf("%s://%s@%s:%d%s", cmp.Or(p.scheme, p.name), login, host, p.number, clientPaths[p.number])
 	}
@@ -123,7 +123,7 @@ func appProtocol(number int32) string {
 }
 
 // portsOf returns the ports of a broker. The admin API's port, which probes and the operator need, is always among them.
-func portsOf(b *v1alpha1.MessageBroker) []port {
+func portsOf(b *v1.MessageBroker) []port {
 	return slices.DeleteFunc(slices.Clone(ports), func(p port) bool {
 		isSelected := len(b.Spec.Listeners) == 0 || p.number == PortAdmin || slices.Contains(b.Spec.Listeners, p.name)
 		return !isSelected || !p.isOffered(b)
@@ -131,7 +131,7 @@ func portsOf(b *v1alpha1.MessageBroker) []port {
 }
 
 // hasPort reports whether a broker has a port.
-func hasPort(b *v1alpha1.MessageBroker, number int32) bool {
+func hasPort(b *v1.MessageBroker, number int32) bool {
 	return slices.ContainsFunc(portsOf(b), func(p port) bool { return p.number == number })
 }
 
@@ -149,7 +149,7 @@ func listenerNames(match func(port) bool) (names []string) {
 func RoutableListeners() []string { return listenerNames(func(p port) bool { return !p.is(overHTTP) }) }
 
 // checkListener returns an error if a field names a listener that the broker does not have.
-func checkListener(b *v1alpha1.MessageBroker, field, name string) error {
+func checkListener(b *v1.MessageBroker, field, name string) error {
 	isNamed := func(p port) bool { return p.name == name }
 	switch i := slices.IndexFunc(ports, isNamed); {
 	case slices.ContainsFunc(listenersOf(b), isNamed):
@@ -163,7 +163,7 @@ func checkListener(b *v1alpha1.MessageBroker, field, name string) error {
 }
 
 // checkListeners returns an error if other parts of the spec need a listener that the broker does not have, or the reverse.
-func checkListeners(b *v1alpha1.MessageBroker) (err error) {
+func checkListeners(b *v1.MessageBroker) (err error) {
 	for _, name := range b.Spec.Listeners {
 		err = cmp.Or(err, checkListener(b, "listeners", name))
 	}

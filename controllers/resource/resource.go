@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // Labels of all objects of a broker.
@@ -56,18 +56,18 @@ func Selector(broker string) map[string]string {
 	return map[string]string{LabelName: appName, LabelInstance: broker}
 }
 
-func meta(b *v1alpha1.MessageBroker, name string) metav1.ObjectMeta {
+func meta(b *v1.MessageBroker, name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: b.Namespace, Name: name, Labels: Labels(b.Name)}
 }
 
 // Endpoints returns the URLs of a broker's Service; those of missing listeners are empty.
-func Endpoints(b *v1alpha1.MessageBroker) *v1alpha1.Endpoints {
+func Endpoints(b *v1.MessageBroker) *v1.Endpoints {
 	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})
 	urls := map[string]string{}
 	for _, p := range portsOf(b) {
 		urls[p.name] = p.url(b, host)
 	}
-	return &v1alpha1.Endpoints{
+	return &v1.Endpoints{
 		MQTT: urls["mqtt"], MQTTS: urls["mqtts"], AMQP: urls["amqp"], AMQPS: urls["amqps"], Admin: urls["https"], WS: urls["ws"], WSS: urls["wss"],
 		STOMP: urls["stomp"], STOMPS: urls["stomps"], STOMPWS: urls["stompws"], STOMPWSS: urls["stompwss"],
 		OpenWire: urls["openwire"], OpenWires: urls["openwires"],
@@ -76,7 +76,7 @@ func Endpoints(b *v1alpha1.MessageBroker) *v1alpha1.Endpoints {
 
 // Exposed returns the ports that a separate Service exposes outside. There is none for a broker inside of the cluster. A broker whose
 // own Service is a load balancer, as version 0.1.0 made it, has none either if the spec asks for every port: it keeps its address.
-func Exposed(b *v1alpha1.MessageBroker, isBalancer bool) (names []string) {
+func Exposed(b *v1.MessageBroker, isBalancer bool) (names []string) {
 	c := b.Spec.Service
 	isUnnamed := func(p port) bool { return !slices.Contains(c.Ports, p.name) }
 	switch {
@@ -95,7 +95,7 @@ func Exposed(b *v1alpha1.MessageBroker, isBalancer bool) (names []string) {
 
 // Withheld returns the new ports that a broker's own load balancer must not get, because the spec names all its present ports and not
 // these. Replacing the balancer for them would lose its address.
-func Withheld(b *v1alpha1.MessageBroker, own *corev1.Service) (names []string) {
+func Withheld(b *v1.MessageBroker, own *corev1.Service) (names []string) {
 	c := b.Spec.Service
 	if own == nil || own.Spec.Type != corev1.ServiceTypeLoadBalancer || c.Type != corev1.ServiceTypeLoadBalancer {
 		return nil
@@ -118,7 +118,7 @@ func leavesCluster(t corev1.ServiceType) bool {
 
 // External returns the URLs at which a broker is reached from outside: those of its load balancer's addresses, and
 // of its Ingresses. Names are the ports of the load balancer; none is all.
-func External(b *v1alpha1.MessageBroker, names []string, addresses []corev1.LoadBalancerIngress) (urls []string) {
+func External(b *v1.MessageBroker, names []string, addresses []corev1.LoadBalancerIngress) (urls []string) {
 	w := b.Spec.WebSocket
 	for _, a := range addresses {
 		host := cmp.Or(a.Hostname, a.IP)
@@ -143,14 +143,14 @@ func External(b *v1alpha1.MessageBroker, names []string, addresses []corev1.Load
 
 // ClientService returns the Service for clients in the cluster. Exposed are the ports that another Service exposes
 // outside; without them this one does.
-func ClientService(b *v1alpha1.MessageBroker, exposed []string) *corev1.Service {
+func ClientService(b *v1.MessageBroker, exposed []string) *corev1.Service {
 	s := service(b, b.Name)
 	s.Spec.Type = corev1.ServiceTypeClusterIP
 	if len(exposed) == 0 && b.Spec.Service.Type != corev1.ServiceTypeNodePort { // node ports are always in the external Service
 		expose(s, b)
 	}
 	for i, p := range s.Spec.Ports { // a Gateway may refuse a backend whose protocol it does not know, and Contour refuses tcp
-		if slices.ContainsFunc(b.Spec.Routes, func(r v1alpha1.ListenerRoute) bool { return r.Listener == p.Name }) {
+		if slices.ContainsFunc(b.Spec.Routes, func(r v1.ListenerRoute) bool { return r.Listener == p.Name }) {
 			s.Spec.Ports[i].AppProtocol = nil
 		}
 	}
@@ -159,7 +159,7 @@ func ClientService(b *v1alpha1.MessageBroker, exposed []string) *corev1.Service 
 }
 
 // ExternalService exposes some ports outside.
-func ExternalService(b *v1alpha1.MessageBroker, exposed []string) *corev1.Service {
+func ExternalService(b *v1.MessageBroker, exposed []string) *corev1.Service {
 	s := service(b, ExternalName(b.Name))
 	expose(s, b)
 	s.Spec.Ports = slices.DeleteFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return !slices.Contains(exposed, p.Name) })
@@ -168,7 +168,7 @@ func ExternalService(b *v1alpha1.MessageBroker, exposed []string) *corev1.Servic
 }
 
 // AdminService returns the Service that has the admin API alone.
-func AdminService(b *v1alpha1.MessageBroker) *corev1.Service {
+func AdminService(b *v1.MessageBroker) *corev1.Service {
 	s := service(b, AdminServiceName(b.Name))
 	s.Spec.Ports = slices.DeleteFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port != PortAdmin })
 	if c := b.Spec.AdminService; c != nil {
@@ -178,7 +178,7 @@ func AdminService(b *v1alpha1.MessageBroker) *corev1.Service {
 }
 
 // expose applies spec.service to a Service.
-func expose(s *corev1.Service, b *v1alpha1.MessageBroker) {
+func expose(s *corev1.Service, b *v1.MessageBroker) {
 	c := b.Spec.Service
 	s.Annotations = maps.Clone(c.Annotations)
 	s.Spec.Type = c.Type
@@ -194,7 +194,7 @@ func expose(s *corev1.Service, b *v1alpha1.MessageBroker) {
 
 // HeadlessService gives each pod a name of its own, also while it is not ready. It declares the peer port, since a service
 // mesh routes only declared ports. The target is a number: while pods get their peer listener, some have no port of that name.
-func HeadlessService(b *v1alpha1.MessageBroker) *corev1.Service {
+func HeadlessService(b *v1.MessageBroker) *corev1.Service {
 	s := service(b, NodesService(b.Name))
 	s.Spec.ClusterIP = corev1.ClusterIPNone
 	s.Spec.PublishNotReadyAddresses = true
@@ -206,7 +206,7 @@ func HeadlessService(b *v1alpha1.MessageBroker) *corev1.Service {
 	return s
 }
 
-func service(b *v1alpha1.MessageBroker, name string) *corev1.Service {
+func service(b *v1.MessageBroker, name string) *corev1.Service {
 	s := &corev1.Service{TypeMeta: typeMeta("v1", "Service"), ObjectMeta: meta(b, name)}
 	s.Spec.Selector = Selector(b.Name)
 	s.Spec.IPFamilies, s.Spec.IPFamilyPolicy = b.Spec.Service.IPFamilies, b.Spec.Service.IPFamilyPolicy

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
@@ -24,7 +24,7 @@ import (
 // The golden files are also a promise: when the pod template of one changes, every broker restarts at the next upgrade. When the configuration of
 // one has another key, brokers that keep a former image do not start with it: see forFormerBrokers.
 func TestGolden(t *testing.T) {
-	for name, b := range map[string]*v1alpha1.MessageBroker{"default": broker(), "chosen": chosen()} {
+	for name, b := range map[string]*v1.MessageBroker{"default": broker(), "chosen": chosen()} {
 		t.Run(name, func(t *testing.T) {
 			c, err := Config(b)
 			if err != nil {
@@ -63,7 +63,7 @@ func compare(t *testing.T, file string, objects ...any) {
 
 // Every limit that users can set is a key of the broker's configuration, and so reaches the broker.
 func TestChosenKeysAreKeysOfTheBroker(t *testing.T) {
-	for _, pair := range []struct{ ours, theirs any }{{v1alpha1.Limits{}, config.Limits{}}, {v1alpha1.AMQPConfiguration{}, config.AMQP{}}, {v1alpha1.MQTTConfiguration{}, config.MQTT{}}, {v1alpha1.Rates{}, config.Rates{}}, {v1alpha1.Rate{}, object.Rate{}}} {
+	for _, pair := range []struct{ ours, theirs any }{{v1.Limits{}, config.Limits{}}, {v1.AMQPConfiguration{}, config.AMQP{}}, {v1.MQTTConfiguration{}, config.MQTT{}}, {v1.Rates{}, config.Rates{}}, {v1.Rate{}, object.Rate{}}} {
 		keys := map[string]bool{}
 		for f := range reflect.TypeOf(pair.theirs).Fields() {
 			keys[jsonName(f)] = true
@@ -85,17 +85,17 @@ func TestConfigThatTheBrokerRefuses(t *testing.T) {
 }
 
 func TestListenersFitTheRestOfTheSpec(t *testing.T) {
-	for want, change := range map[string]func(*v1alpha1.MessageBrokerSpec){
-		"": func(s *v1alpha1.MessageBrokerSpec) {
-			s.Service = v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtts", "https"}}
+	for want, change := range map[string]func(*v1.MessageBrokerSpec){
+		"": func(s *v1.MessageBrokerSpec) {
+			s.Service = v1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtts", "https"}}
 		},
-		"ws needs spec.webSocket":          func(s *v1alpha1.MessageBrokerSpec) { s.Listeners = []string{"ws"} },
-		"amqp is not among spec.listeners": func(s *v1alpha1.MessageBrokerSpec) { s.Service.Ports = []string{"amqp"} },
-		"name the ports for clients outside": func(s *v1alpha1.MessageBrokerSpec) {
+		"ws needs spec.webSocket":          func(s *v1.MessageBrokerSpec) { s.Listeners = []string{"ws"} },
+		"amqp is not among spec.listeners": func(s *v1.MessageBrokerSpec) { s.Service.Ports = []string{"amqp"} },
+		"name the ports for clients outside": func(s *v1.MessageBrokerSpec) {
 			s.Listeners, s.Service.Type = []string{"mqtt"}, corev1.ServiceTypeLoadBalancer
 		},
-		"to which webSocket.ingress": func(s *v1alpha1.MessageBrokerSpec) {
-			s.WebSocket = &v1alpha1.WebSocket{Ingress: &v1alpha1.Ingress{Host: "a"}}
+		"to which webSocket.ingress": func(s *v1.MessageBrokerSpec) {
+			s.WebSocket = &v1.WebSocket{Ingress: &v1.Ingress{Host: "a"}}
 		},
 	} {
 		b := broker()
@@ -109,7 +109,7 @@ func TestListenersFitTheRestOfTheSpec(t *testing.T) {
 
 // A key that takes effect live must not restart the pod; another must.
 func TestPodRestartsOnlyForKeysThatNeedIt(t *testing.T) {
-	template := func(change func(*v1alpha1.Configuration)) corev1.PodTemplateSpec {
+	template := func(change func(*v1.Configuration)) corev1.PodTemplateSpec {
 		b := chosen()
 		change(b.Spec.Configuration)
 		c, err := Config(b)
@@ -122,11 +122,11 @@ func TestPodRestartsOnlyForKeysThatNeedIt(t *testing.T) {
 		}
 		return set.Spec.Template
 	}
-	before := template(func(*v1alpha1.Configuration) {})
-	live := template(func(c *v1alpha1.Configuration) {
+	before := template(func(*v1.Configuration) {})
+	live := template(func(c *v1.Configuration) {
 		c.LogLevel, c.Limits.Connections, c.Limits.MemoryBytes, c.DrainSeconds = "warn", new(int64(7)), new(int64(1<<30)), new(600)
 	})
-	restart := template(func(c *v1alpha1.Configuration) { c.MQTT = &v1alpha1.MQTTConfiguration{Exchange: "other"} })
+	restart := template(func(c *v1.Configuration) { c.MQTT = &v1.MQTTConfiguration{Exchange: "other"} })
 	if !reflect.DeepEqual(before, live) || reflect.DeepEqual(before, restart) {
 		t.Error("the template must change with mqtt.exchange, and not with logLevel, limits and drainSeconds")
 	}
@@ -180,37 +180,37 @@ func jsonName(f reflect.StructField) string {
 }
 
 // broker is one that chose nothing, with the defaults of the CRD.
-func broker() *v1alpha1.MessageBroker {
-	b := &v1alpha1.MessageBroker{}
+func broker() *v1.MessageBroker {
+	b := &v1.MessageBroker{}
 	b.Namespace, b.Name = "default", "broker"
 	b.Spec.Replicas = new(int32(1))
-	b.Spec.Storage = v1alpha1.Storage{Size: apiresource.MustParse("10Gi"), DeletionPolicy: v1alpha1.DeletionRetain}
+	b.Spec.Storage = v1.Storage{Size: apiresource.MustParse("10Gi"), DeletionPolicy: v1.DeletionRetain}
 	b.Spec.Service.Type = corev1.ServiceTypeClusterIP
 	return b
 }
 
 // chosen is one that chose everything.
-func chosen() *v1alpha1.MessageBroker {
+func chosen() *v1.MessageBroker {
 	b := broker()
 	b.Spec.Image, b.Spec.ImagePullPolicy = "registry.example/other:2", corev1.PullAlways
-	b.Spec.ImagePullSecrets = []v1alpha1.LocalReference{{Name: "registry"}}
-	b.Spec.Resources = &v1alpha1.Resources{
+	b.Spec.ImagePullSecrets = []v1.LocalReference{{Name: "registry"}}
+	b.Spec.Resources = &v1.Resources{
 		Requests: corev1.ResourceList{corev1.ResourceCPU: apiresource.MustParse("2")},
 		Limits:   corev1.ResourceList{corev1.ResourceMemory: apiresource.MustParse("4Gi")},
 	}
-	b.Spec.Storage = v1alpha1.Storage{Size: apiresource.MustParse("20Gi"), StorageClassName: new("fast"), DeletionPolicy: v1alpha1.DeletionDelete}
-	b.Spec.Service = v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Annotations: map[string]string{"load-balancer": "internal"}}
+	b.Spec.Storage = v1.Storage{Size: apiresource.MustParse("20Gi"), StorageClassName: new("fast"), DeletionPolicy: v1.DeletionDelete}
+	b.Spec.Service = v1.Service{Type: corev1.ServiceTypeLoadBalancer, Annotations: map[string]string{"load-balancer": "internal"}}
 	b.Spec.NodeSelector = map[string]string{"disk": "nvme"}
 	b.Spec.Tolerations = []corev1.Toleration{{Key: "messaging", Operator: corev1.TolerationOpExists}}
 	b.Spec.PriorityClassName = "high"
-	b.Spec.Configuration = &v1alpha1.Configuration{
+	b.Spec.Configuration = &v1.Configuration{
 		LogLevel: "debug", DrainSeconds: new(20), MinTLSVersion: "1.3", Anonymous: true, ScramIterations: new(5000),
-		MQTT: &v1alpha1.MQTTConfiguration{Exchange: "mqtt", MaxKeepAliveSeconds: new(600), SharedSubscriptions: "sticky", ServerReference: "other.example:1883"},
-		AMQP: &v1alpha1.AMQPConfiguration{HeartbeatSeconds: new(30)},
-		Limits: &v1alpha1.Limits{
+		MQTT: &v1.MQTTConfiguration{Exchange: "mqtt", MaxKeepAliveSeconds: new(600), SharedSubscriptions: "sticky", ServerReference: "other.example:1883"},
+		AMQP: &v1.AMQPConfiguration{HeartbeatSeconds: new(30)},
+		Limits: &v1.Limits{
 			Connections: new(int64(1000)),
-			Rates: &v1alpha1.Rates{
-				Client: &v1alpha1.Rate{MessagesPerSecond: new(int64(50))}, User: &v1alpha1.Rate{ConnectsPerSecond: new(int64(10))}, OnExcess: "drop",
+			Rates: &v1.Rates{
+				Client: &v1.Rate{MessagesPerSecond: new(int64(50))}, User: &v1.Rate{ConnectsPerSecond: new(int64(10))}, OnExcess: "drop",
 			},
 		},
 	}
@@ -218,23 +218,23 @@ func chosen() *v1alpha1.MessageBroker {
 }
 
 // asked is one whose every way in and every certificate was chosen, which the golden files of before do not show.
-func asked() *v1alpha1.MessageBroker {
+func asked() *v1.MessageBroker {
 	b := broker()
-	b.Spec.Service = v1alpha1.Service{
+	b.Spec.Service = v1.Service{
 		Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new("example.com/internal"), LoadBalancerSourceRanges: []string{"10.0.0.0/8"},
-		ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, NodePorts: &v1alpha1.NodePorts{MQTT: 31883, WSS: 30084},
+		ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, NodePorts: &v1.NodePorts{MQTT: 31883, WSS: 30084},
 		IPFamilies: []corev1.IPFamily{corev1.IPv6Protocol, corev1.IPv4Protocol}, IPFamilyPolicy: new(corev1.IPFamilyPolicyPreferDualStack),
 	}
-	b.Spec.WebSocket = &v1alpha1.WebSocket{
+	b.Spec.WebSocket = &v1.WebSocket{
 		Path: "/mqtt", Origins: []string{"*.example.com"},
-		Ingress: &v1alpha1.Ingress{ClassName: new("nginx"), Host: "mqtt.example.com", TLSSecretRef: &v1alpha1.LocalReference{Name: "web"}, Annotations: map[string]string{"timeout": "1h"}},
-		Gateway: &v1alpha1.Gateway{ParentRefs: []v1alpha1.GatewayReference{{Name: "public", Namespace: "gateways", SectionName: "https"}}, Hostnames: []string{"mqtt.example.com"}},
+		Ingress: &v1.Ingress{ClassName: new("nginx"), Host: "mqtt.example.com", TLSSecretRef: &v1.LocalReference{Name: "web"}, Annotations: map[string]string{"timeout": "1h"}},
+		Gateway: &v1.Gateway{ParentRefs: []v1.GatewayReference{{Name: "public", Namespace: "gateways", SectionName: "https"}}, Hostnames: []string{"mqtt.example.com"}},
 	}
-	b.Spec.TLS = &v1alpha1.TLS{
-		IssuerRef: &v1alpha1.IssuerReference{Name: "public", Kind: "ClusterIssuer", Group: "cert-manager.io"}, DNSNames: []string{"mqtt.example.com"},
-		ClientAuthentication: &v1alpha1.ClientAuthentication{
-			Mode: v1alpha1.ClientsMustAuthenticate, CASecretRef: v1alpha1.CAReference{Name: "devices", Key: "ca.crt"},
-			CRLSecretRef: &v1alpha1.CRLReference{Name: "devices", Key: "ca.crl"}, UserFrom: "DNSName",
+	b.Spec.TLS = &v1.TLS{
+		IssuerRef: &v1.IssuerReference{Name: "public", Kind: "ClusterIssuer", Group: "cert-manager.io"}, DNSNames: []string{"mqtt.example.com"},
+		ClientAuthentication: &v1.ClientAuthentication{
+			Mode: v1.ClientsMustAuthenticate, CASecretRef: v1.CAReference{Name: "devices", Key: "ca.crt"},
+			CRLSecretRef: &v1.CRLReference{Name: "devices", Key: "ca.crl"}, UserFrom: "DNSName",
 		},
 	}
 	b.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{TopologyKey: "kubernetes.io/hostname"}}}}
@@ -252,7 +252,7 @@ func TestNetworkPolicyAdmitsThosePeers(t *testing.T) {
 	team := func(name string) []networkingv1.NetworkPolicyPeer {
 		return []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"team": name}}}}
 	}
-	b.Spec.NetworkPolicy = &v1alpha1.NetworkPolicy{From: team("plant"), AdminFrom: team("monitoring")}
+	b.Spec.NetworkPolicy = &v1.NetworkPolicy{From: team("plant"), AdminFrom: team("monitoring")}
 	clients, admin := NetworkPolicy(b, "operators").Spec.Ingress[0], NetworkPolicy(b, "operators").Spec.Ingress[1]
 	if !reflect.DeepEqual(clients.From, team("plant")) || len(clients.Ports) != 4 {
 		t.Errorf("clients: %+v", clients)
@@ -260,7 +260,7 @@ func TestNetworkPolicyAdmitsThosePeers(t *testing.T) {
 	if len(admin.From) != 2 || admin.From[1].NamespaceSelector.MatchLabels["kubernetes.io/metadata.name"] != "operators" || len(admin.Ports) != 1 || admin.Ports[0].Port.IntVal != PortAdmin {
 		t.Errorf("admin API: %+v", admin)
 	}
-	b.Spec.NetworkPolicy = &v1alpha1.NetworkPolicy{}
+	b.Spec.NetworkPolicy = &v1.NetworkPolicy{}
 	if rules := NetworkPolicy(b, "").Spec.Ingress; len(rules) != 1 || len(rules[0].Ports) != 4 || len(rules[0].From) != 0 {
 		t.Errorf("without peers: %+v", rules)
 	}
@@ -269,18 +269,18 @@ func TestNetworkPolicyAdmitsThosePeers(t *testing.T) {
 // A Service that leaves the cluster leads to the ports with TLS, unless more is asked for.
 func TestExposedPorts(t *testing.T) {
 	for name, c := range map[string]struct {
-		service   v1alpha1.Service
+		service   v1.Service
 		everyPort bool
 		want      string
 	}{
-		"inside":                       {v1alpha1.Service{Type: corev1.ServiceTypeClusterIP}, false, ""},
-		"node ports":                   {v1alpha1.Service{Type: corev1.ServiceTypeNodePort}, false, "mqtts amqps"},
-		"a new load balancer":          {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}, false, "mqtts amqps"},
-		"one with a fixed port":        {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, NodePorts: &v1alpha1.NodePorts{MQTT: 31883}}, false, "mqtt mqtts amqps"},
-		"one of a former version":      {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}, true, "mqtts amqps"},
-		"one that keeps its address":   {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: strings.Fields("mqtt mqtts amqp amqps https")}, true, ""},
-		"one whose owner has chosen":   {v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtts"}}, true, "mqtts"},
-		"node ports, chosen by a list": {v1alpha1.Service{Type: corev1.ServiceTypeNodePort, Ports: []string{"amqps"}}, false, "amqps"},
+		"inside":                       {v1.Service{Type: corev1.ServiceTypeClusterIP}, false, ""},
+		"node ports":                   {v1.Service{Type: corev1.ServiceTypeNodePort}, false, "mqtts amqps"},
+		"a new load balancer":          {v1.Service{Type: corev1.ServiceTypeLoadBalancer}, false, "mqtts amqps"},
+		"one with a fixed port":        {v1.Service{Type: corev1.ServiceTypeLoadBalancer, NodePorts: &v1.NodePorts{MQTT: 31883}}, false, "mqtt mqtts amqps"},
+		"one of a former version":      {v1.Service{Type: corev1.ServiceTypeLoadBalancer}, true, "mqtts amqps"},
+		"one that keeps its address":   {v1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: strings.Fields("mqtt mqtts amqp amqps https")}, true, ""},
+		"one whose owner has chosen":   {v1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtts"}}, true, "mqtts"},
+		"node ports, chosen by a list": {v1.Service{Type: corev1.ServiceTypeNodePort, Ports: []string{"amqps"}}, false, "amqps"},
 	} {
 		b := broker()
 		b.Spec.Service = c.service

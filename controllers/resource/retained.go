@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // notPruned are annotations of objects that may outlive their broker and so may have no owner. If Argo CD tracks by
@@ -63,7 +63,7 @@ func RenewSecret(s, wanted *corev1.Secret) {
 	maps.Copy(s.Annotations, wanted.Annotations)
 	KeepFromPruning(s)
 	s.OwnerReferences = slices.DeleteFunc(s.OwnerReferences, func(r metav1.OwnerReference) bool {
-		return r.APIVersion == v1alpha1.GroupVersion.String() && r.Kind == "MessageBroker"
+		return v1.IsServed(r.APIVersion) && r.Kind == "MessageBroker"
 	})
 	s.OwnerReferences = append(s.OwnerReferences, wanted.OwnerReferences...)
 }

@@ -9,17 +9,17 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // Ingress routes HTTP to the WebSocket listener.
-func Ingress(b *v1alpha1.MessageBroker, i v1alpha1.Ingress) *networkingv1.Ingress {
+func Ingress(b *v1.MessageBroker, i v1.Ingress) *networkingv1.Ingress {
 	return ingress(meta(b, RouteName(b.Name)), i, webSocketPath(b), b.Name, "ws")
 }
 
 // ManagementIngress routes HTTP to the admin listener, which serves the web page. Its backend is the Service of the
 // admin API if there is one, since some controllers read their settings from the annotations of the Service.
-func ManagementIngress(b *v1alpha1.MessageBroker, i v1alpha1.Ingress) *networkingv1.Ingress {
+func ManagementIngress(b *v1.MessageBroker, i v1.Ingress) *networkingv1.Ingress {
 	service := b.Name
 	if b.Spec.AdminService != nil {
 		service = AdminServiceName(b.Name)
@@ -44,7 +44,7 @@ func httpsBackend(service string) map[string]string {
 }
 
 // ingress routes the paths with a prefix to a named port of a Service.
-func ingress(m metav1.ObjectMeta, i v1alpha1.Ingress, prefix, service, port string) *networkingv1.Ingress {
+func ingress(m metav1.ObjectMeta, i v1.Ingress, prefix, service, port string) *networkingv1.Ingress {
 	o := &networkingv1.Ingress{TypeMeta: typeMeta("networking.k8s.io/v1", "Ingress"), ObjectMeta: m}
 	o.Annotations = maps.Clone(i.Annotations)
 	o.Spec.IngressClassName = i.ClassName
@@ -60,7 +60,7 @@ func ingress(m metav1.ObjectMeta, i v1alpha1.Ingress, prefix, service, port stri
 }
 
 // HTTPRoute routes HTTP from a Gateway to the WebSocket listener. It is unstructured: the cluster may not have the Gateway API.
-func HTTPRoute(b *v1alpha1.MessageBroker, g v1alpha1.Gateway) *unstructured.Unstructured {
+func HTTPRoute(b *v1.MessageBroker, g v1.Gateway) *unstructured.Unstructured {
 	u := Foreign(b, HTTPRouteKind, RouteName(b.Name))
 	match := map[string]any{"path": map[string]any{"type": "PathPrefix", "value": webSocketPath(b)}}
 	rule := map[string]any{"matches": []any{match}, "backendRefs": []any{backend(b.Name, PortWS)}}
@@ -73,7 +73,7 @@ func ListenerRouteName(broker, listener string) string { return broker + "-" + l
 
 // ListenerRouteKind returns the kind of a route to a listener: one that reads the name in the TLS handshake, or one
 // with a port of its own.
-func ListenerRouteKind(r v1alpha1.ListenerRoute) schema.GroupVersionKind {
+func ListenerRouteKind(r v1.ListenerRoute) schema.GroupVersionKind {
 	if len(r.Hostnames) > 0 {
 		return TLSRouteKind
 	}
@@ -82,7 +82,7 @@ func ListenerRouteKind(r v1alpha1.ListenerRoute) schema.GroupVersionKind {
 
 // ListenerRoute routes from Gateways to one of RoutableListeners. The kind is ListenerRouteKind, in the version
 // that the cluster has.
-func ListenerRoute(b *v1alpha1.MessageBroker, r v1alpha1.ListenerRoute, kind schema.GroupVersionKind) *unstructured.Unstructured {
+func ListenerRoute(b *v1.MessageBroker, r v1.ListenerRoute, kind schema.GroupVersionKind) *unstructured.Unstructured {
 	u := Foreign(b, kind, ListenerRouteName(b.Name, r.Listener))
 	to := backend(DeviceServiceName(b.Name), PortDevices)
 	if i := slices.IndexFunc(ports, func(p port) bool { return p.name == r.Listener }); i >= 0 {
@@ -96,7 +96,7 @@ func backend(service string, port int32) map[string]any {
 	return map[string]any{"group": "", "kind": "Service", "name": service, "port": int64(port)}
 }
 
-func routeSpec(gateways []v1alpha1.GatewayReference, hostnames []string, rule map[string]any) map[string]any {
+func routeSpec(gateways []v1.GatewayReference, hostnames []string, rule map[string]any) map[string]any {
 	var parents []any
 	for _, p := range gateways {
 		parent := map[string]any{"group": gatewayGroup, "kind": "Gateway", "name": p.Name}
@@ -115,7 +115,7 @@ func routeSpec(gateways []v1alpha1.GatewayReference, hostnames []string, rule ma
 	return spec
 }
 
-func webSocketPath(b *v1alpha1.MessageBroker) string {
+func webSocketPath(b *v1.MessageBroker) string {
 	if p := b.Spec.WebSocket.Path; p != "" {
 		return p
 	}

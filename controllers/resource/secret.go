@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
@@ -35,7 +35,7 @@ const (
 const AnonymousUser = "anonymous"
 
 // CredentialSecret returns the Secret with which one user connects to a broker. Without a password it has the rest.
-func CredentialSecret(b *v1alpha1.MessageBroker, name, username, password string, ca []byte) *corev1.Secret {
+func CredentialSecret(b *v1.MessageBroker, name, username, password string, ca []byte) *corev1.Secret {
 	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})
 	login := url.User(username)
 	if password != "" {
@@ -74,7 +74,7 @@ func CredentialSecret(b *v1alpha1.MessageBroker, name, username, password string
 }
 
 // podHosts returns the names of the pods, if the broker should have several.
-func podHosts(b *v1alpha1.MessageBroker) (hosts []string) {
+func podHosts(b *v1.MessageBroker) (hosts []string) {
 	for i := 0; i < b.WantedReplicas() && b.WantedReplicas() > 1; i++ {
 		hosts = append(hosts, PodHost(b, Pod(b.Name, i)))
 	}
@@ -106,7 +106,7 @@ func PasswordMark(s *corev1.Secret) string {
 
 // Authority returns the Secret of the broker's certificate authority; ca.crt has the authorities to trust, which may
 // be more than the current one.
-func Authority(b *v1alpha1.MessageBroker, pair certificate.Pair, bundle []byte) *corev1.Secret {
+func Authority(b *v1.MessageBroker, pair certificate.Pair, bundle []byte) *corev1.Secret {
 	return tlsSecret(b, AuthoritySecret(b.Name), pair, bundle)
 }
 
@@ -184,7 +184,7 @@ func listenerKeys(listener string) (cert, key string) { return listener + ".crt"
 
 // AdminAuthority returns the key of a Secret with which the certificate of the admin API is verified. If a user
 // brought that, it is the certificate itself: clients may trust it by authorities that are not here.
-func AdminAuthority(b *v1alpha1.MessageBroker) (secret, key string) {
+func AdminAuthority(b *v1.MessageBroker) (secret, key string) {
 	if t := b.Spec.TLS; t != nil {
 		for _, l := range t.Listeners {
 			cert, _ := listenerKeys(l.Listener)
@@ -204,7 +204,7 @@ func AdminAuthority(b *v1alpha1.MessageBroker) (secret, key string) {
 }
 
 // Server returns the Secret of the certificate that the broker shows. The pod mounts it, wherever the certificate comes from.
-func Server(b *v1alpha1.MessageBroker, s Shown) *corev1.Secret {
+func Server(b *v1.MessageBroker, s Shown) *corev1.Secret {
 	o := tlsSecret(b, ServerSecret(b.Name), s.Pair, s.CA)
 	for key, content := range map[string][]byte{KeyFormer: s.Former, KeyClientCA: s.ClientCA, KeyClientCRL: s.ClientCRL} {
 		if len(content) > 0 {
@@ -242,7 +242,7 @@ func ReadShown(s *corev1.Secret) Shown {
 	return shown
 }
 
-func tlsSecret(b *v1alpha1.MessageBroker, name string, pair certificate.Pair, bundle []byte) *corev1.Secret {
+func tlsSecret(b *v1.MessageBroker, name string, pair certificate.Pair, bundle []byte) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(b, name), Type: corev1.SecretTypeTLS,
 		Data: map[string][]byte{corev1.TLSCertKey: pair.Certificate, corev1.TLSPrivateKeyKey: pair.Key, KeyCA: bundle},

@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -37,13 +37,13 @@ const (
 )
 
 // StoresKeys reports whether a broker has clients with shared access keys, and so needs the Secret that Encryption returns.
-func StoresKeys(b *v1alpha1.MessageBroker) bool { return b.Spec.ServiceBus != nil || hasFleets(b) }
+func StoresKeys(b *v1.MessageBroker) bool { return b.Spec.ServiceBus != nil || hasFleets(b) }
 
 // EncryptionSecret returns the name of the Secret that Encryption returns.
 func EncryptionSecret(broker string) string { return broker + "-encryption" }
 
 // Encryption returns the Secret with the key under which all pods of a broker seal shared access keys and the secrets of links and rules.
-func Encryption(b *v1alpha1.MessageBroker, key []byte) *corev1.Secret {
+func Encryption(b *v1.MessageBroker, key []byte) *corev1.Secret {
 	return &corev1.Secret{
 		TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(b, EncryptionSecret(b.Name)), Type: corev1.SecretTypeOpaque,
 		Data: map[string][]byte{KeyEncryption: key},
@@ -54,7 +54,7 @@ func Encryption(b *v1alpha1.MessageBroker, key []byte) *corev1.Secret {
 func UseEncryption(c *config.Config) { c.Auth.EncryptionKeyFile = encryptionFile }
 
 // schemeOf returns the scheme that a listener of the spec has in the broker's configuration.
-func schemeOf(b *v1alpha1.MessageBroker, listener string) string {
+func schemeOf(b *v1.MessageBroker, listener string) string {
 	if b.Spec.ServiceBus != nil {
 		switch listener {
 		case "amqp":
@@ -67,7 +67,7 @@ func schemeOf(b *v1alpha1.MessageBroker, listener string) string {
 }
 
 // configureServiceBus applies spec.serviceBus to a configuration.
-func configureServiceBus(c *config.Config, b *v1alpha1.MessageBroker) error {
+func configureServiceBus(c *config.Config, b *v1.MessageBroker) error {
 	switch {
 	case b.Spec.ServiceBus == nil:
 		return nil
@@ -78,21 +78,21 @@ func configureServiceBus(c *config.Config, b *v1alpha1.MessageBroker) error {
 	return nil
 }
 
-func mountEncryption(p *corev1.PodSpec, b *v1alpha1.MessageBroker) {
+func mountEncryption(p *corev1.PodSpec, b *v1.MessageBroker) {
 	p.Volumes = append(p.Volumes, secretVolume(encryptionVolume, EncryptionSecret(b.Name), KeyEncryption))
 	c := &p.Containers[0]
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: encryptionVolume, MountPath: encryptionDir, ReadOnly: true})
 }
 
 // MountsEncryption reports whether a pod of a broker has the Secret that Encryption returns.
-func MountsEncryption(b *v1alpha1.MessageBroker, p *corev1.Pod) bool {
+func MountsEncryption(b *v1.MessageBroker, p *corev1.Pod) bool {
 	return slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.Secret != nil && v.Secret.SecretName == EncryptionSecret(b.Name)
 	})
 }
 
 // addServiceBusPort adds PortServiceBus to a Service for clients that has the port of amqps.
-func addServiceBusPort(s *corev1.Service, b *v1alpha1.MessageBroker) {
+func addServiceBusPort(s *corev1.Service, b *v1.MessageBroker) {
 	i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == PortAMQPS })
 	if b.Spec.ServiceBus == nil || i < 0 {
 		return
@@ -104,7 +104,7 @@ func addServiceBusPort(s *corev1.Service, b *v1alpha1.MessageBroker) {
 }
 
 // serviceBusAddress returns the address in a broker's connection strings, and whether its clients go without TLS.
-func serviceBusAddress(b *v1alpha1.MessageBroker) (address string, plain bool) {
+func serviceBusAddress(b *v1.MessageBroker) (address string, plain bool) {
 	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})
 	if hasPort(b, PortAMQPS) {
 		return host, false
@@ -113,13 +113,13 @@ func serviceBusAddress(b *v1alpha1.MessageBroker) (address string, plain bool) {
 }
 
 // ServiceBusEndpoint returns the endpoint in a broker's connection strings.
-func ServiceBusEndpoint(b *v1alpha1.MessageBroker) string {
+func ServiceBusEndpoint(b *v1.MessageBroker) string {
 	address, _ := serviceBusAddress(b)
 	return config.ServiceBusScheme + "://" + address
 }
 
 // ConnectionString returns the text with which a client of Service Bus connects to a broker as a user.
-func ConnectionString(b *v1alpha1.MessageBroker, user, key string) string {
+func ConnectionString(b *v1.MessageBroker, user, key string) string {
 	address, plain := serviceBusAddress(b)
 	return object.ConnectionString(address, user, key, plain)
 }

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
@@ -41,13 +41,13 @@ func gracePeriod(drainSeconds int) int64 { return int64(preStopSeconds + drainSe
 
 // StatefulSet returns the StatefulSet of the broker with defaults, which come from PodDefaults. It fails when
 // spec.podTemplate has a refused change.
-func StatefulSet(b *v1alpha1.MessageBroker, d Defaults, image string, c config.Config) (*appsv1.StatefulSet, error) {
+func StatefulSet(b *v1.MessageBroker, d Defaults, image string, c config.Config) (*appsv1.StatefulSet, error) {
 	b = b.DeepCopy()
 	b.Spec.InheritedMetadata = nil // d has it
 	b = d.Fill(b)
 	s := &appsv1.StatefulSet{TypeMeta: typeMeta("apps/v1", "StatefulSet"), ObjectMeta: meta(b, b.Name)}
 	retention := appsv1.RetainPersistentVolumeClaimRetentionPolicyType
-	if b.Spec.Storage.DeletionPolicy == v1alpha1.DeletionDelete {
+	if b.Spec.Storage.DeletionPolicy == v1.DeletionDelete {
 		retention = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
 	}
 	s.Spec = appsv1.StatefulSetSpec{
@@ -171,7 +171,7 @@ func ImageOf(s *appsv1.StatefulSet) string {
 // Claim returns the name of the volume claim of a broker's pod.
 func Claim(broker string, ordinal int) string { return fmt.Sprintf("%s-%s-%d", claim, broker, ordinal) }
 
-func volumeClaim(b *v1alpha1.MessageBroker) corev1.PersistentVolumeClaim {
+func volumeClaim(b *v1.MessageBroker) corev1.PersistentVolumeClaim {
 	c := corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Name: claim, Labels: Labels(b.Name)},
 		Spec: corev1.PersistentVolumeClaimSpec{
@@ -184,7 +184,7 @@ func volumeClaim(b *v1alpha1.MessageBroker) corev1.PersistentVolumeClaim {
 	return c
 }
 
-func pod(b *v1alpha1.MessageBroker, image string, c config.Config) corev1.PodSpec {
+func pod(b *v1.MessageBroker, image string, c config.Config) corev1.PodSpec {
 	p := corev1.PodSpec{
 		ServiceAccountName:            accountName(b),
 		AutomountServiceAccountToken:  new(false),
@@ -237,7 +237,7 @@ func containerSecurity() *corev1.SecurityContext {
 	}
 }
 
-func pullSecrets(b *v1alpha1.MessageBroker) (out []corev1.LocalObjectReference) {
+func pullSecrets(b *v1.MessageBroker) (out []corev1.LocalObjectReference) {
 	for _, s := range b.Spec.ImagePullSecrets {
 		out = append(out, corev1.LocalObjectReference{Name: s.Name})
 	}
@@ -267,7 +267,7 @@ func secretVolume(volume, secret string, keys ...string) corev1.Volume {
 	return corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{Secret: source}}
 }
 
-func brokerContainer(b *v1alpha1.MessageBroker, image string) corev1.Container {
+func brokerContainer(b *v1.MessageBroker, image string) corev1.Container {
 	c := corev1.Container{
 		Name: container, Image: image, ImagePullPolicy: b.Spec.ImagePullPolicy,
 		Args:            []string{"serve", "--config", configDir + "/" + ConfigFile},
@@ -297,7 +297,7 @@ func brokerContainer(b *v1alpha1.MessageBroker, image string) corev1.Container {
 	return c
 }
 
-func resources(r *v1alpha1.Resources) corev1.ResourceRequirements {
+func resources(r *v1.Resources) corev1.ResourceRequirements {
 	if r == nil {
 		return corev1.ResourceRequirements{Requests: corev1.ResourceList{
 			corev1.ResourceCPU: apiresource.MustParse("100m"), corev1.ResourceMemory: apiresource.MustParse("256Mi"),
@@ -314,7 +314,7 @@ func probe(path string, period, failures int32) *corev1.Probe {
 }
 
 // retime applies the fields of a timing that are set.
-func retime(p *corev1.Probe, t *v1alpha1.ProbeTiming) {
+func retime(p *corev1.Probe, t *v1.ProbeTiming) {
 	if t == nil {
 		return
 	}

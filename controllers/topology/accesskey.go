@@ -11,7 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -51,21 +51,21 @@ func (s *scope) awaitKeyStorage() {
 		why = "not all pods of the MessageBroker have restarted for its spec.serviceBus or spec.fleets"
 	}
 	for _, e := range s.entries {
-		if u, ok := e.object.(*v1alpha1.User); ok && u.Spec.AccessKey != nil && !e.decided && !e.deleting {
+		if u, ok := e.object.(*v1.User); ok && u.Spec.AccessKey != nil && !e.decided && !e.deleting {
 			e.decide(condition.Waiting(condition.ServiceBusMissing, why))
 		}
 	}
 }
 
 // takesKeys reports whether a MessageBroker has clients with keys, and all its pods can store those.
-func takesKeys(b *v1alpha1.MessageBroker) bool {
+func takesKeys(b *v1.MessageBroker) bool {
 	e := b.Status.Endpoints
 	return e != nil && resource.StoresKeys(b) && (e.ServiceBus != "" || e.Devices != "")
 }
 
 // loadAccessKey determines the keys of a user from its binding, which may be nil. A key that an existing binding is to get follows from
 // that binding: if the operator ends before the binding has it, the next run generates the same.
-func (r *Reconciler) loadAccessKey(ctx context.Context, s *scope, e *entry, u *v1alpha1.User, had *corev1.Secret) error {
+func (r *Reconciler) loadAccessKey(ctx context.Context, s *scope, e *entry, u *v1.User, had *corev1.Secret) error {
 	k := &e.accessKey
 	if u.Spec.AccessKey == nil {
 		k.removed = strings.Contains(u.Status.PasswordVersion, keyVersionMark) || had != nil && len(had.Data[resource.KeyAccessKey]) > 0
@@ -91,7 +91,7 @@ func (r *Reconciler) loadAccessKey(ctx context.Context, s *scope, e *entry, u *v
 }
 
 // keyRevisionText returns spec.accessKey.revision in the form of the annotation: no annotation is the first one.
-func keyRevisionText(u *v1alpha1.User) string {
+func keyRevisionText(u *v1.User) string {
 	if u.Spec.AccessKey == nil || u.Spec.AccessKey.Revision == 0 {
 		return ""
 	}
@@ -99,7 +99,7 @@ func keyRevisionText(u *v1alpha1.User) string {
 }
 
 // addTo adds the key to a user's binding. The listeners of an external broker are not known, so its users get the key alone.
-func (k accessKey) addTo(binding *corev1.Secret, broker *v1alpha1.MessageBroker, u *v1alpha1.User) {
+func (k accessKey) addTo(binding *corev1.Secret, broker *v1.MessageBroker, u *v1.User) {
 	if k.current == "" {
 		return
 	}

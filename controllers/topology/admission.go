@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -63,18 +63,18 @@ const separator = "\x00"
 var privilegedTags = []string{"administrator", "monitoring", "policymaker"}
 
 // refuses returns why an object of the namespace may not be in the broker; it is empty if it may.
-func (v verdict) refuses(o v1alpha1.Topology) string {
+func (v verdict) refuses(o v1.Topology) string {
 	if v.refused != "" || v.hosts == "" {
 		return v.refused
 	}
 	const remedy = "spec.allowedNamespaces of the MessageBroker says what this namespace may do, in restricted and administrators"
-	if u, ok := o.(*v1alpha1.User); ok {
+	if u, ok := o.(*v1.User); ok {
 		for _, tag := range u.Spec.Tags {
 			if !v.administrators && slices.Contains(privilegedTags, tag) {
 				return fmt.Sprintf("a User here may not have the tag %q: %s", tag, remedy)
 			}
 		}
-		if strings.HasPrefix(u.Spec.Name, v1alpha1.ServiceAccountPrefix) {
+		if strings.HasPrefix(u.Spec.Name, v1.ServiceAccountPrefix) {
 			return "a User here may not take the name of a service account, whose roles it would get: name one of this namespace in spec.serviceAccountName"
 		}
 		for prefix := range strings.SplitSeq(v.userPrefixes, separator) {
@@ -90,13 +90,13 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 		}
 		return ""
 	}
-	if _, ok := o.(*v1alpha1.OperatorPolicy); ok {
+	if _, ok := o.(*v1.OperatorPolicy); ok {
 		return fmt.Sprintf("an OperatorPolicy is for namespaces with full access: %s", remedy)
 	}
 	if vhost := hostOf(o); !v.covers(vhost) {
 		return v.uncovered(vhost, remedy)
 	}
-	if l, ok := o.(v1alpha1.Runner); ok {
+	if l, ok := o.(v1.Runner); ok {
 		return v.refusesLink(l, remedy)
 	}
 	if !v.administrators && hostOf(o) == object.DefaultVirtualHost && mayGrantControl(o) {
@@ -107,7 +107,7 @@ func (v verdict) refuses(o v1alpha1.Topology) string {
 
 // refusesLink returns why a restricted namespace may not have a link in one of its virtual hosts. The link must act as a User of that
 // namespace, to which the namespace's limits have applied: applyUsersFirst sends it only after the broker has accepted that User.
-func (v verdict) refusesLink(l v1alpha1.Runner, remedy string) string {
+func (v verdict) refusesLink(l v1.Runner, remedy string) string {
 	if _, ref := l.ActsAs(); ref == nil {
 		return "a Link or a Rule here may act only as a User of this namespace: name one in spec.userRef in place of spec.user"
 	}
@@ -128,12 +128,12 @@ func (v verdict) uncovered(vhost, remedy string) string {
 const controlLevel = "$CONTROL"
 
 // mayGrantControl reports whether an object allows publishing below controlLevel, or assigns roles, any of which might.
-func mayGrantControl(o v1alpha1.Topology) bool {
+func mayGrantControl(o v1.Topology) bool {
 	switch o := o.(type) {
-	case *v1alpha1.Permission:
+	case *v1.Permission:
 		return len(o.Spec.Roles) > 0
-	case *v1alpha1.Role:
-		return len(o.Spec.Roles) > 0 || slices.ContainsFunc(o.Spec.Topics, func(r v1alpha1.RoleRule) bool {
+	case *v1.Role:
+		return len(o.Spec.Roles) > 0 || slices.ContainsFunc(o.Spec.Topics, func(r v1.RoleRule) bool {
 			return r.Publish && !r.Deny && strings.HasPrefix(r.Filter, controlLevel+"/")
 		})
 	}
@@ -141,29 +141,29 @@ func mayGrantControl(o v1alpha1.Topology) bool {
 }
 
 // hostOf returns the virtual host that an object represents or is in; a User has none.
-func hostOf(o v1alpha1.Topology) string {
+func hostOf(o v1.Topology) string {
 	switch o := o.(type) {
-	case *v1alpha1.VirtualHost:
+	case *v1.VirtualHost:
 		return o.NameInBroker()
-	case *v1alpha1.Permission:
+	case *v1.Permission:
 		return o.Spec.VHost
-	case *v1alpha1.Role:
+	case *v1.Role:
 		return o.Spec.VHost
-	case *v1alpha1.TopicPolicy:
+	case *v1.TopicPolicy:
 		return o.Spec.VHost
-	case *v1alpha1.Policy:
+	case *v1.Policy:
 		return o.Spec.VHost
-	case *v1alpha1.OperatorPolicy:
+	case *v1.OperatorPolicy:
 		return o.Spec.VHost
-	case *v1alpha1.Exchange:
+	case *v1.Exchange:
 		return o.Spec.VHost
-	case *v1alpha1.Queue:
+	case *v1.Queue:
 		return o.Spec.VHost
-	case *v1alpha1.Binding:
+	case *v1.Binding:
 		return o.Spec.VHost
-	case *v1alpha1.Link:
+	case *v1.Link:
 		return o.Spec.VHost
-	case *v1alpha1.Rule:
+	case *v1.Rule:
 		return o.Spec.VHost
 	}
 	return ""
@@ -258,7 +258,7 @@ func (r *Reconciler) protectOperatorAccount(ctx context.Context, s *scope) {
 		return
 	}
 	for _, e := range s.entries {
-		u, ok := e.object.(*v1alpha1.User)
+		u, ok := e.object.(*v1.User)
 		if !ok || e.decided || !r.isOwnAccount(ctx, s, u) {
 			continue
 		}
@@ -273,7 +273,7 @@ func (r *Reconciler) protectOperatorAccount(ctx context.Context, s *scope) {
 
 // isOwnAccount reports whether a User represents the account with which the operator connects to the broker. For a
 // broker with a connection Secret that is allowed, with the password of that Secret.
-func (r *Reconciler) isOwnAccount(ctx context.Context, s *scope, u *v1alpha1.User) bool {
+func (r *Reconciler) isOwnAccount(ctx context.Context, s *scope, u *v1.User) bool {
 	secret, external := connection.SecretOf(s.broker.Name)
 	if !external {
 		return u.NameInBroker() == resource.AdminUser
@@ -286,14 +286,14 @@ func (r *Reconciler) isOwnAccount(ctx context.Context, s *scope, u *v1alpha1.Use
 }
 
 // allows returns the verdict of a MessageBroker on a namespace.
-func (r *Reconciler) allows(ctx context.Context, b *v1alpha1.MessageBroker, namespace string) (verdict, error) {
+func (r *Reconciler) allows(ctx context.Context, b *v1.MessageBroker, namespace string) (verdict, error) {
 	v, err := r.permissionsOf(ctx, b, namespace)
 	v.serviceAccounts = b.AdmitsServiceAccounts()
 	return v, err
 }
 
 // permissionsOf returns the permissions that a MessageBroker gives a namespace.
-func (r *Reconciler) permissionsOf(ctx context.Context, b *v1alpha1.MessageBroker, namespace string) (verdict, error) {
+func (r *Reconciler) permissionsOf(ctx context.Context, b *v1.MessageBroker, namespace string) (verdict, error) {
 	refuse := func(remedy string) verdict {
 		return verdict{refused: fmt.Sprintf("MessageBroker %q in namespace %q does not allow namespace %q: %s", b.Name, b.Namespace, namespace, remedy)}
 	}
@@ -330,7 +330,7 @@ func (r *Reconciler) permissionsOf(ctx context.Context, b *v1alpha1.MessageBroke
 }
 
 // userPrefixesOf returns the userPrefixes of a verdict. A source with internalUsers has no users of its own: it needs Users with its prefix.
-func userPrefixesOf(b *v1alpha1.MessageBroker) string {
+func userPrefixesOf(b *v1.MessageBroker) string {
 	var prefixes []string
 	for _, source := range b.Spec.LoginSources {
 		if source.UserPrefix != "" && !source.InternalUsers {
@@ -397,7 +397,7 @@ func (r *Reconciler) terminating(ctx context.Context, namespace string) (bool, e
 func (r *Reconciler) relabelled() handler.EventHandler {
 	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 	enqueue := func(ctx context.Context, q queue) {
-		list := &v1alpha1.MessageBrokerList{}
+		list := &v1.MessageBrokerList{}
 		if err := r.List(ctx, list); err != nil {
 			return // the cache, which answers as long as the operator runs; reconciles come in any case
 		}
@@ -420,6 +420,6 @@ func (r *Reconciler) relabelled() handler.EventHandler {
 }
 
 // selects reports whether the labels of namespaces matter.
-func selects(a *v1alpha1.AllowedNamespaces) bool {
-	return a != nil && (a.Selector != nil || slices.ContainsFunc(a.Restricted, func(r v1alpha1.RestrictedNamespaces) bool { return r.Selector != nil }))
+func selects(a *v1.AllowedNamespaces) bool {
+	return a != nil && (a.Selector != nil || slices.ContainsFunc(a.Restricted, func(r v1.RestrictedNamespaces) bool { return r.Selector != nil }))
 }

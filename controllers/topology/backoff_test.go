@@ -24,7 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
@@ -45,7 +45,7 @@ type apiServer struct {
 
 func (a *apiServer) Get(_ context.Context, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
 	switch o := o.(type) {
-	case *v1alpha1.MessageBroker:
+	case *v1.MessageBroker:
 		o.Namespace, o.Name, o.UID, o.Generation = key.Namespace, key.Name, "uid", 1
 		return nil
 	case *corev1.Secret:
@@ -233,10 +233,10 @@ func (quiet) Eventf(_, _ runtime.Object, _, _, _, _ string, _ ...any) {}
 func (h *hour) queues(n int, deleted bool) {
 	h.t.Helper()
 	for i := range n {
-		q := &v1alpha1.Queue{ObjectMeta: metav1.ObjectMeta{
+		q := &v1.Queue{ObjectMeta: metav1.ObjectMeta{
 			Namespace: "ns", Name: fmt.Sprintf("q%04d", i), UID: types.UID(fmt.Sprint(i)), ResourceVersion: fmt.Sprint(i + 1), Generation: 1,
 			CreationTimestamp: metav1.Now(), Finalizers: []string{Finalizer},
-		}, Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}, VHost: "/", DeletionPolicy: v1alpha1.DeletionDeleteIfEmpty}}
+		}, Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}, VHost: "/", DeletionPolicy: v1.DeletionDeleteIfEmpty}}
 		if deleted {
 			now := metav1.Now()
 			q.DeletionTimestamp, q.ResourceVersion = &now, fmt.Sprint(100_000+i)

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -78,7 +78,7 @@ func (e *entry) claims() int {
 }
 
 func (e *entry) shared() bool {
-	return e.object.Managed().OwnershipPolicy == v1alpha1.OwnershipShared && !e.forbidden
+	return e.object.Managed().OwnershipPolicy == v1.OwnershipShared && !e.forbidden
 }
 
 // same reports whether two objects have the same spec for the broker.
@@ -190,7 +190,7 @@ func (r *Reconciler) takesOverDeletion(s *scope, e *entry, result object.Result)
 		return false // of another operator, or of a person
 	}
 	going := slices.ContainsFunc(s.entries, func(o *entry) bool {
-		return o.left == e && o.ref() == result.Ref && o.object.Deletion() != v1alpha1.DeletionRetain
+		return o.left == e && o.ref() == result.Ref && o.object.Deletion() != v1.DeletionRetain
 	})
 	if !going && (!e.mayInherit(namespace) || r.index.mayHaveKey(s.brokerState, idOf(int(e.record.id.kind), namespace, name), e.wanted.Key.Sum())) {
 		return false

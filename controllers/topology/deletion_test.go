@@ -14,7 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
@@ -55,7 +55,7 @@ type deletionRun struct {
 	seed    uint64
 	rand    *rand.Rand
 	broker  *broker
-	objects []v1alpha1.Topology
+	objects []v1.Topology
 }
 
 func newDemolition(ctx context.Context, seed uint64) *deletionRun {
@@ -84,7 +84,7 @@ func (d *deletionRun) build() {
 	d.objects = samples(d.broker.namespace)
 	ns := d.broker.namespace
 	for _, name := range []string{"full-1", "full-2"} {
-		d.objects = append(d.objects, &v1alpha1.Queue{ObjectMeta: in(ns, name), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}})
+		d.objects = append(d.objects, &v1.Queue{ObjectMeta: in(ns, name), Spec: v1.QueueSpec{BrokerRef: toBroker}})
 	}
 	for _, name := range []string{"one", "two"} {
 		p := newPolicy(ns, name, "common", "2")
@@ -92,9 +92,9 @@ func (d *deletionRun) build() {
 		d.objects = append(d.objects, p)
 	}
 	d.objects = append(d.objects,
-		&v1alpha1.Binding{ObjectMeta: in(ns, "full-1"), Spec: v1alpha1.BindingSpec{BrokerRef: toBroker, Source: "amq.topic", Destination: "full-1", RoutingKey: "#"}},
-		&v1alpha1.Exchange{ObjectMeta: in(ns, "behind"), Spec: v1alpha1.ExchangeSpec{BrokerRef: toBroker, VHost: "tenant", Type: "fanout"}},
-		&v1alpha1.Binding{ObjectMeta: in(ns, "behind"), Spec: v1alpha1.BindingSpec{BrokerRef: toBroker, VHost: "tenant", Source: "events", Destination: "behind", DestinationType: "exchange"}},
+		&v1.Binding{ObjectMeta: in(ns, "full-1"), Spec: v1.BindingSpec{BrokerRef: toBroker, Source: "amq.topic", Destination: "full-1", RoutingKey: "#"}},
+		&v1.Exchange{ObjectMeta: in(ns, "behind"), Spec: v1.ExchangeSpec{BrokerRef: toBroker, VHost: "tenant", Type: "fanout"}},
+		&v1.Binding{ObjectMeta: in(ns, "behind"), Spec: v1.BindingSpec{BrokerRef: toBroker, VHost: "tenant", Source: "events", Destination: "behind", DestinationType: "exchange"}},
 	)
 	for _, o := range d.objects {
 		d.choosePolicy(o)
@@ -107,23 +107,23 @@ func (d *deletionRun) build() {
 	}, time.Minute, 50*time.Millisecond).Should(Succeed())
 }
 
-func (d *deletionRun) choosePolicy(o v1alpha1.Topology) {
-	pick := func(to *v1alpha1.DeletionPolicy, more ...v1alpha1.DeletionPolicy) {
-		all := append([]v1alpha1.DeletionPolicy{v1alpha1.DeletionDelete, v1alpha1.DeletionDelete, v1alpha1.DeletionRetain}, more...)
+func (d *deletionRun) choosePolicy(o v1.Topology) {
+	pick := func(to *v1.DeletionPolicy, more ...v1.DeletionPolicy) {
+		all := append([]v1.DeletionPolicy{v1.DeletionDelete, v1.DeletionDelete, v1.DeletionRetain}, more...)
 		*to = all[d.rand.IntN(len(all))]
 	}
 	switch o := o.(type) {
-	case *v1alpha1.VirtualHost:
-		pick(&o.Spec.DeletionPolicy, v1alpha1.DeletionDeleteIfEmpty, v1alpha1.DeletionDeleteIfUnused)
-	case *v1alpha1.User:
-		pick(&o.Spec.DeletionPolicy, v1alpha1.DeletionDeleteIfUnused)
-	case *v1alpha1.Policy:
-		pick(&o.Spec.DeletionPolicy, v1alpha1.DeletionDeleteIfUnused)
-	case *v1alpha1.Exchange:
-		pick(&o.Spec.DeletionPolicy, v1alpha1.DeletionDeleteIfUnused)
-	case *v1alpha1.Queue:
-		pick(&o.Spec.DeletionPolicy, v1alpha1.DeletionDeleteIfEmpty, v1alpha1.DeletionDeleteIfEmpty, v1alpha1.DeletionDeleteIfUnused)
-	case *v1alpha1.Binding:
+	case *v1.VirtualHost:
+		pick(&o.Spec.DeletionPolicy, v1.DeletionDeleteIfEmpty, v1.DeletionDeleteIfUnused)
+	case *v1.User:
+		pick(&o.Spec.DeletionPolicy, v1.DeletionDeleteIfUnused)
+	case *v1.Policy:
+		pick(&o.Spec.DeletionPolicy, v1.DeletionDeleteIfUnused)
+	case *v1.Exchange:
+		pick(&o.Spec.DeletionPolicy, v1.DeletionDeleteIfUnused)
+	case *v1.Queue:
+		pick(&o.Spec.DeletionPolicy, v1.DeletionDeleteIfEmpty, v1.DeletionDeleteIfEmpty, v1.DeletionDeleteIfUnused)
+	case *v1.Binding:
 		pick(&o.Spec.DeletionPolicy)
 	}
 }
@@ -153,7 +153,7 @@ func (d *deletionRun) demolish(brokerGoes bool) {
 	switch {
 	case brokerGoes:
 		insert(func() {
-			d.g.Expect(api.Delete(d.ctx, &v1alpha1.MessageBroker{ObjectMeta: in(d.broker.namespace, d.broker.name)})).To(Succeed())
+			d.g.Expect(api.Delete(d.ctx, &v1.MessageBroker{ObjectMeta: in(d.broker.namespace, d.broker.name)})).To(Succeed())
 		})
 		for _, secret := range []string{connection.AdminSecret(d.broker.name), connection.AuthoritySecret(d.broker.name)} {
 			insert(func() {
@@ -184,7 +184,7 @@ func (d *deletionRun) end(brokerGoes bool) {
 	d.g.Eventually(func(g Gomega) {
 		var left []string
 		for _, o := range d.objects {
-			fresh := o.DeepCopyObject().(v1alpha1.Topology)
+			fresh := o.DeepCopyObject().(v1.Topology)
 			err := api.Get(d.ctx, client.ObjectKeyFromObject(o), fresh)
 			if apierrors.IsNotFound(err) {
 				continue
@@ -199,24 +199,24 @@ func (d *deletionRun) end(brokerGoes bool) {
 	}, time.Minute, 50*time.Millisecond).Should(Succeed())
 }
 
-func (d *deletionRun) unblock(g Gomega, o v1alpha1.Topology) {
+func (d *deletionRun) unblock(g Gomega, o v1.Topology) {
 	if reason(d.ctx, o)(g) != "DeletionBlocked" {
 		return
 	}
 	switch o := o.(type) {
-	case *v1alpha1.Queue:
+	case *v1.Queue:
 		if d.rand.IntN(2) == 0 {
 			if _, err := d.broker.node.Purge(o.Spec.VHost, o.Name); err == nil {
 				return
 			}
 		}
-		o.Spec.DeletionPolicy = v1alpha1.DeletionDelete
-	case *v1alpha1.VirtualHost:
-		o.Spec.DeletionPolicy = v1alpha1.DeletionDelete
-	case *v1alpha1.Exchange:
-		o.Spec.DeletionPolicy = v1alpha1.DeletionDelete
-	case *v1alpha1.Policy:
-		o.Spec.DeletionPolicy = v1alpha1.DeletionDelete
+		o.Spec.DeletionPolicy = v1.DeletionDelete
+	case *v1.VirtualHost:
+		o.Spec.DeletionPolicy = v1.DeletionDelete
+	case *v1.Exchange:
+		o.Spec.DeletionPolicy = v1.DeletionDelete
+	case *v1.Policy:
+		o.Spec.DeletionPolicy = v1.DeletionDelete
 	}
 	err := api.Update(d.ctx, o)
 	g.Expect(err == nil || apierrors.IsConflict(err) || apierrors.IsNotFound(err)).To(BeTrue(), "%v", err)
@@ -227,16 +227,16 @@ func (d *deletionRun) verify() {
 	for _, o := range d.objects {
 		var kind object.Kind
 		switch o.(type) {
-		case *v1alpha1.Queue:
+		case *v1.Queue:
 			kind = object.KindQueue
-		case *v1alpha1.User:
+		case *v1.User:
 			kind = object.KindUser
 		default:
 			continue // goes with others, or is shared
 		}
 		has := d.broker.has(kind, o.GetName())
-		retained := o.Deletion() == v1alpha1.DeletionRetain
-		if q, ok := o.(*v1alpha1.Queue); ok && q.Spec.VHost == "tenant" {
+		retained := o.Deletion() == v1.DeletionRetain
+		if q, ok := o.(*v1.Queue); ok && q.Spec.VHost == "tenant" {
 			retained = retained && d.broker.has(object.KindVirtualHost, "tenant") != "nothing"
 		}
 		if retained {

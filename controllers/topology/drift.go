@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -32,10 +32,10 @@ func (e *entry) differs(s *scope) bool {
 		return true
 	}
 	switch driftPolicyOf(e.object) {
-	case v1alpha1.DriftIgnore:
+	case v1.DriftIgnore:
 		e.decide(condition.OK(condition.Synced, ""))
 		return false
-	case v1alpha1.DriftReport:
+	case v1.DriftReport:
 		e.drift = e.driftText(wantedFirst)
 		e.decide(condition.Stuck(condition.Drifted, "changed in the broker, and spec.driftPolicy does not revert it: "+e.drift))
 		return false
@@ -61,7 +61,7 @@ func (e *entry) driftText(o order) string {
 const recreated = "it was deleted there and recreated"
 
 // reportDrift sets the condition Drifted.
-func (e *entry) reportDrift(st *v1alpha1.TopologyStatus, generation int64) {
+func (e *entry) reportDrift(st *v1.TopologyStatus, generation int64) {
 	if e.state.Reason != condition.Drifted {
 		meta.RemoveStatusCondition(&st.Conditions, condition.Drifted)
 		return

@@ -11,13 +11,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
 // withPolicy are the samples under a driftPolicy.
-func withPolicy(namespace string, p v1alpha1.DriftPolicy) []v1alpha1.Topology {
+func withPolicy(namespace string, p v1.DriftPolicy) []v1.Topology {
 	all := samples(namespace)
 	for _, o := range all {
 		o.Managed().DriftPolicy = p
@@ -78,8 +78,8 @@ func (b *broker) state() string {
 }
 
 // messageOf is the message of a condition of an object as it is now.
-func messageOf(ctx context.Context, o v1alpha1.Topology, kind string) string {
-	fresh := o.DeepCopyObject().(v1alpha1.Topology)
+func messageOf(ctx context.Context, o v1.Topology, kind string) string {
+	fresh := o.DeepCopyObject().(v1.Topology)
 	if err := api.Get(ctx, client.ObjectKeyFromObject(o), fresh); err != nil {
 		return err.Error()
 	}
@@ -91,7 +91,7 @@ func messageOf(ctx context.Context, o v1alpha1.Topology, kind string) string {
 }
 
 // sampleOf finds the sample that an element of directChanges names.
-func sampleOf(all []v1alpha1.Topology, m directChanges) v1alpha1.Topology {
+func sampleOf(all []v1.Topology, m directChanges) v1.Topology {
 	for _, o := range all {
 		if o.GetName() == m.sample && strings.HasSuffix(kindOf(o), string(m.change.Kind)) {
 			return o
@@ -101,7 +101,7 @@ func sampleOf(all []v1alpha1.Topology, m directChanges) v1alpha1.Topology {
 	return nil
 }
 
-func kindOf(o v1alpha1.Topology) string {
+func kindOf(o v1.Topology) string {
 	gvk, err := api.GroupVersionKindFor(o)
 	Expect(err).NotTo(HaveOccurred())
 	return gvk.Kind
@@ -126,7 +126,7 @@ var _ = Describe("Drift", func() {
 	It("is corrected, reported as an event, and takes the bindings of a queue along", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		all := withPolicy(b.namespace, v1alpha1.DriftCorrect)
+		all := withPolicy(b.namespace, v1.DriftCorrect)
 		create(ctx, all...)
 		expectReason(ctx, condition.Synced, all...)
 		wanted := b.state()
@@ -162,7 +162,7 @@ var _ = Describe("Drift", func() {
 	It("is reported and left when the policy is Report, at no cost", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		o := startOperator(nil)
-		all := withPolicy(b.namespace, v1alpha1.DriftReport)
+		all := withPolicy(b.namespace, v1.DriftReport)
 		create(ctx, all...)
 		expectReason(ctx, condition.Synced, all...)
 		for _, m := range meddle() {
@@ -182,7 +182,7 @@ var _ = Describe("Drift", func() {
 		Eventually(func() int { return b.called("/v1/digest") }, waitTimeout).Should(BeNumerically(">=", digests+2))
 		Expect(b.state()).To(Equal(left))
 
-		plant := sampleOf(all, meddle()[3]).(*v1alpha1.TopicPolicy)
+		plant := sampleOf(all, meddle()[3]).(*v1.TopicPolicy)
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(plant), plant)).To(Succeed())
 		before := plant.DeepCopy()
 		*plant.Spec.MaxPayloadBytes = 2000
@@ -202,7 +202,7 @@ var _ = Describe("Drift", func() {
 	It("is not looked at when the policy is Ignore", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		all := withPolicy(b.namespace, v1alpha1.DriftIgnore)
+		all := withPolicy(b.namespace, v1.DriftIgnore)
 		create(ctx, all...)
 		expectReason(ctx, condition.Synced, all...)
 		for _, m := range meddle() {
@@ -221,10 +221,10 @@ var _ = Describe("Drift", func() {
 	It("is no matter when the broker lost its data: everything is given again, whatever the policy", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		all := withPolicy(b.namespace, v1alpha1.DriftReport)
+		all := withPolicy(b.namespace, v1.DriftReport)
 		for i, o := range all {
 			if i%2 == 0 {
-				o.Managed().DriftPolicy = v1alpha1.DriftIgnore
+				o.Managed().DriftPolicy = v1.DriftIgnore
 			}
 		}
 		create(ctx, all...)
@@ -236,7 +236,7 @@ var _ = Describe("Drift", func() {
 		Eventually(b.state, waitTimeout).Should(Equal(wanted))
 		for _, o := range all {
 			Eventually(func(g Gomega) string {
-				fresh := o.DeepCopyObject().(v1alpha1.Topology)
+				fresh := o.DeepCopyObject().(v1.Topology)
 				g.Expect(api.Get(ctx, client.ObjectKeyFromObject(o), fresh)).To(Succeed())
 				g.Expect(fresh.Common().Applied).NotTo(BeNil())
 				return fresh.Common().Applied.Incarnation

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
@@ -38,7 +38,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		s := b.connection(ctx, namespace, "there")
 		objects := samples(namespace)
 		for _, o := range objects {
-			retarget(o, v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}})
+			retarget(o, v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}})
 		}
 		create(ctx, objects...)
 		expectReason(ctx, condition.Synced, objects...)
@@ -63,9 +63,9 @@ var _ = Describe("A broker that a Secret names", func() {
 		given := &corev1.Secret{ObjectMeta: in(namespace, "given"), StringData: map[string]string{"password": "chosen"}}
 		given.Labels = map[string]string{"messaging.turnstone.dev/shared": "true"}
 		Expect(api.Create(ctx, given)).To(Succeed())
-		u := &v1alpha1.User{ObjectMeta: in(namespace, "app"), Spec: v1alpha1.UserSpec{
-			BrokerRef:         v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}},
-			PasswordSecretRef: &v1alpha1.PasswordReference{Name: "given", Key: "password"},
+		u := &v1.User{ObjectMeta: in(namespace, "app"), Spec: v1.UserSpec{
+			BrokerRef:         v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}},
+			PasswordSecretRef: &v1.PasswordReference{Name: "given", Key: "password"},
 		}}
 		create(ctx, u)
 		expectReason(ctx, condition.Synced, u)
@@ -81,7 +81,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		startOperator(nil)
 		namespace := newNamespace(ctx, "guest")
 		s := b.connection(ctx, namespace, "there")
-		q := &v1alpha1.Queue{ObjectMeta: in(namespace, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}}}
+		q := &v1.Queue{ObjectMeta: in(namespace, "q"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}}}
 		create(ctx, q)
 		expectReason(ctx, condition.Synced, q)
 		good := s.DeepCopy().Data
@@ -127,7 +127,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		namespace := newNamespace(ctx, "guest")
 		Expect(api.Create(ctx, &corev1.Secret{ObjectMeta: in(namespace, "there"), StringData: map[string]string{"url": server.URL, "token": "t"}})).To(Succeed())
 		startOperator(nil)
-		q := &v1alpha1.Queue{ObjectMeta: in(namespace, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}}}
+		q := &v1.Queue{ObjectMeta: in(namespace, "q"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}}}
 		create(ctx, q)
 		expectReason(ctx, condition.BrokerUnavailable, q)
 		Expect(sentence(ctx, q)).To(HaveSuffix("does not answer: this is not a Turnstone admin API, or a proxy is in front of it"))
@@ -144,9 +144,9 @@ var _ = Describe("A broker that a Secret names", func() {
 		s := &corev1.Secret{ObjectMeta: in(namespace, "there"), StringData: map[string]string{"url": server.URL, "token": "t"}}
 		Expect(api.Create(ctx, s)).To(Succeed())
 		startOperator(nil)
-		var objects []v1alpha1.Topology
+		var objects []v1.Topology
 		for i := range 20 {
-			objects = append(objects, &v1alpha1.Queue{ObjectMeta: in(namespace, fmt.Sprintf("q%d", i)), Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}}})
+			objects = append(objects, &v1.Queue{ObjectMeta: in(namespace, fmt.Sprintf("q%d", i)), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}}})
 		}
 		create(ctx, objects...)
 		expectReason(ctx, condition.BrokerUnavailable, objects...)
@@ -163,8 +163,8 @@ var _ = Describe("Secrets of users", func() {
 		b := newBroker(ctx)
 		guest := newNamespace(ctx, "guest")
 		b.connection(ctx, guest, "there")
-		there := v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}
-		q := &v1alpha1.Queue{ObjectMeta: in(guest, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: there}}
+		there := v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}
+		q := &v1.Queue{ObjectMeta: in(guest, "q"), Spec: v1.QueueSpec{BrokerRef: there}}
 		elsewhere := serving{networks: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}.start()
 		create(ctx, q)
 		expectReason(ctx, condition.BrokerUnavailable, q)
@@ -176,7 +176,7 @@ var _ = Describe("Secrets of users", func() {
 		expectReason(ctx, condition.Synced, q)
 		secret := &corev1.Secret{ObjectMeta: in(guest, "database"), StringData: map[string]string{"token": "t0p"}}
 		Expect(api.Create(ctx, secret)).To(Succeed())
-		u := &v1alpha1.User{ObjectMeta: in(guest, "spy"), Spec: v1alpha1.UserSpec{BrokerRef: there, PasswordSecretRef: &v1alpha1.PasswordReference{Name: "database", Key: "token"}}}
+		u := &v1.User{ObjectMeta: in(guest, "spy"), Spec: v1.UserSpec{BrokerRef: there, PasswordSecretRef: &v1.PasswordReference{Name: "database", Key: "token"}}}
 		create(ctx, u)
 		expectReason(ctx, condition.SecretNotShared, u)
 		Expect(b.objects(object.KindUser)).To(ConsistOf("admin"))
@@ -191,18 +191,18 @@ var _ = Describe("Secrets of users", func() {
 		secret = &corev1.Secret{ObjectMeta: in(guest, "database"), StringData: map[string]string{"token": "anew", "root": "r00t"}}
 		Expect(api.Create(ctx, secret)).To(Succeed())
 		Eventually(passwordOf(ctx, u), waitTimeout).Should(Equal("anew"))
-		made := &v1alpha1.User{ObjectMeta: in(guest, "made"), Spec: v1alpha1.UserSpec{BrokerRef: there}}
+		made := &v1.User{ObjectMeta: in(guest, "made"), Spec: v1.UserSpec{BrokerRef: there}}
 		create(ctx, made)
 		expectReason(ctx, condition.Synced, made)
-		for _, o := range []*v1alpha1.User{u, made} {
+		for _, o := range []*v1.User{u, made} {
 			was := passwordOf(ctx, o)()
-			change(ctx, o, func(o *v1alpha1.User) {
-				o.Spec.PasswordSecretRef = &v1alpha1.PasswordReference{Name: "database", Key: "root"}
+			change(ctx, o, func(o *v1.User) {
+				o.Spec.PasswordSecretRef = &v1.PasswordReference{Name: "database", Key: "root"}
 			})
 			expectReason(ctx, condition.SecretNotShared, o)
 			Expect(passwordOf(ctx, o)()).To(Equal(was))
 		}
-		change(ctx, u, func(o *v1alpha1.User) { o.Spec.PasswordSecretRef.Key = "token" })
+		change(ctx, u, func(o *v1.User) { o.Spec.PasswordSecretRef.Key = "token" })
 		expectReason(ctx, condition.Synced, u)
 	})
 
@@ -210,35 +210,35 @@ var _ = Describe("Secrets of users", func() {
 	It("do not follow a User that is created again for another broker", func(ctx SpecContext) {
 		b, other := newBroker(ctx), newBroker(ctx)
 		other.connection(ctx, b.namespace, "there")
-		there := v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}
+		there := v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}
 		Expect(api.Create(ctx, &corev1.Secret{ObjectMeta: in(b.namespace, "database"), StringData: map[string]string{"token": "t0p"}})).To(Succeed())
-		given := &v1alpha1.PasswordReference{Name: "database", Key: "token"}
+		given := &v1.PasswordReference{Name: "database", Key: "token"}
 		startOperator(nil)
-		var u *v1alpha1.User
-		recreate := func(reason string, spec v1alpha1.UserSpec) {
+		var u *v1.User
+		recreate := func(reason string, spec v1.UserSpec) {
 			GinkgoHelper()
 			if u != nil {
 				remove(ctx, u)
 				expectGone(ctx, u)
 			}
-			u = &v1alpha1.User{ObjectMeta: in(b.namespace, "app"), Spec: spec}
+			u = &v1.User{ObjectMeta: in(b.namespace, "app"), Spec: spec}
 			create(ctx, u)
 			expectReason(ctx, reason, u)
 		}
-		recreate(condition.Synced, v1alpha1.UserSpec{BrokerRef: toBroker, PasswordSecretRef: given})
-		recreate(condition.Synced, v1alpha1.UserSpec{BrokerRef: toBroker})
+		recreate(condition.Synced, v1.UserSpec{BrokerRef: toBroker, PasswordSecretRef: given})
+		recreate(condition.Synced, v1.UserSpec{BrokerRef: toBroker})
 		Expect(passwordOf(ctx, u)()).To(Equal("t0p"), "clients of the same broker keep their password")
-		recreate(condition.Synced, v1alpha1.UserSpec{BrokerRef: toBroker, PasswordSecretRef: given})
+		recreate(condition.Synced, v1.UserSpec{BrokerRef: toBroker, PasswordSecretRef: given})
 
-		recreate(condition.SecretNotShared, v1alpha1.UserSpec{BrokerRef: there, PasswordSecretRef: given})
+		recreate(condition.SecretNotShared, v1.UserSpec{BrokerRef: there, PasswordSecretRef: given})
 		Expect(other.objects(object.KindUser)).To(ConsistOf("admin"))
-		recreate(condition.Synced, v1alpha1.UserSpec{BrokerRef: there})
+		recreate(condition.Synced, v1.UserSpec{BrokerRef: there})
 		Eventually(passwordOf(ctx, u), waitTimeout).ShouldNot(BeElementOf("t0p", ""))
 	})
 })
 
 // passwordOf reads the password in the binding of a User.
-func passwordOf(ctx context.Context, u *v1alpha1.User) func() string {
+func passwordOf(ctx context.Context, u *v1.User) func() string {
 	return func() string {
 		s := &corev1.Secret{}
 		if api.Get(ctx, client.ObjectKey{Namespace: u.Namespace, Name: u.Name + "-user-credentials"}, s) != nil {
@@ -249,7 +249,7 @@ func passwordOf(ctx context.Context, u *v1alpha1.User) func() string {
 }
 
 // reason2 is reason and message of the Ready condition.
-func reason2(ctx context.Context, o v1alpha1.Topology) string {
+func reason2(ctx context.Context, o v1.Topology) string {
 	GinkgoHelper()
 	var r string
 	Eventually(func(g Gomega) { r = reason(ctx, o)(g) }, waitTimeout).Should(Succeed())
@@ -257,25 +257,25 @@ func reason2(ctx context.Context, o v1alpha1.Topology) string {
 }
 
 // retarget lets an object live in another broker.
-func retarget(o v1alpha1.Topology, ref v1alpha1.BrokerReference) {
+func retarget(o v1.Topology, ref v1.BrokerReference) {
 	switch o := o.(type) {
-	case *v1alpha1.VirtualHost:
+	case *v1.VirtualHost:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.User:
+	case *v1.User:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.Permission:
+	case *v1.Permission:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.TopicPolicy:
+	case *v1.TopicPolicy:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.Policy:
+	case *v1.Policy:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.OperatorPolicy:
+	case *v1.OperatorPolicy:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.Exchange:
+	case *v1.Exchange:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.Queue:
+	case *v1.Queue:
 		o.Spec.BrokerRef = ref
-	case *v1alpha1.Binding:
+	case *v1.Binding:
 		o.Spec.BrokerRef = ref
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -30,8 +30,8 @@ type life struct {
 func newLife(ctx context.Context) *life {
 	GinkgoHelper()
 	l := &life{broker: newBroker(ctx), guest: newNamespace(ctx, "guest")}
-	change(ctx, &v1alpha1.MessageBroker{ObjectMeta: in(l.broker.namespace, l.broker.name)}, func(mb *v1alpha1.MessageBroker) {
-		mb.Spec.AllowedNamespaces = &v1alpha1.AllowedNamespaces{Names: []string{l.guest}}
+	change(ctx, &v1.MessageBroker{ObjectMeta: in(l.broker.namespace, l.broker.name)}, func(mb *v1.MessageBroker) {
+		mb.Spec.AllowedNamespaces = &v1.AllowedNamespaces{Names: []string{l.guest}}
 	})
 	l.broker.connection(ctx, l.guest, "there")
 	return l
@@ -43,21 +43,21 @@ func (l *life) live(ctx context.Context) {
 	l.broker.apply(ctx, "somebody", object.KindPolicy, "/", "adopted", object.PolicySpec{Pattern: "^a", Definition: object.Arguments{"max-length": 5}}, "")
 	one, two, adopted := newPolicy(ns, "one", "common", "5"), newPolicy(ns, "two", "common", "5"), newPolicy(ns, "adopted", "", "5")
 	one.Spec.Management, two.Spec.Management, adopted.Spec.Adopt = shared, shared, true
-	planning := &v1alpha1.Exchange{ObjectMeta: in(ns, "planned"), Spec: v1alpha1.ExchangeSpec{BrokerRef: toBroker}}
+	planning := &v1.Exchange{ObjectMeta: in(ns, "planned"), Spec: v1.ExchangeSpec{BrokerRef: toBroker}}
 	planning.SetAnnotations(underPlan())
-	user := &v1alpha1.User{ObjectMeta: in(ns, "app"), Spec: v1alpha1.UserSpec{BrokerRef: toBroker}}
-	guest := &v1alpha1.Queue{ObjectMeta: in(l.guest, "guest"), Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: l.broker.name, Namespace: ns}}}
-	there := &v1alpha1.Queue{ObjectMeta: in(l.guest, "there"), Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}}}
-	objects := []v1alpha1.Topology{one, two, adopted, user, guest, there}
+	user := &v1.User{ObjectMeta: in(ns, "app"), Spec: v1.UserSpec{BrokerRef: toBroker}}
+	guest := &v1.Queue{ObjectMeta: in(l.guest, "guest"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: l.broker.name, Namespace: ns}}}
+	there := &v1.Queue{ObjectMeta: in(l.guest, "there"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}}}
+	objects := []v1.Topology{one, two, adopted, user, guest, there}
 	create(ctx, append(objects, planning)...)
 	expectReason(ctx, condition.Synced, objects...)
-	expectPlan(ctx, planning, v1alpha1.PlanCreate)
+	expectPlan(ctx, planning, v1.PlanCreate)
 	carryOut(ctx, planning)
 	expectReason(ctx, condition.Synced, planning)
-	change(ctx, planning, func(x *v1alpha1.Exchange) { x.SetAnnotations(underPlan()) })
+	change(ctx, planning, func(x *v1.Exchange) { x.SetAnnotations(underPlan()) })
 	remove(ctx, append(objects, planning)...)
 	expectGone(ctx, objects...)
-	expectPlan(ctx, planning, v1alpha1.PlanDelete)
+	expectPlan(ctx, planning, v1.PlanDelete)
 	carryOut(ctx, planning)
 	expectGone(ctx, planning)
 	// Secrets go with their users, which is the work of the garbage collector, which does not run here.
@@ -89,7 +89,7 @@ var _ = Describe("An API that fails", func() {
 		c := &conflicts{}
 		c.on.Store(true)
 		serving{namespace: l.broker.namespace, wrap: c.between}.start() // whose writes alone are counted
-		q := &v1alpha1.Queue{ObjectMeta: in(l.broker.namespace, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}
+		q := &v1.Queue{ObjectMeta: in(l.broker.namespace, "q"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
 		create(ctx, q)
 		Eventually(c.writes.Load, waitTimeout).Should(BeNumerically(">=", 4)) // by then the queue waits longer each time
 		before := c.writes.Load()

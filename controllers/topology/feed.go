@@ -21,7 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // feed reads the objects of all kinds from the API server into the index. It is a source of the controller, in place
@@ -38,7 +38,7 @@ type feed struct {
 // listing returns a client for lists of the operator's kinds, which returns the API server's responses unparsed.
 func listing(m ctrl.Manager) (rest.Interface, error) {
 	c := rest.CopyConfig(m.GetConfig())
-	c.APIPath, c.GroupVersion, c.NegotiatedSerializer = "/apis", &v1alpha1.GroupVersion, serializer.NewCodecFactory(m.GetScheme()).WithoutConversion()
+	c.APIPath, c.GroupVersion, c.NegotiatedSerializer = "/apis", &v1.GroupVersion, serializer.NewCodecFactory(m.GetScheme()).WithoutConversion()
 	c.AcceptContentTypes, c.ContentType = runtime.ContentTypeJSON, runtime.ContentTypeJSON
 	lists, err := rest.RESTClientForConfigAndClient(c, m.GetHTTPClient())
 	if err != nil {
@@ -195,7 +195,7 @@ func (o *reflector) take(pages <-chan *page) error {
 	k := &kinds[o.kind]
 	for p := range pages {
 		for _, item := range p.items {
-			t := k.sample.DeepCopyObject().(v1alpha1.Topology)
+			t := k.sample.DeepCopyObject().(v1.Topology)
 			if err := json.Unmarshal(withoutManagedFields(item), t); err != nil {
 				return err
 			}
@@ -255,7 +255,7 @@ func (o *reflector) see(e watch.Event) error {
 	if e.Type == watch.Error {
 		return apierrors.FromObject(e.Object)
 	}
-	t, ok := e.Object.(v1alpha1.Topology)
+	t, ok := e.Object.(v1.Topology)
 	if !ok {
 		return fmt.Errorf("watch %s objects: got a %T", kinds[o.kind].name, e.Object)
 	}

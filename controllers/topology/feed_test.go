@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -19,7 +19,7 @@ var _ = Describe("An operator whose CustomResourceDefinitions are those of a for
 			_, err := envtest.InstallCRDs(restConfig, roles)
 			Expect(err).NotTo(HaveOccurred())
 		}
-		list := func() error { return api.List(ctx, &v1alpha1.RoleList{}) }
+		list := func() error { return api.List(ctx, &v1.RoleList{}) }
 		Expect(envtest.UninstallCRDs(restConfig, roles)).To(Succeed())
 		DeferCleanup(install)
 		Eventually(list, waitTimeout).ShouldNot(Succeed())
@@ -32,7 +32,7 @@ var _ = Describe("An operator whose CustomResourceDefinitions are those of a for
 
 		install()
 		Eventually(list, waitTimeout).Should(Succeed())
-		role := &v1alpha1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "readers"}}
+		role := &v1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "readers"}}
 		role.Spec.BrokerRef.Name, role.Spec.VHost, role.Spec.Users, role.Spec.Read = "broker", "tenant", []string{"app"}, ".*"
 		create(ctx, role)
 		Eventually(reason(ctx, role), time.Minute).Should(Equal(condition.Synced), "the kind is asked for now and then")

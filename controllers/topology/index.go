@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -87,7 +87,7 @@ type traits struct {
 	vhost       string
 	incarnation string // of the broker's data to which it was sent
 	standing    metrics.Standing
-	drift       v1alpha1.DriftPolicy
+	drift       v1.DriftPolicy
 }
 
 func (r *record) vhost() string { return r.traits.Value().vhost }
@@ -188,7 +188,7 @@ func idOf(kind int, namespace, name string) id {
 }
 
 // put adds an object as the API server has it now. The object belongs to the index.
-func (x *index) put(kind int, o v1alpha1.Topology, epoch uint8) error {
+func (x *index) put(kind int, o v1.Topology, epoch uint8) error {
 	if x.knows(kind, o, epoch) {
 		return nil
 	}
@@ -236,7 +236,7 @@ func (x *index) put(kind int, o v1alpha1.Topology, epoch uint8) error {
 
 // knows reports whether the index already has this version of an object, or a newer one, as for the operator's own
 // writes when the watch returns them.
-func (x *index) knows(kind int, o v1alpha1.Topology, epoch uint8) bool {
+func (x *index) knows(kind int, o v1.Topology, epoch uint8) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r, version := x.records.get(idOf(kind, o.GetNamespace(), o.GetName())), versionOf(o)
@@ -287,7 +287,7 @@ func (x *index) secretChanged(namespace, name, instance string) {
 }
 
 // settled reports whether the status is final: the broker has the object, and the conditions are complete.
-func settled(o v1alpha1.Topology) bool {
+func settled(o v1.Topology) bool {
 	st := o.Common()
 	c := meta.FindStatusCondition(st.Conditions, condition.Ready)
 	return c != nil && isInBroker(*c) && c.ObservedGeneration == o.GetGeneration() && (c.Message != "" || advice(o) == "") &&
@@ -366,11 +366,11 @@ func (x *index) isLeaving(r *record) bool {
 
 // wrote adds an object that the operator itself wrote, before the watch returns it; a version that the watch
 // returned meanwhile is newer.
-func (x *index) wrote(r *record, o v1alpha1.Topology) error {
+func (x *index) wrote(r *record, o v1.Topology) error {
 	x.mu.Lock()
 	epoch := r.epoch
 	x.mu.Unlock()
-	return x.put(int(r.id.kind), o.DeepCopyObject().(v1alpha1.Topology), epoch)
+	return x.put(int(r.id.kind), o.DeepCopyObject().(v1.Topology), epoch)
 }
 
 // drop removes a deleted object.
@@ -432,7 +432,7 @@ func (x *index) stateOfLocked(key types.NamespacedName) *brokerState {
 }
 
 // userOf returns the userKey of the user that a permission or a link names by its Kubernetes object; zero for none.
-func userOf(o v1alpha1.Topology) object.Sum {
+func userOf(o v1.Topology) object.Sum {
 	if ref := userRefOf(o); ref != nil {
 		return userKey(o.GetNamespace(), ref.Name)
 	}
@@ -440,7 +440,7 @@ func userOf(o v1alpha1.Topology) object.Sum {
 }
 
 // usersOf returns the user that a permission or a link names by its Kubernetes object, if it is in the same broker.
-func (x *index) usersOf(o v1alpha1.Topology) map[types.NamespacedName]*v1alpha1.User {
+func (x *index) usersOf(o v1.Topology) map[types.NamespacedName]*v1.User {
 	ref := userRefOf(o)
 	if ref == nil {
 		return nil
@@ -455,12 +455,12 @@ func (x *index) usersOf(o v1alpha1.Topology) map[types.NamespacedName]*v1alpha1.
 	if err != nil {
 		return nil // it is reconciled, which reports the error
 	}
-	return map[types.NamespacedName]*v1alpha1.User{client.ObjectKeyFromObject(u): u.(*v1alpha1.User)}
+	return map[types.NamespacedName]*v1.User{client.ObjectKeyFromObject(u): u.(*v1.User)}
 }
 
 // moved updates the key of a record, which may depend on the current users; it reports whether the key changed. Then
 // the record is reconciled again, together with others of the same key.
-func (x *index) moved(r *record, o v1alpha1.Topology, users map[types.NamespacedName]*v1alpha1.User) bool {
+func (x *index) moved(r *record, o v1.Topology, users map[types.NamespacedName]*v1.User) bool {
 	if userOf(o) == (object.Sum{}) {
 		return false
 	}
@@ -484,7 +484,7 @@ func (x *index) moved(r *record, o v1alpha1.Topology, users map[types.Namespaced
 }
 
 // object returns the unpacked object of a record.
-func (x *index) object(r *record) (v1alpha1.Topology, error) {
+func (x *index) object(r *record) (v1.Topology, error) {
 	x.mu.Lock()
 	still := *r
 	x.mu.Unlock()

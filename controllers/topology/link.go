@@ -14,7 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -29,24 +29,24 @@ import (
 // linkKind and ruleKind are indexes in kinds.
 var linkKind, ruleKind = kindIndex(object.KindLink), kindIndex(object.KindRule)
 
-// isRunner reports whether the objects of a kind are of the type v1alpha1.Runner.
+// isRunner reports whether the objects of a kind are of the type v1.Runner.
 func isRunner(kind int) bool { return kind == linkKind || kind == ruleKind }
 
-func link(o v1alpha1.Topology, sc *scope) (object.Object, error) {
-	l := o.(*v1alpha1.Link)
+func link(o v1.Topology, sc *scope) (object.Object, error) {
+	l := o.(*v1.Link)
 	return runner(l, sc, object.KindLink, l.Spec, func(s *object.LinkSpec) *string {
 		slices.Sort(s.Federation.Sets)
 		return &s.User
 	})
 }
 
-func rule(o v1alpha1.Topology, sc *scope) (object.Object, error) {
-	r := o.(*v1alpha1.Rule)
+func rule(o v1.Topology, sc *scope) (object.Object, error) {
+	r := o.(*v1.Rule)
 	return runner(r, sc, object.KindRule, r.Spec, func(s *object.RuleSpec) *string { return &s.User })
 }
 
 // runner translates a Link or a Rule. The function finish completes the spec, and returns its user.
-func runner[S any](o v1alpha1.Runner, sc *scope, kind object.Kind, given any, finish func(*S) (user *string)) (object.Object, error) {
+func runner[S any](o v1.Runner, sc *scope, kind object.Kind, given any, finish func(*S) (user *string)) (object.Object, error) {
 	var spec S
 	text, err := json.Marshal(given) // the two specs have the same names, apart from references
 	if err == nil {
@@ -77,18 +77,18 @@ func runner[S any](o v1alpha1.Runner, sc *scope, kind object.Kind, given any, fi
 	})
 }
 
-// ChangeEnds returns a link or a rule with changed ends. They come in a fixed order, with their names in v1alpha1.Runner.
+// ChangeEnds returns a link or a rule with changed ends. They come in a fixed order, with their names in v1.Runner.
 func ChangeEnds(o object.Object, change func(name string, e *object.LinkEnd) error) (_ object.Object, err error) {
 	var spec any
 	if o.Kind == object.KindLink {
 		var s object.LinkSpec
 		if s, err = object.Decode[object.LinkSpec](o); err == nil {
-			spec, err = &s, cmp.Or(change(v1alpha1.SourceEnd, &s.Source), change(v1alpha1.TargetEnd, &s.Target))
+			spec, err = &s, cmp.Or(change(v1.SourceEnd, &s.Source), change(v1.TargetEnd, &s.Target))
 		}
 	} else {
 		var s object.RuleSpec
 		if s, err = object.Decode[object.RuleSpec](o); err == nil {
-			spec, err = &s, s.ChangeWebhooks(func(i int, e *object.LinkEnd) error { return change(v1alpha1.ActionEnd(i), e) })
+			spec, err = &s, s.ChangeWebhooks(func(i int, e *object.LinkEnd) error { return change(v1.ActionEnd(i), e) })
 		}
 	}
 	if err != nil {
@@ -100,13 +100,13 @@ func ChangeEnds(o object.Object, change func(name string, e *object.LinkEnd) err
 
 // A secretField is a field of a link whose value comes from a Secret.
 type secretField struct {
-	ref v1alpha1.SecretKeyReference
+	ref v1.SecretKeyReference
 	set func(value string)
 }
 
 // secretFieldsOf returns the fields of an end for which a Link names Secrets, in a fixed order.
-func secretFieldsOf(given v1alpha1.LinkEnd, e *object.LinkEnd) (fields []secretField) {
-	add := func(ref *v1alpha1.SecretKeyReference, to *string) {
+func secretFieldsOf(given v1.LinkEnd, e *object.LinkEnd) (fields []secretField) {
+	add := func(ref *v1.SecretKeyReference, to *string) {
 		if ref != nil {
 			fields = append(fields, secretField{*ref, func(value string) { *to = value }})
 		}
@@ -137,8 +137,8 @@ var nextAMQP = regexp.MustCompile(`,\s*(amqps?://)`)
 func SplitURLs(value string) []string { return strings.Fields(nextAMQP.ReplaceAllString(value, " $1")) }
 
 // SecretsOf returns the keys of Secrets that a Link or a Rule names; none for other kinds.
-func SecretsOf(o v1alpha1.Topology) (refs []v1alpha1.SecretKeyReference) {
-	r, ok := o.(v1alpha1.Runner)
+func SecretsOf(o v1.Topology) (refs []v1.SecretKeyReference) {
+	r, ok := o.(v1.Runner)
 	if !ok {
 		return nil
 	}
@@ -153,8 +153,8 @@ func SecretsOf(o v1alpha1.Topology) (refs []v1alpha1.SecretKeyReference) {
 
 // Conceal returns a broker's object without the values that its Kubernetes object takes from Secrets. The result can be shown, and
 // compared with the result of Translate.
-func Conceal(o v1alpha1.Topology, there object.Object) object.Object {
-	r, ok := o.(v1alpha1.Runner)
+func Conceal(o v1.Topology, there object.Object) object.Object {
+	r, ok := o.(v1.Runner)
 	if !ok {
 		return there
 	}
@@ -171,7 +171,7 @@ func ShowsURLs(shown, given []string) bool {
 	return slices.EqualFunc(shown, given, func(a, b string) bool { return object.HideURL(a) == object.HideURL(b) })
 }
 
-func conceal(given v1alpha1.LinkEnd, e *object.LinkEnd) {
+func conceal(given v1.LinkEnd, e *object.LinkEnd) {
 	for _, text := range []*string{&e.TLS.CA, &e.TLS.Certificate} {
 		if *text != "" {
 			*text = object.HiddenSecret
@@ -190,8 +190,8 @@ func conceal(given v1alpha1.LinkEnd, e *object.LinkEnd) {
 }
 
 // concealChange hides the values of a planned change that may come from a Secret, or may have come from one under a former spec.
-func (e *entry) concealChange(c *v1alpha1.PlannedChange) {
-	r, ok := e.object.(v1alpha1.Runner)
+func (e *entry) concealChange(c *v1.PlannedChange) {
+	r, ok := e.object.(v1.Runner)
 	if !ok {
 		return
 	}
@@ -207,7 +207,7 @@ func (e *entry) concealChange(c *v1alpha1.PlannedChange) {
 	switch isURL := strings.HasPrefix(field, "urls"); {
 	case e.kind.name == object.KindRule && strings.Contains(c.Field+c.Old+c.New, "webhook"):
 		hide(&c.Old, &c.New)
-	case side != v1alpha1.SourceEnd && side != v1alpha1.TargetEnd:
+	case side != v1.SourceEnd && side != v1.TargetEnd:
 	case field == "", field == "tls", field == "tls.ca", field == "tls.certificate", given.URLSecretRef != nil && (isURL || field == "username"):
 		hide(&c.Old, &c.New)
 	case isURL:
@@ -222,17 +222,17 @@ func (r *Reconciler) loadLinkSecrets(ctx context.Context, s *scope) {
 	}
 	read := make(map[types.NamespacedName]*corev1.Secret)
 	for _, e := range s.entries {
-		if l, ok := e.object.(v1alpha1.Runner); ok && (!e.decided || e.follows != nil) && !e.deleting && e.failed == nil {
+		if l, ok := e.object.(v1.Runner); ok && (!e.decided || e.follows != nil) && !e.deleting && e.failed == nil {
 			e.failed = r.resolve(ctx, e, l, read)
 		}
 	}
 }
 
 // resolve gives an entry the spec of its link with the values of its Secrets, and the sum of that spec.
-func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1alpha1.Runner, read map[types.NamespacedName]*corev1.Secret) error {
+func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1.Runner, read map[types.NamespacedName]*corev1.Secret) error {
 	refuse := func(why condition.State) { e.follows = nil; e.decide(why) }
 	var versions []string
-	values := make(map[v1alpha1.SecretKeyReference]string)
+	values := make(map[v1.SecretKeyReference]string)
 	for _, ref := range SecretsOf(l) {
 		name := types.NamespacedName{Namespace: l.GetNamespace(), Name: ref.Name}
 		if read[name] == nil {
@@ -295,15 +295,15 @@ func unusable(given *corev1.Secret, name types.NamespacedName, key string) *cond
 }
 
 // isOnce reports whether an object is a link that the broker deletes when it has moved its messages.
-func isOnce(o v1alpha1.Topology) bool {
-	l, ok := o.(*v1alpha1.Link)
+func isOnce(o v1.Topology) bool {
+	l, ok := o.(*v1.Link)
 	return ok && l.Spec.Mode == string(object.LinkOnce)
 }
 
 // driftPolicyOf returns the policy that applies to an object. A link of mode once would move more messages each time it came back.
-func driftPolicyOf(o v1alpha1.Topology) v1alpha1.DriftPolicy {
+func driftPolicyOf(o v1.Topology) v1.DriftPolicy {
 	if isOnce(o) {
-		return v1alpha1.DriftIgnore
+		return v1.DriftIgnore
 	}
 	return o.Managed().DriftPolicy
 }

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -22,19 +22,19 @@ import (
 
 // The brokers of these tests store links and run none, so no URL is called.
 var _ = Describe("A Link", func() {
-	newLink := func(b *broker, namespace, name string) *v1alpha1.Link {
-		return &v1alpha1.Link{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: v1alpha1.LinkSpec{
-			BrokerRef: v1alpha1.BrokerReference{Name: b.name, Namespace: b.namespace}, User: "admin",
-			Source: v1alpha1.LinkEnd{Queue: "from"}, Target: v1alpha1.LinkEnd{Queue: "to"},
+	newLink := func(b *broker, namespace, name string) *v1.Link {
+		return &v1.Link{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: v1.LinkSpec{
+			BrokerRef: v1.BrokerReference{Name: b.name, Namespace: b.namespace}, User: "admin",
+			Source: v1.LinkEnd{Queue: "from"}, Target: v1.LinkEnd{Queue: "to"},
 		}}
 	}
 	merge := func(ctx context.Context, o client.Object, patch string) {
 		GinkgoHelper()
 		Expect(api.Patch(ctx, o, client.RawPatch(types.MergePatchType, []byte(patch)))).To(Succeed())
 	}
-	status := func(ctx context.Context, l *v1alpha1.Link) func(Gomega) string {
+	status := func(ctx context.Context, l *v1.Link) func(Gomega) string {
 		return func(g Gomega) string {
-			fresh := &v1alpha1.Link{}
+			fresh := &v1.Link{}
 			g.Expect(api.Get(ctx, client.ObjectKeyFromObject(l), fresh)).To(Succeed())
 			text, err := json.Marshal(fresh.Status)
 			g.Expect(err).NotTo(HaveOccurred())
@@ -52,7 +52,7 @@ var _ = Describe("A Link", func() {
 			return specs
 		}
 		l := newLink(b, b.namespace, "away")
-		l.Spec.DriftPolicy, l.Spec.Target.URLSecretRef = v1alpha1.DriftReport, &v1alpha1.SecretKeyReference{Name: "far", Key: "uri"}
+		l.Spec.DriftPolicy, l.Spec.Target.URLSecretRef = v1.DriftReport, &v1.SecretKeyReference{Name: "far", Key: "uri"}
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "far"}, StringData: map[string]string{"uri": "amqp://u:s3cr3t-1@one.example,amqp://u:s3cr3t-1@two.example\n"}}
 		Expect(api.Create(ctx, secret)).To(Succeed())
 		create(ctx, l)
@@ -94,10 +94,10 @@ var _ = Describe("A Link", func() {
 		secret := &corev1.Secret{ObjectMeta: named, StringData: map[string]string{"token": "s3cr3t-1"}}
 		secret.Labels = map[string]string{"messaging.turnstone.dev/shared": "true"}
 		Expect(api.Create(ctx, secret)).To(Succeed())
-		webhook := &v1alpha1.RuleWebhook{URL: "https://far.example/${secret.token}"}
-		webhook.SecretRefs = map[string]v1alpha1.SecretKeyReference{"token": {Name: "hook", Key: "token"}}
-		r := &v1alpha1.Rule{ObjectMeta: named, Spec: v1alpha1.RuleSpec{
-			BrokerRef: v1alpha1.BrokerReference{Name: b.name}, User: "admin", SQL: `SELECT jq('.', payload) FROM "t"`, Actions: []v1alpha1.RuleAction{{Webhook: webhook}},
+		webhook := &v1.RuleWebhook{URL: "https://far.example/${secret.token}"}
+		webhook.SecretRefs = map[string]v1.SecretKeyReference{"token": {Name: "hook", Key: "token"}}
+		r := &v1.Rule{ObjectMeta: named, Spec: v1.RuleSpec{
+			BrokerRef: v1.BrokerReference{Name: b.name}, User: "admin", SQL: `SELECT jq('.', payload) FROM "t"`, Actions: []v1.RuleAction{{Webhook: webhook}},
 		}}
 		create(ctx, r)
 		expectReason(ctx, condition.Invalid, r)
@@ -118,7 +118,7 @@ var _ = Describe("A Link", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		l := newLink(b, b.namespace, "gathers")
-		l.Spec.Source = v1alpha1.LinkEnd{Exchange: "amq.fanout"}
+		l.Spec.Source = v1.LinkEnd{Exchange: "amq.fanout"}
 		create(ctx, l)
 		expectReason(ctx, condition.Synced, l)
 		buffer, err := object.New(object.KindQueue, "/", "link:gathers", object.QueueSpec{Durable: true})
@@ -138,18 +138,18 @@ var _ = Describe("A Link", func() {
 		b := newBroker(ctx)
 		ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "tenant-"}}
 		Expect(api.Create(ctx, ns)).To(Succeed())
-		merge(ctx, &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: b.name}},
+		merge(ctx, &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: b.name}},
 			`{"spec":{"allowedNamespaces":{"restricted":[{"names":["`+ns.Name+`"],"virtualHosts":["/"]}]}}}`)
 		startOperator(nil)
-		as := func(name, user string) *v1alpha1.Link {
+		as := func(name, user string) *v1.Link {
 			l := newLink(b, ns.Name, name)
-			l.Spec.User, l.Spec.UserRef = "", &v1alpha1.LocalReference{Name: user}
+			l.Spec.User, l.Spec.UserRef = "", &v1.LocalReference{Name: user}
 			return l
 		}
 		named, borrowed, beyond, own := newLink(b, ns.Name, "named"), as("borrowed", "admin"), as("beyond", "app"), as("own", "app")
 		beyond.Spec.Source.VHost = "other"
-		user := func(name string) *v1alpha1.User {
-			return &v1alpha1.User{ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: name}, Spec: v1alpha1.UserSpec{BrokerRef: own.Spec.BrokerRef}}
+		user := func(name string) *v1.User {
+			return &v1.User{ObjectMeta: metav1.ObjectMeta{Namespace: ns.Name, Name: name}, Spec: v1.UserSpec{BrokerRef: own.Spec.BrokerRef}}
 		}
 		create(ctx, user("app"), user("admin"), named, borrowed, beyond, own)
 		expectReason(ctx, condition.NamespaceNotAllowed, named, beyond)
@@ -193,7 +193,7 @@ var _ = Describe("A Link", func() {
 		b.traffic.Unlock()
 		startOperator(nil)
 		l := newLink(b, b.namespace, "early")
-		q := &v1alpha1.Queue{ObjectMeta: l.ObjectMeta, Spec: v1alpha1.QueueSpec{BrokerRef: l.Spec.BrokerRef}}
+		q := &v1.Queue{ObjectMeta: l.ObjectMeta, Spec: v1.QueueSpec{BrokerRef: l.Spec.BrokerRef}}
 		create(ctx, l, q)
 		expectReason(ctx, condition.Synced, q)
 		expectReason(ctx, condition.BrokerUnavailable, l)

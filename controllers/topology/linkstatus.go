@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -142,11 +142,11 @@ func (r *Reconciler) writeProgress(ctx context.Context, reading linkReading, now
 	if err != nil {
 		return false, err
 	}
-	before := o.(v1alpha1.Runner)
+	before := o.(v1.Runner)
 	if !r.index.isCurrent(reading.record) || !showsProgress(before) || !before.GetDeletionTimestamp().IsZero() {
 		return true, nil
 	}
-	l := before.DeepCopyObject().(v1alpha1.Runner)
+	l := before.DeepCopyObject().(v1.Runner)
 	setProgress(l, reading.seen, now.Add(-r.options.Refresh))
 	if equality.Semantic.DeepEqual(l.Progress(), before.Progress()) {
 		return true, nil
@@ -164,7 +164,7 @@ func (r *Reconciler) writeProgress(ctx context.Context, reading linkReading, now
 }
 
 // readyOf returns the condition Ready of an object; it is zero if there is none.
-func readyOf(o v1alpha1.Topology) metav1.Condition {
+func readyOf(o v1.Topology) metav1.Condition {
 	if c := meta.FindStatusCondition(o.Common().Conditions, condition.Ready); c != nil {
 		return *c
 	}
@@ -180,25 +180,25 @@ func isInBroker(ready metav1.Condition) bool {
 var keepsRunning = []string{condition.SecretNotFound, condition.SecretNotShared, condition.Invalid, condition.Missing, condition.Drifted, condition.Planned}
 
 // showsProgress reports whether the broker's link of that name is the object's own. Other objects learn nothing about it.
-func showsProgress(l v1alpha1.Runner) bool {
+func showsProgress(l v1.Runner) bool {
 	ready := readyOf(l)
 	return isInBroker(ready) || l.Progress().Applied != nil && slices.Contains(keepsRunning, ready.Reason)
 }
 
-func clearProgress(l v1alpha1.Runner) {
-	l.Progress().LinkProgress = v1alpha1.LinkProgress{}
+func clearProgress(l v1.Runner) {
+	l.Progress().LinkProgress = v1.LinkProgress{}
 	meta.RemoveStatusCondition(&l.Progress().Conditions, condition.Running)
 }
 
 // setProgress sets the status of a Link to what its link does. Running follows at once. Ready becomes False only for a link that has not
 // run since the time patience, so that a reconnect does not change it.
-func setProgress(l v1alpha1.Runner, seen *admin.Link, patience time.Time) {
+func setProgress(l v1.Runner, seen *admin.Link, patience time.Time) {
 	st := l.Progress()
 	switch {
 	case seen != nil:
 		st.LinkProgress = progressOf(st.LinkProgress, seen)
 	case isOnce(l):
-		st.LinkProgress = v1alpha1.LinkProgress{State: linkCompleted}
+		st.LinkProgress = v1.LinkProgress{State: linkCompleted}
 	default:
 		clearProgress(l)
 	}
@@ -230,14 +230,14 @@ func setProgress(l v1alpha1.Runner, seen *admin.Link, patience time.Time) {
 }
 
 // progressOf returns the status for a link. It keeps the shown figures unless their change is worth a write.
-func progressOf(shown v1alpha1.LinkProgress, seen *admin.Link) v1alpha1.LinkProgress {
+func progressOf(shown v1.LinkProgress, seen *admin.Link) v1.LinkProgress {
 	figure := func(shown *int64, n int64) *int64 {
 		if shown != nil && share(queueStats{messages: *shown}, queueStats{messages: n}) < worthWriting {
 			return shown
 		}
 		return &n
 	}
-	p := v1alpha1.LinkProgress{
+	p := v1.LinkProgress{
 		State: string(seen.State), Node: seen.Node, LastError: condition.Note(seen.Error),
 		Rate: figure(shown.Rate, int64(math.Round(seen.Rate))), Lag: figure(shown.Lag, int64(seen.Lag)),
 	}

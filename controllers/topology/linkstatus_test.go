@@ -7,13 +7,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
 func TestReadyFollowsOnlyLastingRetries(t *testing.T) {
-	l := &v1alpha1.Link{}
+	l := &v1.Link{}
 	condition.Set(&l.Status.Conditions, 1, condition.OK(condition.Synced, ""))
 	const soon, later = -time.Minute, time.Minute
 	for i, step := range []struct {

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -46,9 +46,9 @@ func (b *broker) has(kind object.Kind, name string) string {
 }
 
 // sentence is the message of the Ready condition.
-func sentence(ctx context.Context, o v1alpha1.Topology) string {
+func sentence(ctx context.Context, o v1.Topology) string {
 	GinkgoHelper()
-	fresh := o.DeepCopyObject().(v1alpha1.Topology)
+	fresh := o.DeepCopyObject().(v1.Topology)
 	Expect(api.Get(ctx, client.ObjectKeyFromObject(o), fresh)).To(Succeed())
 	c := meta.FindStatusCondition(fresh.Common().Conditions, condition.Ready)
 	Expect(c).NotTo(BeNil())
@@ -76,21 +76,21 @@ func change[T client.Object](ctx context.Context, o T, edit func(T)) {
 	}, waitTimeout).Should(Succeed())
 }
 
-func remove(ctx context.Context, objects ...v1alpha1.Topology) {
+func remove(ctx context.Context, objects ...v1.Topology) {
 	GinkgoHelper()
 	for _, o := range objects {
 		Expect(api.Delete(ctx, o)).To(Succeed())
 	}
 }
 
-func expectGone(ctx context.Context, objects ...v1alpha1.Topology) {
+func expectGone(ctx context.Context, objects ...v1.Topology) {
 	GinkgoHelper()
 	for _, o := range objects {
 		Eventually(gone(ctx, o), waitTimeout).Should(BeTrue(), "%T %s", o, o.GetName())
 	}
 }
 
-var toBroker = v1alpha1.BrokerReference{Name: "broker"}
+var toBroker = v1.BrokerReference{Name: "broker"}
 
 func in(namespace, name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: namespace, Name: name}
@@ -100,17 +100,17 @@ func definition(length string) map[string]apiextensionsv1.JSON {
 	return map[string]apiextensionsv1.JSON{"max-length": {Raw: []byte(length)}}
 }
 
-func newPolicy(namespace, name, inBroker, length string) *v1alpha1.Policy {
-	return &v1alpha1.Policy{ObjectMeta: in(namespace, name), Spec: v1alpha1.PolicySpec{BrokerRef: toBroker, Name: inBroker, Pattern: "^q", Definition: definition(length)}}
+func newPolicy(namespace, name, inBroker, length string) *v1.Policy {
+	return &v1.Policy{ObjectMeta: in(namespace, name), Spec: v1.PolicySpec{BrokerRef: toBroker, Name: inBroker, Pattern: "^q", Definition: definition(length)}}
 }
 
-var shared = v1alpha1.Management{OwnershipPolicy: v1alpha1.OwnershipShared}
+var shared = v1.Management{OwnershipPolicy: v1.OwnershipShared}
 
 var _ = Describe("Ownership", func() {
 	It("is counted when it is Shared, and the last one takes the thing along", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		var all []*v1alpha1.Policy
+		var all []*v1.Policy
 		for _, name := range []string{"one", "two", "three"} {
 			p := newPolicy(b.namespace, name, "common", "5")
 			p.Spec.Management = shared
@@ -151,7 +151,7 @@ var _ = Describe("Ownership", func() {
 		b, writes := newBroker(ctx), &refusals{}
 		startOperator(writes.between)
 		first, last := newPolicy(b.namespace, "first", "common", "5"), newPolicy(b.namespace, "last", "common", "5")
-		for _, p := range []*v1alpha1.Policy{first, last} {
+		for _, p := range []*v1.Policy{first, last} {
 			p.Spec.Management = shared
 			create(ctx, p)
 			expectReason(ctx, condition.Synced, p)
@@ -170,7 +170,7 @@ var _ = Describe("Ownership", func() {
 		remove(ctx, last)
 		Consistently(gone(ctx, last), "1s").Should(BeFalse(), "no other object is sure to delete the broker's resource")
 
-		change(ctx, first, func(p *v1alpha1.Policy) { p.Finalizers = nil })
+		change(ctx, first, func(p *v1.Policy) { p.Finalizers = nil })
 		b.breaks(false)
 		expectGone(ctx, first, last)
 		Expect(b.has(object.KindPolicy, "common")).To(Equal("nothing"))
@@ -187,7 +187,7 @@ var _ = Describe("Ownership", func() {
 		create(ctx, sharing)
 		expectReason(ctx, condition.ResourceConflict, sharing)
 		Expect(sentence(ctx, sharing)).To(ContainSubstring("is older and Exclusive: set spec.ownershipPolicy: Shared there too, or delete one of the two"))
-		change(ctx, alone, func(p *v1alpha1.Policy) { p.Spec.OwnershipPolicy = v1alpha1.OwnershipShared })
+		change(ctx, alone, func(p *v1.Policy) { p.Spec.OwnershipPolicy = v1.OwnershipShared })
 		expectReason(ctx, condition.Synced, alone, sharing)
 	})
 
@@ -195,8 +195,8 @@ var _ = Describe("Ownership", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		b.secret(ctx, "same", map[string]string{"password": "pw", "other": "else"})
-		user := func(name, key string) *v1alpha1.User {
-			return &v1alpha1.User{ObjectMeta: in(b.namespace, name), Spec: v1alpha1.UserSpec{BrokerRef: toBroker, Name: "app", Management: shared, PasswordSecretRef: &v1alpha1.PasswordReference{Name: "same", Key: key}}}
+		user := func(name, key string) *v1.User {
+			return &v1.User{ObjectMeta: in(b.namespace, name), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "app", Management: shared, PasswordSecretRef: &v1.PasswordReference{Name: "same", Key: key}}}
 		}
 		one, two, three, four := user("one", "password"), user("two", "password"), user("three", "other"), user("four", "none")
 		create(ctx, one)
@@ -219,7 +219,7 @@ var _ = Describe("Ownership", func() {
 		b.apply(ctx, "somebody", object.KindPolicy, "/", "owned", policy(7), "")
 		b.apply(ctx, "somebody", object.KindQueue, "/", "stiff", object.QueueSpec{}, "")
 		equal, different, owned := newPolicy(b.namespace, "equal", "", "5"), newPolicy(b.namespace, "different", "", "5"), newPolicy(b.namespace, "owned", "", "5")
-		stiff := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "stiff"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker, Management: v1alpha1.Management{Adopt: true}}}
+		stiff := &v1.Queue{ObjectMeta: in(b.namespace, "stiff"), Spec: v1.QueueSpec{BrokerRef: toBroker, Management: v1.Management{Adopt: true}}}
 		create(ctx, equal, different, owned, stiff)
 		expectReason(ctx, condition.Synced, equal)
 		expectReason(ctx, condition.ResourceConflict, different, owned)
@@ -228,8 +228,8 @@ var _ = Describe("Ownership", func() {
 		Expect(sentence(ctx, owned)).To(And(ContainSubstring(`belongs to "somebody" (made/by-hand)`), ContainSubstring("spec.adopt: true takes it over")))
 		Expect(sentence(ctx, stiff)).To(ContainSubstring("wanted true but it is false, and cannot be changed in place: delete it first, or keep the current value"))
 		Expect(b.has(object.KindQueue, "stiff")).To(HavePrefix("somebody made/by-hand"), "nothing is lost")
-		for _, p := range []*v1alpha1.Policy{different, owned} {
-			change(ctx, p, func(p *v1alpha1.Policy) { p.Spec.Adopt = true })
+		for _, p := range []*v1.Policy{different, owned} {
+			change(ctx, p, func(p *v1.Policy) { p.Spec.Adopt = true })
 			expectReason(ctx, condition.Synced, p)
 			Expect(b.has(object.KindPolicy, p.Name)).To(Equal("turnstone-operator " + b.namespace + "/" + p.Name + ` {"pattern":"^q","applyTo":"all","definition":{"max-length":5}}`))
 		}
@@ -239,7 +239,7 @@ var _ = Describe("Ownership", func() {
 		expectReason(ctx, condition.ResourceConflict, owned)
 		Expect(sentence(ctx, owned)).To(ContainSubstring("it was taken over from this object"))
 		Consistently(func() string { return b.has(object.KindPolicy, "owned") }, "1s").Should(HavePrefix("somebody"))
-		change(ctx, owned, func(p *v1alpha1.Policy) { p.Spec.Priority = 1 })
+		change(ctx, owned, func(p *v1.Policy) { p.Spec.Priority = 1 })
 		expectReason(ctx, condition.Synced, owned)
 
 		// Its deletion leaves the other owner's resource.
@@ -261,7 +261,7 @@ var _ = Describe("Ownership", func() {
 		b.connection(ctx, elsewhere, "there")
 		serving{owner: "second-operator", namespace: elsewhere}.start()
 		theirs := newPolicy(elsewhere, "theirs", "ours", "5")
-		theirs.Spec.BrokerRef = v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}
+		theirs.Spec.BrokerRef = v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}
 		create(ctx, theirs)
 		expectReason(ctx, condition.ResourceConflict, theirs)
 		Expect(b.has(object.KindPolicy, "ours")).To(HavePrefix("turnstone-operator " + b.namespace + "/ours"))
@@ -313,16 +313,16 @@ var _ = Describe("A resource that passes from one object to another", func() {
 	var (
 		b      *broker
 		guest  string
-		has    *v1alpha1.Policy // until its namespace is not allowed any more
-		heir   *v1alpha1.Policy
+		has    *v1.Policy // until its namespace is not allowed any more
+		heir   *v1.Policy
 		writes *refusals
 	)
 	BeforeEach(func(ctx SpecContext) {
 		b, guest, writes = newBroker(ctx), newNamespace(ctx, "guest"), &refusals{}
 		startOperator(writes.between)
-		mb := &v1alpha1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
-		change(ctx, mb, func(mb *v1alpha1.MessageBroker) {
-			mb.Spec.AllowedNamespaces = &v1alpha1.AllowedNamespaces{Names: []string{guest}}
+		mb := &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
+		change(ctx, mb, func(mb *v1.MessageBroker) {
+			mb.Spec.AllowedNamespaces = &v1.AllowedNamespaces{Names: []string{guest}}
 		})
 		has, heir = newPolicy(guest, "has", "common", "5"), newPolicy(b.namespace, "heir", "common", "5")
 		has.Spec.BrokerRef.Namespace = b.namespace
@@ -334,13 +334,13 @@ var _ = Describe("A resource that passes from one object to another", func() {
 	// handOver takes the namespace of the one away, so that the other is to have it.
 	handOver := func(ctx context.Context) {
 		GinkgoHelper()
-		mb := &v1alpha1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
-		change(ctx, mb, func(mb *v1alpha1.MessageBroker) { mb.Spec.AllowedNamespaces = nil })
+		mb := &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
+		change(ctx, mb, func(mb *v1.MessageBroker) { mb.Spec.AllowedNamespaces = nil })
 	}
 	is := func() string { return b.has(object.KindPolicy, "common") }
 	held := func(ctx context.Context) func() []string {
 		return func() []string {
-			p := &v1alpha1.Policy{}
+			p := &v1.Policy{}
 			Expect(api.Get(ctx, client.ObjectKeyFromObject(heir), p)).To(Succeed())
 			return p.Finalizers
 		}
@@ -416,10 +416,10 @@ var _ = Describe("A resource that passes from one object to another", func() {
 
 var _ = Describe("The resource of a deleted object", func() {
 	// known is a policy that the broker knows by another object: it changed hands, and calls failed since then.
-	known := func(ctx context.Context, b *broker, ref string) *v1alpha1.Policy {
+	known := func(ctx context.Context, b *broker, ref string) *v1.Policy {
 		GinkgoHelper()
 		p := newPolicy(b.namespace, "left", "", "5")
-		p.Spec.DriftPolicy = v1alpha1.DriftIgnore
+		p.Spec.DriftPolicy = v1.DriftIgnore
 		create(ctx, p)
 		expectReason(ctx, condition.Synced, p)
 		o, err := object.New(object.KindPolicy, "/", "left", object.PolicySpec{Pattern: "^q", Definition: object.Arguments{"max-length": 5}})
@@ -467,33 +467,33 @@ var _ = Describe("Objects of other namespaces", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		guest := newNamespace(ctx, "red")
-		ref := v1alpha1.BrokerReference{Name: "broker", Namespace: b.namespace}
-		q := &v1alpha1.Queue{ObjectMeta: in(guest, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: ref, Name: "common"}}
-		user := &v1alpha1.User{ObjectMeta: in(guest, "app"), Spec: v1alpha1.UserSpec{BrokerRef: ref}}
-		permission := &v1alpha1.Permission{ObjectMeta: in(guest, "app"), Spec: v1alpha1.PermissionSpec{BrokerRef: ref, UserRef: &v1alpha1.LocalReference{Name: "app"}, Read: ".*"}}
+		ref := v1.BrokerReference{Name: "broker", Namespace: b.namespace}
+		q := &v1.Queue{ObjectMeta: in(guest, "q"), Spec: v1.QueueSpec{BrokerRef: ref, Name: "common"}}
+		user := &v1.User{ObjectMeta: in(guest, "app"), Spec: v1.UserSpec{BrokerRef: ref}}
+		permission := &v1.Permission{ObjectMeta: in(guest, "app"), Spec: v1.PermissionSpec{BrokerRef: ref, UserRef: &v1.LocalReference{Name: "app"}, Read: ".*"}}
 		create(ctx, q, user, permission)
 		expectReason(ctx, condition.NamespaceNotAllowed, q, user, permission)
 		Expect(sentence(ctx, q)).To(ContainSubstring("its spec.allowedNamespaces has to name or select it"))
 		Expect(b.objects(object.KindQueue)).To(BeEmpty())
 
-		mb := &v1alpha1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
-		allow := func(a *v1alpha1.AllowedNamespaces) {
-			change(ctx, mb, func(mb *v1alpha1.MessageBroker) { mb.Spec.AllowedNamespaces = a })
+		mb := &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
+		allow := func(a *v1.AllowedNamespaces) {
+			change(ctx, mb, func(mb *v1.MessageBroker) { mb.Spec.AllowedNamespaces = a })
 		}
-		allow(&v1alpha1.AllowedNamespaces{Names: []string{guest}})
+		allow(&v1.AllowedNamespaces{Names: []string{guest}})
 		expectReason(ctx, condition.Synced, q, user, permission)
 		secret := &corev1.Secret{}
 		Expect(api.Get(ctx, client.ObjectKey{Namespace: guest, Name: "app-user-credentials"}, secret)).To(Succeed())
 		Expect(string(secret.Data["host"])).To(Equal("broker." + b.namespace + ".svc"))
 
 		// Of two namespaces for one thing, the older has it.
-		younger := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "younger"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker, Name: "common"}}
+		younger := &v1.Queue{ObjectMeta: in(b.namespace, "younger"), Spec: v1.QueueSpec{BrokerRef: toBroker, Name: "common"}}
 		create(ctx, younger)
 		expectReason(ctx, condition.ResourceConflict, younger)
 		Expect(sentence(ctx, younger)).To(HavePrefix("Queue " + guest + "/q manages the same"))
 
 		// By label, whose change is noticed.
-		allow(&v1alpha1.AllowedNamespaces{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"team": "blue"}}})
+		allow(&v1.AllowedNamespaces{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"team": "blue"}}})
 		expectReason(ctx, condition.NamespaceNotAllowed, q)
 		Expect(sentence(ctx, q)).To(ContainSubstring("selector (team=blue)"))
 		expectReason(ctx, condition.Synced, younger)
@@ -507,7 +507,7 @@ var _ = Describe("Objects of other namespaces", func() {
 		expectReason(ctx, condition.NamespaceNotAllowed, q, user, permission)
 
 		// An object that is not allowed any more may delete its own resource, and nothing else.
-		create(ctx, &v1alpha1.Queue{ObjectMeta: in(b.namespace, "taken"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker, Name: "common"}})
+		create(ctx, &v1.Queue{ObjectMeta: in(b.namespace, "taken"), Spec: v1.QueueSpec{BrokerRef: toBroker, Name: "common"}})
 		Eventually(func() string { return b.has(object.KindQueue, "common") }, waitTimeout).Should(ContainSubstring(b.namespace + "/taken"))
 		remove(ctx, q, permission, user)
 		expectGone(ctx, q, permission, user)
@@ -519,34 +519,34 @@ var _ = Describe("Objects of other namespaces", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		guest := newNamespace(ctx, "restricted")
-		ref := v1alpha1.BrokerReference{Name: "broker", Namespace: b.namespace}
-		mb := &v1alpha1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
-		restrict := func(some ...v1alpha1.RestrictedNamespaces) {
-			change(ctx, mb, func(mb *v1alpha1.MessageBroker) {
-				mb.Spec.AllowedNamespaces = &v1alpha1.AllowedNamespaces{Restricted: some}
+		ref := v1.BrokerReference{Name: "broker", Namespace: b.namespace}
+		mb := &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
+		restrict := func(some ...v1.RestrictedNamespaces) {
+			change(ctx, mb, func(mb *v1.MessageBroker) {
+				mb.Spec.AllowedNamespaces = &v1.AllowedNamespaces{Restricted: some}
 			})
 		}
-		restrict(v1alpha1.RestrictedNamespaces{Names: []string{guest}, VirtualHosts: []string{"shop", "shop-*"}})
-		user := func(name string, spec v1alpha1.UserSpec) *v1alpha1.User {
+		restrict(v1.RestrictedNamespaces{Names: []string{guest}, VirtualHosts: []string{"shop", "shop-*"}})
+		user := func(name string, spec v1.UserSpec) *v1.User {
 			spec.BrokerRef = ref
-			return &v1alpha1.User{ObjectMeta: in(guest, name), Spec: spec}
+			return &v1.User{ObjectMeta: in(guest, name), Spec: spec}
 		}
-		may := []v1alpha1.Topology{
-			&v1alpha1.VirtualHost{ObjectMeta: in(guest, "shop"), Spec: v1alpha1.VirtualHostSpec{BrokerRef: ref}},
-			&v1alpha1.VirtualHost{ObjectMeta: in(guest, "other"), Spec: v1alpha1.VirtualHostSpec{BrokerRef: ref, Name: "shop-test"}},
-			&v1alpha1.Queue{ObjectMeta: in(guest, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: ref, VHost: "shop"}},
-			user("app", v1alpha1.UserSpec{Tags: []string{"management"}}),
-			&v1alpha1.Permission{ObjectMeta: in(guest, "app"), Spec: v1alpha1.PermissionSpec{BrokerRef: ref, VHost: "shop-test", UserRef: &v1alpha1.LocalReference{Name: "app"}, Read: ".*"}},
+		may := []v1.Topology{
+			&v1.VirtualHost{ObjectMeta: in(guest, "shop"), Spec: v1.VirtualHostSpec{BrokerRef: ref}},
+			&v1.VirtualHost{ObjectMeta: in(guest, "other"), Spec: v1.VirtualHostSpec{BrokerRef: ref, Name: "shop-test"}},
+			&v1.Queue{ObjectMeta: in(guest, "q"), Spec: v1.QueueSpec{BrokerRef: ref, VHost: "shop"}},
+			user("app", v1.UserSpec{Tags: []string{"management"}}),
+			&v1.Permission{ObjectMeta: in(guest, "app"), Spec: v1.PermissionSpec{BrokerRef: ref, VHost: "shop-test", UserRef: &v1.LocalReference{Name: "app"}, Read: ".*"}},
 		}
-		mayNot := []v1alpha1.Topology{
-			user("root", v1alpha1.UserSpec{Tags: []string{"administrator"}}),
-			user("seer", v1alpha1.UserSpec{Tags: []string{"monitoring"}}),
-			user("thief", v1alpha1.UserSpec{Name: "app", Management: v1alpha1.Management{Adopt: true}}),
-			&v1alpha1.Permission{ObjectMeta: in(guest, "everywhere"), Spec: v1alpha1.PermissionSpec{BrokerRef: ref, User: "app", Read: ".*"}},
-			&v1alpha1.VirtualHost{ObjectMeta: in(guest, "shops"), Spec: v1alpha1.VirtualHostSpec{BrokerRef: ref}},
-			&v1alpha1.OperatorPolicy{ObjectMeta: in(guest, "cap"), Spec: v1alpha1.OperatorPolicySpec{BrokerRef: ref, VHost: "shop", Pattern: ".*", Definition: map[string]apiextensionsv1.JSON{"max-length": {Raw: []byte("10")}}}},
-			user("anonymous", v1alpha1.UserSpec{}),
-			user("legislator", v1alpha1.UserSpec{Tags: []string{"policymaker"}}),
+		mayNot := []v1.Topology{
+			user("root", v1.UserSpec{Tags: []string{"administrator"}}),
+			user("seer", v1.UserSpec{Tags: []string{"monitoring"}}),
+			user("thief", v1.UserSpec{Name: "app", Management: v1.Management{Adopt: true}}),
+			&v1.Permission{ObjectMeta: in(guest, "everywhere"), Spec: v1.PermissionSpec{BrokerRef: ref, User: "app", Read: ".*"}},
+			&v1.VirtualHost{ObjectMeta: in(guest, "shops"), Spec: v1.VirtualHostSpec{BrokerRef: ref}},
+			&v1.OperatorPolicy{ObjectMeta: in(guest, "cap"), Spec: v1.OperatorPolicySpec{BrokerRef: ref, VHost: "shop", Pattern: ".*", Definition: map[string]apiextensionsv1.JSON{"max-length": {Raw: []byte("10")}}}},
+			user("anonymous", v1.UserSpec{}),
+			user("legislator", v1.UserSpec{Tags: []string{"policymaker"}}),
 		}
 		create(ctx, append(may, mayNot...)...)
 		expectReason(ctx, condition.Synced, may...)
@@ -556,31 +556,31 @@ var _ = Describe("Objects of other namespaces", func() {
 		Expect(b.objects(object.KindUser)).To(ConsistOf("admin", "app"))
 
 		By("giving more rights, and less")
-		restrict(v1alpha1.RestrictedNamespaces{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"team": "restricted"}}, VirtualHosts: []string{"*"}, Administrators: true})
+		restrict(v1.RestrictedNamespaces{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"team": "restricted"}}, VirtualHosts: []string{"*"}, Administrators: true})
 		expectReason(ctx, condition.Synced, mayNot[0], mayNot[3], mayNot[4], mayNot[7])
-		restrict(v1alpha1.RestrictedNamespaces{Names: []string{guest}, VirtualHosts: []string{"shop"}})
+		restrict(v1.RestrictedNamespaces{Names: []string{guest}, VirtualHosts: []string{"shop"}})
 		expectReason(ctx, condition.NamespaceNotAllowed, may[1], may[4], mayNot[0])
 		expectReason(ctx, condition.Synced, may[0], may[2], may[3])
 	})
 
 	// tenant allows one new namespace the virtual host shop, and returns it.
-	tenant := func(ctx context.Context, b *broker) (string, v1alpha1.BrokerReference) {
+	tenant := func(ctx context.Context, b *broker) (string, v1.BrokerReference) {
 		guest := newNamespace(ctx, "tenant")
-		change(ctx, &v1alpha1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}, func(mb *v1alpha1.MessageBroker) {
-			mb.Spec.AllowedNamespaces = &v1alpha1.AllowedNamespaces{Restricted: []v1alpha1.RestrictedNamespaces{{Names: []string{guest}, VirtualHosts: []string{"shop"}}}}
+		change(ctx, &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}, func(mb *v1.MessageBroker) {
+			mb.Spec.AllowedNamespaces = &v1.AllowedNamespaces{Restricted: []v1.RestrictedNamespaces{{Names: []string{guest}, VirtualHosts: []string{"shop"}}}}
 		})
-		return guest, v1alpha1.BrokerReference{Name: b.name, Namespace: b.namespace}
+		return guest, v1.BrokerReference{Name: b.name, Namespace: b.namespace}
 	}
 
 	It("get no permission that is meant for another User of the same name", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		guest, ref := tenant(ctx, b)
 		startOperator(nil)
-		theirs := &v1alpha1.User{ObjectMeta: in(guest, "app"), Spec: v1alpha1.UserSpec{BrokerRef: ref}}
+		theirs := &v1.User{ObjectMeta: in(guest, "app"), Spec: v1.UserSpec{BrokerRef: ref}}
 		create(ctx, theirs)
 		expectReason(ctx, condition.Synced, theirs)
-		ours := &v1alpha1.User{ObjectMeta: in(b.namespace, "app"), Spec: v1alpha1.UserSpec{BrokerRef: toBroker}}
-		p := &v1alpha1.Permission{ObjectMeta: in(b.namespace, "app"), Spec: v1alpha1.PermissionSpec{BrokerRef: toBroker, UserRef: &v1alpha1.LocalReference{Name: "app"}, Read: ".*"}}
+		ours := &v1.User{ObjectMeta: in(b.namespace, "app"), Spec: v1.UserSpec{BrokerRef: toBroker}}
+		p := &v1.Permission{ObjectMeta: in(b.namespace, "app"), Spec: v1.PermissionSpec{BrokerRef: toBroker, UserRef: &v1.LocalReference{Name: "app"}, Read: ".*"}}
 		create(ctx, ours, p)
 		expectReason(ctx, condition.ResourceConflict, ours)
 		expectReason(ctx, condition.Missing, p)
@@ -593,13 +593,13 @@ var _ = Describe("Objects of other namespaces", func() {
 		b := newBroker(ctx)
 		guest, ref := tenant(ctx, b)
 		startOperator(nil)
-		declare := func(namespace string, policy v1alpha1.DeletionPolicy) v1alpha1.Topology {
+		declare := func(namespace string, policy v1.DeletionPolicy) v1.Topology {
 			if kind == object.KindUser {
-				return &v1alpha1.User{ObjectMeta: in(namespace, "orders"), Spec: v1alpha1.UserSpec{BrokerRef: ref, DeletionPolicy: policy}}
+				return &v1.User{ObjectMeta: in(namespace, "orders"), Spec: v1.UserSpec{BrokerRef: ref, DeletionPolicy: policy}}
 			}
-			return &v1alpha1.Queue{ObjectMeta: in(namespace, "orders"), Spec: v1alpha1.QueueSpec{BrokerRef: ref, DeletionPolicy: policy}}
+			return &v1.Queue{ObjectMeta: in(namespace, "orders"), Spec: v1.QueueSpec{BrokerRef: ref, DeletionPolicy: policy}}
 		}
-		ours, theirs := declare(b.namespace, v1alpha1.DeletionRetain), declare(guest, v1alpha1.DeletionDelete)
+		ours, theirs := declare(b.namespace, v1.DeletionRetain), declare(guest, v1.DeletionDelete)
 		create(ctx, ours)
 		expectReason(ctx, condition.Synced, ours)
 		remove(ctx, ours)

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -75,7 +75,7 @@ var packer, unpacker = func() (*strings.Replacer, *strings.Replacer) {
 }()
 
 // pack encodes an object without its name, namespace and incarnation, which a record has itself. The object is changed.
-func pack(o v1alpha1.Topology) (string, error) {
+func pack(o v1.Topology) (string, error) {
 	o.SetManagedFields(nil)
 	o.SetLabels(nil)
 	o.SetName("")
@@ -93,8 +93,8 @@ func pack(o v1alpha1.Topology) (string, error) {
 }
 
 // unpack decodes the packed object of a record.
-func (r *record) unpack() (v1alpha1.Topology, error) {
-	o := kinds[r.kind].sample.DeepCopyObject().(v1alpha1.Topology)
+func (r *record) unpack() (v1.Topology, error) {
+	o := kinds[r.kind].sample.DeepCopyObject().(v1.Topology)
 	if err := json.Unmarshal([]byte(unpacker.Replace(r.packed)), o); err != nil {
 		return nil, fmt.Errorf("read the kept %T %s/%s: %w", o, r.namespace.Value(), r.name, err)
 	}
@@ -134,7 +134,7 @@ type translation struct {
 	sum   object.Sum
 }
 
-func translationOf(k *kind, owner string, o v1alpha1.Topology, users map[types.NamespacedName]*v1alpha1.User) translation {
+func translationOf(k *kind, owner string, o v1.Topology, users map[types.NamespacedName]*v1.User) translation {
 	w, err := k.translate(o, &scope{users: users})
 	if err != nil {
 		return translation{}

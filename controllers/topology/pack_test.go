@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -34,16 +34,16 @@ func TestWordsNeedNoTwoCodes(t *testing.T) {
 }
 
 func TestPackKeepsRelevantFields(t *testing.T) {
-	q := &v1alpha1.Queue{}
+	q := &v1.Queue{}
 	q.Namespace, q.Name, q.UID, q.ResourceVersion, q.Generation = "ns", "q", "0f5c8ab0-97a5-4a34-8c1d-1b0e3c2f4d5e", "12345", 3
 	q.CreationTimestamp = metav1.NewTime(time.Unix(1_700_000_000, 0))
 	q.Finalizers = []string{Finalizer, "example.com/other"}
 	q.Annotations = map[string]string{annotations + "plan": "true", "kubectl.kubernetes.io/last-applied-configuration": "long"}
 	q.Labels = map[string]string{"a": "b"}
 	q.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "kubectl"}}
-	q.Spec = v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}, VHost: "a\x01\u2028<\"", Arguments: map[string]apiextensionsv1.JSON{"x": {Raw: []byte(`"\u0001é\\"`)}}}
+	q.Spec = v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}, VHost: "a\x01\u2028<\"", Arguments: map[string]apiextensionsv1.JSON{"x": {Raw: []byte(`"\u0001é\\"`)}}}
 	q.Status.Conditions = []metav1.Condition{{Type: "Ready", Status: "True", Reason: "Synced", ObservedGeneration: 3, LastTransitionTime: q.CreationTimestamp}}
-	q.Status.Applied = &v1alpha1.Applied{Generation: 3, Incarnation: "one"}
+	q.Status.Applied = &v1.Applied{Generation: 3, Incarnation: "one"}
 	want := q.DeepCopy()
 	want.Annotations = map[string]string{annotations + "plan": "true"}
 	want.Labels, want.ManagedFields = nil, nil
@@ -63,18 +63,18 @@ func TestPackKeepsRelevantFields(t *testing.T) {
 }
 
 func TestPackedIsSmall(t *testing.T) {
-	q := &v1alpha1.Queue{}
+	q := &v1.Queue{}
 	q.Name, q.UID, q.ResourceVersion, q.Generation = "orders-000001", "0f5c8ab0-97a5-4a34-8c1d-1b0e3c2f4d5e", "1234567", 1
 	q.CreationTimestamp = metav1.Now()
 	q.Finalizers = []string{Finalizer}
 	durable := true
-	q.Spec = v1alpha1.QueueSpec{
-		BrokerRef: v1alpha1.BrokerReference{Name: "broker"}, VHost: "/", Durable: &durable, DeletionPolicy: v1alpha1.DeletionDeleteIfEmpty,
-		Management: v1alpha1.Management{DriftPolicy: v1alpha1.DriftCorrect, OwnershipPolicy: v1alpha1.OwnershipExclusive},
+	q.Spec = v1.QueueSpec{
+		BrokerRef: v1.BrokerReference{Name: "broker"}, VHost: "/", Durable: &durable, DeletionPolicy: v1.DeletionDeleteIfEmpty,
+		Management: v1.Management{DriftPolicy: v1.DriftCorrect, OwnershipPolicy: v1.OwnershipExclusive},
 	}
 	q.Status.ObservedGeneration = 1
 	q.Status.Conditions = []metav1.Condition{{Type: "Ready", Status: "True", Reason: "Synced", ObservedGeneration: 1, LastTransitionTime: metav1.Now()}}
-	q.Status.Applied = &v1alpha1.Applied{Generation: 1, Incarnation: "I3QE5IRJ7T6XW2BZ"}
+	q.Status.Applied = &v1.Applied{Generation: 1, Incarnation: "I3QE5IRJ7T6XW2BZ"}
 	packed, err := pack(q)
 	if err != nil {
 		t.Fatal(err)

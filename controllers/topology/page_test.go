@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 func TestPageIsParted(t *testing.T) {
-	text := `{"apiVersion":"messaging.turnstone.dev/v1alpha1", "items" : [ {"metadata":{"name":"a\"]"}} ,{}, 5,"x" ],
+	text := `{"apiVersion":"messaging.turnstone.dev/v1", "items" : [ {"metadata":{"name":"a\"]"}} ,{}, 5,"x" ],
 		"kind":"QueueList","metadata":{"continue":"more","resourceVersion":"17"}}`
 	p, err := newPage([]byte(text))
 	if err != nil {
@@ -40,7 +40,7 @@ func TestManagedFieldsGo(t *testing.T) {
 		text := `{"metadata":{"managedFields":` + fields + `,"name":"q","uid":"u"},"spec":{"vhost":"managedFields"}}`
 		around := []byte("before" + text + "after")
 		object := around[len("before") : len("before")+len(text)]
-		q := &v1alpha1.Queue{}
+		q := &v1.Queue{}
 		if err := json.Unmarshal(withoutManagedFields(object), q); err != nil {
 			t.Fatal(err)
 		}

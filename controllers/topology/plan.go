@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -20,7 +20,7 @@ const planSize = 10_000
 // isPlanned reports whether the operator must only report the planned change for an object. An unexpected value of the
 // annotation more likely means a plan than not, and a plan can be carried out later.
 func isPlanned(o client.Object) bool {
-	v, ok := o.GetAnnotations()[v1alpha1.PlanAnnotation]
+	v, ok := o.GetAnnotations()[v1.PlanAnnotation]
 	return ok && v != "false"
 }
 
@@ -111,8 +111,8 @@ func (s *scope) request(batch []*entry) (request admin.ApplyRequest, asked []*en
 func (e *entry) proposed(r object.Result) {
 	e.plan = planOf(e, r)
 	switch {
-	case e.plan.Action != v1alpha1.PlanNone && e.plan.Action != v1alpha1.PlanRecreate:
-		e.decide(condition.Waiting(condition.Planned, fmt.Sprintf("under plan: it would %s, see status.plan; remove the annotation %s to carry it out", e.plan.Action, v1alpha1.PlanAnnotation)))
+	case e.plan.Action != v1.PlanNone && e.plan.Action != v1.PlanRecreate:
+		e.decide(condition.Waiting(condition.Planned, fmt.Sprintf("under plan: it would %s, see status.plan; remove the annotation %s to carry it out", e.plan.Action, v1.PlanAnnotation)))
 	case r.Outcome == object.Unchanged && e.deleting:
 		e.decide(condition.Waiting(condition.Planned, "under plan: its deletion would do nothing in the broker; remove the annotation to complete the deletion"))
 	default:
@@ -121,31 +121,31 @@ func (e *entry) proposed(r object.Result) {
 }
 
 // planOf returns the plan from the result of a dry run.
-func planOf(e *entry, r object.Result) *v1alpha1.Plan {
-	p := &v1alpha1.Plan{
-		Action: v1alpha1.PlanNone, Message: r.Message,
+func planOf(e *entry, r object.Result) *v1.Plan {
+	p := &v1.Plan{
+		Action: v1.PlanNone, Message: r.Message,
 		MessagesLost: int64(r.Messages), ConsumersCut: int64(r.Consumers), BindingsLost: int64(r.Bindings), ConnectionsCut: int64(r.Connections),
 	}
 	switch {
 	case r.Outcome == object.Created:
-		p.Action = v1alpha1.PlanCreate
+		p.Action = v1.PlanCreate
 	case r.Outcome == object.Deleted:
-		p.Action = v1alpha1.PlanDelete
+		p.Action = v1.PlanDelete
 	case r.Outcome == object.Updated && r.Adopted:
-		p.Action = v1alpha1.PlanAdopt
+		p.Action = v1.PlanAdopt
 	case r.Outcome == object.Updated:
-		p.Action = v1alpha1.PlanUpdate
+		p.Action = v1.PlanUpdate
 		if len(r.Differences) == 0 {
 			p.Message = "the broker would record that the resource belongs to this object"
 		}
 	case r.Reason == object.ReasonInequivalent:
-		p.Action = v1alpha1.PlanRecreate
+		p.Action = v1.PlanRecreate
 	case r.Outcome == object.Unchanged && e.deleting:
 		p.Message = "the broker does not have it"
 	}
 	const limit = 256 // as in the schema
 	for _, d := range r.Differences[:min(len(r.Differences), limit)] {
-		p.Changes = append(p.Changes, v1alpha1.PlannedChange{Field: d.Field, Old: d.Old, New: d.New})
+		p.Changes = append(p.Changes, v1.PlannedChange{Field: d.Field, Old: d.Old, New: d.New})
 		e.concealChange(&p.Changes[len(p.Changes)-1])
 	}
 	return p
@@ -162,7 +162,7 @@ func (s *scope) keepPlannedDeletions() {
 			e.released = false
 		}
 		if e.plan == nil {
-			e.plan = &v1alpha1.Plan{Action: v1alpha1.PlanNone, Message: e.state.Message}
+			e.plan = &v1.Plan{Action: v1.PlanNone, Message: e.state.Message}
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -22,7 +22,7 @@ import (
 // brokerOf returns the broker of an object: a MessageBroker, or a name made by connection.External. It is the key of
 // a reconcile, of its worker and of its change stream.
 func brokerOf(o client.Object) types.NamespacedName {
-	ref := o.(v1alpha1.Topology).Reference()
+	ref := o.(v1.Topology).Reference()
 	key := types.NamespacedName{Namespace: o.GetNamespace(), Name: ref.Name}
 	switch {
 	case ref.ConnectionSecret != nil:
@@ -48,7 +48,7 @@ func (r *Reconciler) findExternal(key types.NamespacedName, s *scope) {
 		r.options.Connections.Drop(key)
 		return
 	}
-	s.broker = &v1alpha1.MessageBroker{}
+	s.broker = &v1.MessageBroker{}
 	s.broker.Namespace, s.broker.Name = key.Namespace, key.Name
 }
 

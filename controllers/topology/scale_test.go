@@ -15,13 +15,13 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
-func queueNamed(namespace, name string) *v1alpha1.Queue {
-	return &v1alpha1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}}}
+func queueNamed(namespace, name string) *v1.Queue {
+	return &v1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}}}
 }
 
 // manyQueues makes n of them and waits until all are Ready.
@@ -40,8 +40,8 @@ var _ = Describe("Many objects", func() {
 		startOperator(func(c client.WithWatch) client.Client { return counting(c, b.namespace, &writes) })
 		const n = 150
 		for i := range n { // a binding's dependencies come after it
-			binding := &v1alpha1.Binding{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: fmt.Sprintf("b%03d", i)},
-				Spec: v1alpha1.BindingSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}, Source: "amq.topic", Destination: fmt.Sprintf("q%03d", i)}}
+			binding := &v1.Binding{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: fmt.Sprintf("b%03d", i)},
+				Spec: v1.BindingSpec{BrokerRef: v1.BrokerReference{Name: "broker"}, Source: "amq.topic", Destination: fmt.Sprintf("q%03d", i)}}
 			create(ctx, binding)
 		}
 		manyQueues(ctx, b.namespace, n)
@@ -106,7 +106,7 @@ var _ = Describe("Many objects", func() {
 	It("show zeros before anything happens", func(ctx SpecContext) {
 		ns := newNamespace(ctx, "zeros")
 		q := &unstructured.Unstructured{Object: map[string]any{"spec": map[string]any{"brokerRef": map[string]any{"name": "none"}}}}
-		q.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("Queue"))
+		q.SetGroupVersionKind(v1.GroupVersion.WithKind("Queue"))
 		q.SetNamespace(ns)
 		q.SetName("q")
 		Expect(api.Create(ctx, q)).To(Succeed())
@@ -127,7 +127,7 @@ var _ = Describe("Many objects", func() {
 		writes.Store(0)
 		begin := time.Now()
 		Eventually(func(g Gomega) (shown int) {
-			list := &v1alpha1.QueueList{}
+			list := &v1.QueueList{}
 			g.Expect(api.List(ctx, list, client.InNamespace(b.namespace))).To(Succeed())
 			for _, q := range list.Items {
 				if q.Status.Messages == 1 {

@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -271,7 +271,7 @@ func (x *index) settle(m *brokerState, e *entry, now time.Time, refresh time.Dur
 	r.resend = r.resend && !e.state.Ready
 	delete(m.retries, r)
 	m.awaitNothing(r)
-	if alone := m.byKey[r.key] == r && r.next == nil; e.state.Ready && alone && r.have != e.sum && r.traits.Value().drift != v1alpha1.DriftIgnore {
+	if alone := m.byKey[r.key] == r && r.next == nil; e.state.Ready && alone && r.have != e.sum && r.traits.Value().drift != v1.DriftIgnore {
 		m.touch(r) // it changed in the broker meanwhile
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -23,12 +23,12 @@ import (
 // scope is one reconcile of a broker with the changed objects.
 type scope struct {
 	brokerState *brokerState
-	broker      *v1alpha1.MessageBroker // nil when there is none
-	unseen      bool                    // the operator does not serve the broker's namespace
-	owner       string                  // the owner of the operator's objects in the broker
+	broker      *v1.MessageBroker // nil when there is none
+	unseen      bool              // the operator does not serve the broker's namespace
+	owner       string            // the owner of the operator's objects in the broker
 	admin       *admin.Client
 	entries     []*entry
-	users       map[types.NamespacedName]*v1alpha1.User // by the name of the Kubernetes object
+	users       map[types.NamespacedName]*v1.User // by the name of the Kubernetes object
 
 	incarnation string
 	revision    uint64
@@ -39,7 +39,7 @@ type entry struct {
 	// The Kubernetes object.
 
 	kind   kind
-	object v1alpha1.Topology
+	object v1.Topology
 	before client.Object // as it was read
 
 	// The wanted resource, compared with the broker's.
@@ -76,7 +76,7 @@ type entry struct {
 	instead    string // ref of the broker's resource in place of the deleted one: no other entry deletes it
 	discards   bool   // its change may lose the messages of a link or a rule
 	vanished   bool   // it was deleted before it had a finalizer
-	plan       *v1alpha1.Plan
+	plan       *v1.Plan
 }
 
 // DefaultOwner is the default owner of the operator's objects in a broker.
@@ -90,7 +90,7 @@ func (e *entry) decide(s condition.State) { e.state, e.decided = s, true }
 
 // loadDirty reads the changed objects, and others with the same keys.
 func (r *Reconciler) loadDirty(ctx context.Context, s *scope) {
-	s.users = make(map[types.NamespacedName]*v1alpha1.User)
+	s.users = make(map[types.NamespacedName]*v1.User)
 	for _, record := range r.index.take(s.brokerState, time.Now()) {
 		o, err := r.index.object(record)
 		if err != nil {

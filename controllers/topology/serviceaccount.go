@@ -1,7 +1,7 @@
 package topology
 
 import (
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 )
@@ -9,11 +9,11 @@ import (
 // noPassword is the secret of a User that is a service account. It removes the password of a user that the broker had before.
 var noPassword = secret{version: "none"}
 
-func namesServiceAccount(o v1alpha1.Topology) bool {
+func namesServiceAccount(o v1.Topology) bool {
 	switch o := o.(type) {
-	case *v1alpha1.User:
+	case *v1.User:
 		return o.Spec.ServiceAccountName != ""
-	case *v1alpha1.Role:
+	case *v1.Role:
 		return len(o.Spec.ServiceAccounts) > 0
 	}
 	return false

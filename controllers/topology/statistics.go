@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -28,8 +28,8 @@ type depth struct {
 	at                   time.Time
 }
 
-func shownBy(o v1alpha1.Topology) queueStats {
-	q, ok := o.(*v1alpha1.Queue)
+func shownBy(o v1.Topology) queueStats {
+	q, ok := o.(*v1.Queue)
 	if !ok {
 		return queueStats{}
 	}
@@ -197,7 +197,7 @@ func (r *Reconciler) writeDepth(ctx context.Context, q *record) error {
 		return err
 	}
 	before := o.DeepCopyObject().(client.Object)
-	st := &o.(*v1alpha1.Queue).Status
+	st := &o.(*v1.Queue).Status
 	st.Messages, st.Consumers, st.PublishRate, st.DeliverRate = n.messages, n.consumers, n.in, n.out
 	err = r.calling(func() error { return r.Status().Patch(ctx, o, client.MergeFrom(before)) })
 	if apierrors.IsNotFound(err) {

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -48,7 +48,7 @@ func (r *Reconciler) removeFinalizers(ctx context.Context, s *scope) {
 }
 
 func (r *Reconciler) editFinalizer(ctx context.Context, e *entry, edit func(client.Object, string) bool) error {
-	o := e.object.DeepCopyObject().(v1alpha1.Topology)
+	o := e.object.DeepCopyObject().(v1.Topology)
 	edit(o, Finalizer)
 	patch := client.MergeFromWithOptions(e.before, client.MergeFromWithOptimisticLock{})
 	if err := r.calling(func() error { return r.Patch(ctx, o, patch) }); err != nil {
@@ -97,7 +97,7 @@ func (e *entry) premature(arriving bool) bool {
 }
 
 func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error {
-	o := e.object.DeepCopyObject().(v1alpha1.Topology)
+	o := e.object.DeepCopyObject().(v1.Topology)
 	st := o.Common()
 	var before metav1.Condition
 	if c := meta.FindStatusCondition(st.Conditions, condition.Ready); c != nil {
@@ -117,7 +117,7 @@ func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error 
 	case e.follows != nil:
 		st.Applied = nil // the broker got another object
 	case e.state.Ready && !e.given(s.incarnation):
-		st.Applied = &v1alpha1.Applied{Generation: o.GetGeneration(), Incarnation: s.incarnation}
+		st.Applied = &v1.Applied{Generation: o.GetGeneration(), Incarnation: s.incarnation}
 	}
 	e.details(o)
 	if equality.Semantic.DeepEqual(o, e.object) {
@@ -138,8 +138,8 @@ func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error 
 }
 
 // advice returns the message of the condition Ready for a correct object whose effect may surprise its owner.
-func advice(o v1alpha1.Topology) string {
-	if _, ok := o.(*v1alpha1.VirtualHost); ok && o.Deletion() == v1alpha1.DeletionDelete {
+func advice(o v1.Topology) string {
+	if _, ok := o.(*v1.VirtualHost); ok && o.Deletion() == v1.DeletionDelete {
 		return "deleting this object deletes the virtual host with its queues and messages; with spec.deletionPolicy: DeleteIfEmpty it waits until there are none"
 	}
 	return ""
@@ -163,17 +163,17 @@ func (r *Reconciler) eventOfState(e *entry, before metav1.Condition) {
 }
 
 // details writes the status fields of a single kind.
-func (e *entry) details(o v1alpha1.Topology) {
+func (e *entry) details(o v1.Topology) {
 	o.Common().Plan = e.plan
 	switch o := o.(type) {
-	case *v1alpha1.User:
+	case *v1.User:
 		if !e.state.Ready {
 			return
 		}
 		o.Status.Username = o.NameInBroker()
 		o.Status.PasswordVersion = e.passwordVersion()
-		o.Status.Binding = &v1alpha1.LocalReference{Name: CredentialsSecret(o.Name)}
-	case v1alpha1.Runner:
+		o.Status.Binding = &v1.LocalReference{Name: CredentialsSecret(o.Name)}
+	case v1.Runner:
 		if e.state.Ready {
 			o.Progress().SecretsVersion = e.secret.version
 		}

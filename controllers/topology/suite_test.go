@@ -30,7 +30,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/brokertest"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -65,7 +65,7 @@ var _ = BeforeSuite(func() {
 	Expect(err).NotTo(HaveOccurred())
 	restConfig.QPS = -1 // the tests' own calls and the operator's are not to wait for one another
 	Expect(scheme.AddToScheme(all)).To(Succeed())
-	Expect(v1alpha1.AddToScheme(all)).To(Succeed())
+	Expect(v1.AddToScheme(all)).To(Succeed())
 	api, err = client.New(restConfig, client.Options{Scheme: all})
 	Expect(err).NotTo(HaveOccurred())
 })
@@ -161,7 +161,7 @@ func makeBroker(ctx context.Context) *broker {
 	Expect(api.Create(ctx, ns)).To(Succeed())
 	b := &broker{namespace: ns.Name, name: "broker", disk: vfs.NewMemory()}
 	b.authority = newAuthority(b.name + "." + b.namespace + ".svc")
-	mb := &v1alpha1.MessageBroker{}
+	mb := &v1.MessageBroker{}
 	mb.Namespace, mb.Name = b.namespace, b.name
 	Expect(api.Create(ctx, mb)).To(Succeed())
 	b.secret(ctx, connection.AdminSecret(b.name), map[string]string{"username": brokertest.User, "password": brokertest.Password})
@@ -267,7 +267,7 @@ func (v serving) start() *operator {
 	if v.wrap != nil {
 		live = m.GetClient() // so that its calls go through the intermediary
 	}
-	pool := &connection.Pool{Reader: m.GetClient(), Live: live, Networks: v.networks, Address: func(mb *v1alpha1.MessageBroker) string {
+	pool := &connection.Pool{Reader: m.GetClient(), Live: live, Networks: v.networks, Address: func(mb *v1.MessageBroker) string {
 		if b, ok := running.Load(mb.Namespace); ok {
 			return b.(*broker).url()
 		}

@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -47,7 +47,7 @@ func (r *Reconciler) keepNonEmptyVhosts(s *scope) {
 		if e.wanted.Kind != object.KindVirtualHost {
 			continue
 		}
-		if !e.deleting || e.decided || e.object.Deletion() == v1alpha1.DeletionRetain {
+		if !e.deleting || e.decided || e.object.Deletion() == v1.DeletionRetain {
 			continue
 		}
 		n := r.index.living(s.brokerState, e.wanted.Name)
@@ -192,19 +192,19 @@ func (r *Reconciler) compare(s *scope) []*entry {
 // mayResend reports whether secrets that may have changed in the broker are sent again. Those of a link or a rule include its paths and
 // headers, so its drift policy decides.
 func (e *entry) mayResend() bool {
-	if _, isRunner := e.object.(v1alpha1.Runner); !isRunner {
+	if _, isRunner := e.object.(v1.Runner); !isRunner {
 		return true
 	}
 	policy := driftPolicyOf(e.object)
-	return e.secret.version != "" && !isOnce(e.object) && policy != v1alpha1.DriftIgnore && policy != v1alpha1.DriftReport
+	return e.secret.version != "" && !isOnce(e.object) && policy != v1.DriftIgnore && policy != v1.DriftReport
 }
 
 // newSecrets reports whether a user's password or a link's secrets must be sent: digests do not include them.
 func (e *entry) newSecrets() bool {
 	switch o := e.object.(type) {
-	case *v1alpha1.User:
+	case *v1.User:
 		return o.Status.PasswordVersion != e.passwordVersion() || e.accessKey.removed
-	case v1alpha1.Runner:
+	case v1.Runner:
 		return o.Progress().SecretsVersion != e.secret.version
 	}
 	return false
@@ -270,18 +270,18 @@ func (r *Reconciler) send(ctx context.Context, s *scope, batch []*entry) error {
 }
 
 // Deletion returns the condition of the deletion of an object's resource; deletes is false when its deletionPolicy retains it.
-func Deletion(o v1alpha1.Topology) (how object.Deletion, deletes bool) {
+func Deletion(o v1.Topology) (how object.Deletion, deletes bool) {
 	how, deletes = deletions[o.Deletion()]
-	if _, isRunner := o.(v1alpha1.Runner); isRunner && deletes { // the broker keeps their messages unless a change says otherwise
+	if _, isRunner := o.(v1.Runner); isRunner && deletes { // the broker keeps their messages unless a change says otherwise
 		how = object.DeleteAlways
 	}
 	return how, deletes
 }
 
 // Discards reports whether an object is a Link or a Rule whose waiting messages may be lost.
-func Discards(o v1alpha1.Topology) bool {
-	_, isRunner := o.(v1alpha1.Runner)
-	return isRunner && o.Deletion() == v1alpha1.DeletionDelete
+func Discards(o v1.Topology) bool {
+	_, isRunner := o.(v1.Runner)
+	return isRunner && o.Deletion() == v1.DeletionDelete
 }
 
 // beginsToDiscard reports whether a refused change is sent again with object.Change.Discard. A broker of the previous release neither
@@ -292,8 +292,8 @@ func (e *entry) beginsToDiscard(r object.Result) bool {
 	return begins
 }
 
-var deletions = map[v1alpha1.DeletionPolicy]object.Deletion{
-	v1alpha1.DeletionDelete: object.DeleteAlways, v1alpha1.DeletionDeleteIfEmpty: object.DeleteIfEmpty, v1alpha1.DeletionDeleteIfUnused: object.DeleteIfUnused,
+var deletions = map[v1.DeletionPolicy]object.Deletion{
+	v1.DeletionDelete: object.DeleteAlways, v1.DeletionDeleteIfEmpty: object.DeleteIfEmpty, v1.DeletionDeleteIfUnused: object.DeleteIfUnused,
 }
 
 // change returns the change to send to the broker for an entry; ask is false when there is none.

@@ -36,7 +36,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/foreign"
@@ -130,7 +130,7 @@ func SetupWithManager(ctx context.Context, m ctrl.Manager, o Options) error {
 	}
 	b := ctrl.NewControllerManagedBy(m).Named("topology").
 		WithOptions(controller.Options{MaxConcurrentReconciles: maxConcurrentReconciles}).
-		Watches(&v1alpha1.MessageBroker{}, &handler.EnqueueRequestForObject{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: matters})).
+		Watches(&v1.MessageBroker{}, &handler.EnqueueRequestForObject{}, builder.WithPredicates(predicate.Funcs{UpdateFunc: matters})).
 		Watches(&corev1.Secret{}, r.secretChanged()).
 		WatchesRawSource(o.Foreign.Source(r.secretChanged())).
 		WatchesRawSource(objects)
@@ -153,13 +153,13 @@ func orElse[T comparable](v, otherwise T) T {
 
 // matters reports whether an update of a MessageBroker requires a reconcile: not when only statistics in its status changed.
 func matters(e event.UpdateEvent) bool {
-	was, is := e.ObjectOld.(*v1alpha1.MessageBroker), e.ObjectNew.(*v1alpha1.MessageBroker)
+	was, is := e.ObjectOld.(*v1.MessageBroker), e.ObjectNew.(*v1.MessageBroker)
 	return was.Generation != is.Generation || was.Paused() != is.Paused() || was.DeletionTimestamp.IsZero() != is.DeletionTimestamp.IsZero() ||
 		condition.IsReady(was.Status.Conditions) != condition.IsReady(is.Status.Conditions) || takesKeys(was) != takesKeys(is)
 }
 
 // fingerprint returns a value that differs when a change of a broker may let it answer again.
-func fingerprint(b *v1alpha1.MessageBroker) string {
+func fingerprint(b *v1.MessageBroker) string {
 	return fmt.Sprint(b.UID, b.Generation, b.Paused(), condition.IsReady(b.Status.Conditions), takesKeys(b))
 }
 
@@ -238,7 +238,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, q ctrl.Request) (ctrl.Result
 func (r *Reconciler) pause(ctx context.Context, s *scope) time.Duration {
 	r.loadDirty(ctx, s)
 	for _, e := range s.entries {
-		e.decide(condition.Waiting(condition.Paused, fmt.Sprintf("%s is paused by its annotation %s: nothing is written into it", brokerText(s.brokerState.key), v1alpha1.AnnotationPaused)))
+		e.decide(condition.Waiting(condition.Paused, fmt.Sprintf("%s is paused by its annotation %s: nothing is written into it", brokerText(s.brokerState.key), v1.AnnotationPaused)))
 		e.postponed = settled(e.object) // it stays as it is
 	}
 	r.writeStatuses(ctx, s)
@@ -270,7 +270,7 @@ func (r *Reconciler) findBroker(ctx context.Context, key types.NamespacedName, s
 	if s.unseen = !r.everywhere() && !slices.Contains(r.options.Namespaces, key.Namespace); s.unseen {
 		return nil
 	}
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	err := r.Get(ctx, key, b)
 	switch {
 	case apierrors.IsNotFound(err), err == nil && !b.DeletionTimestamp.IsZero():

@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -27,29 +27,29 @@ import (
 const waitTimeout = 20 * time.Second
 
 // one of each kind in a namespace, as a user would write them.
-func samples(namespace string) []v1alpha1.Topology {
-	ref := v1alpha1.BrokerReference{Name: "broker"}
+func samples(namespace string) []v1.Topology {
+	ref := v1.BrokerReference{Name: "broker"}
 	place := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: namespace, Name: name} }
 	limit, alternate := int64(1000), "amq.fanout"
 	raw := func(name, value string) map[string]apiextensionsv1.JSON {
 		return map[string]apiextensionsv1.JSON{name: {Raw: []byte(value)}}
 	}
-	return []v1alpha1.Topology{
-		&v1alpha1.VirtualHost{ObjectMeta: place("tenant"), Spec: v1alpha1.VirtualHostSpec{BrokerRef: ref}},
-		&v1alpha1.User{ObjectMeta: place("app"), Spec: v1alpha1.UserSpec{BrokerRef: ref}},
-		&v1alpha1.Permission{ObjectMeta: place("app"), Spec: v1alpha1.PermissionSpec{BrokerRef: ref, VHost: "tenant", UserRef: &v1alpha1.LocalReference{Name: "app"}, Read: ".*", Write: ".*", Configure: "^$"}},
-		&v1alpha1.TopicPolicy{ObjectMeta: place("plant"), Spec: v1alpha1.TopicPolicySpec{BrokerRef: ref, VHost: "tenant", Filter: "plant/#", MaxPayloadBytes: &limit,
-			Rewrite:       &v1alpha1.TopicRewrite{To: "factory/{#}", Publish: true},
-			AutoSubscribe: []v1alpha1.AutoSubscription{{Filter: "$share/g/jobs/%u", QoS: 1, RetainHandling: 2}}}},
-		&v1alpha1.Policy{ObjectMeta: place("dead"), Spec: v1alpha1.PolicySpec{BrokerRef: ref, VHost: "tenant", Pattern: "^orders", Definition: raw("dead-letter-exchange", `"dead"`)}},
-		&v1alpha1.OperatorPolicy{ObjectMeta: place("cap"), Spec: v1alpha1.OperatorPolicySpec{BrokerRef: ref, VHost: "tenant", Pattern: ".*", Definition: raw("max-length", "10")}},
-		&v1alpha1.Exchange{ObjectMeta: place("events"), Spec: v1alpha1.ExchangeSpec{BrokerRef: ref, VHost: "tenant", Type: "topic", AlternateExchange: &alternate}},
-		&v1alpha1.Queue{ObjectMeta: place("orders"), Spec: v1alpha1.QueueSpec{BrokerRef: ref, VHost: "tenant", QueueSettings: v1alpha1.QueueSettings{MaxLength: &limit}}},
-		&v1alpha1.Binding{ObjectMeta: place("orders"), Spec: v1alpha1.BindingSpec{BrokerRef: ref, VHost: "tenant", Source: "events", Destination: "orders", RoutingKey: "order.#"}},
+	return []v1.Topology{
+		&v1.VirtualHost{ObjectMeta: place("tenant"), Spec: v1.VirtualHostSpec{BrokerRef: ref}},
+		&v1.User{ObjectMeta: place("app"), Spec: v1.UserSpec{BrokerRef: ref}},
+		&v1.Permission{ObjectMeta: place("app"), Spec: v1.PermissionSpec{BrokerRef: ref, VHost: "tenant", UserRef: &v1.LocalReference{Name: "app"}, Read: ".*", Write: ".*", Configure: "^$"}},
+		&v1.TopicPolicy{ObjectMeta: place("plant"), Spec: v1.TopicPolicySpec{BrokerRef: ref, VHost: "tenant", Filter: "plant/#", MaxPayloadBytes: &limit,
+			Rewrite:       &v1.TopicRewrite{To: "factory/{#}", Publish: true},
+			AutoSubscribe: []v1.AutoSubscription{{Filter: "$share/g/jobs/%u", QoS: 1, RetainHandling: 2}}}},
+		&v1.Policy{ObjectMeta: place("dead"), Spec: v1.PolicySpec{BrokerRef: ref, VHost: "tenant", Pattern: "^orders", Definition: raw("dead-letter-exchange", `"dead"`)}},
+		&v1.OperatorPolicy{ObjectMeta: place("cap"), Spec: v1.OperatorPolicySpec{BrokerRef: ref, VHost: "tenant", Pattern: ".*", Definition: raw("max-length", "10")}},
+		&v1.Exchange{ObjectMeta: place("events"), Spec: v1.ExchangeSpec{BrokerRef: ref, VHost: "tenant", Type: "topic", AlternateExchange: &alternate}},
+		&v1.Queue{ObjectMeta: place("orders"), Spec: v1.QueueSpec{BrokerRef: ref, VHost: "tenant", QueueSettings: v1.QueueSettings{MaxLength: &limit}}},
+		&v1.Binding{ObjectMeta: place("orders"), Spec: v1.BindingSpec{BrokerRef: ref, VHost: "tenant", Source: "events", Destination: "orders", RoutingKey: "order.#"}},
 	}
 }
 
-func create(ctx context.Context, objects ...v1alpha1.Topology) {
+func create(ctx context.Context, objects ...v1.Topology) {
 	GinkgoHelper()
 	for _, o := range objects {
 		Expect(api.Create(ctx, o)).To(Succeed())
@@ -57,9 +57,9 @@ func create(ctx context.Context, objects ...v1alpha1.Topology) {
 }
 
 // reason is the Ready condition of an object as it is now: its reason, and a mark if it is about another generation.
-func reason(ctx context.Context, o v1alpha1.Topology) func(g Gomega) string {
+func reason(ctx context.Context, o v1.Topology) func(g Gomega) string {
 	return func(g Gomega) string {
-		fresh := o.DeepCopyObject().(v1alpha1.Topology)
+		fresh := o.DeepCopyObject().(v1.Topology)
 		g.Expect(api.Get(ctx, client.ObjectKeyFromObject(o), fresh)).To(Succeed())
 		c := meta.FindStatusCondition(fresh.Common().Conditions, condition.Ready)
 		if c == nil {
@@ -72,14 +72,14 @@ func reason(ctx context.Context, o v1alpha1.Topology) func(g Gomega) string {
 	}
 }
 
-func expectReason(ctx context.Context, want string, objects ...v1alpha1.Topology) {
+func expectReason(ctx context.Context, want string, objects ...v1.Topology) {
 	GinkgoHelper()
 	for _, o := range objects {
 		Eventually(reason(ctx, o), waitTimeout).Should(Equal(want), "%T %s", o, o.GetName())
 	}
 }
 
-func gone(ctx context.Context, o v1alpha1.Topology) func() bool {
+func gone(ctx context.Context, o v1.Topology) func() bool {
 	return func() bool {
 		return apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(o), o.DeepCopyObject().(client.Object)))
 	}
@@ -104,14 +104,14 @@ var _ = Describe("A topology object in a broker", func() {
 	It("has the limits and the events that the objects say", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		ref, rate, none := v1alpha1.BrokerReference{Name: "broker"}, int64(100), int64(-1)
+		ref, rate, none := v1.BrokerReference{Name: "broker"}, int64(100), int64(-1)
 		place := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: b.namespace, Name: name} }
 		create(ctx,
-			&v1alpha1.VirtualHost{ObjectMeta: place("told"), Spec: v1alpha1.VirtualHostSpec{BrokerRef: ref, Events: []string{"disconnected", "connected"}}},
-			&v1alpha1.User{ObjectMeta: place("held"), Spec: v1alpha1.UserSpec{BrokerRef: ref, Limits: &v1alpha1.UserLimits{MaxConnections: 5, Rates: v1alpha1.Rates{
-				Client: &v1alpha1.Rate{MessagesPerSecond: &rate, ConnectsPerSecond: &none}, User: &v1alpha1.Rate{BytesPerSecond: &rate}, OnExcess: "drop",
+			&v1.VirtualHost{ObjectMeta: place("told"), Spec: v1.VirtualHostSpec{BrokerRef: ref, Events: []string{"disconnected", "connected"}}},
+			&v1.User{ObjectMeta: place("held"), Spec: v1.UserSpec{BrokerRef: ref, Limits: &v1.UserLimits{MaxConnections: 5, Rates: v1.Rates{
+				Client: &v1.Rate{MessagesPerSecond: &rate, ConnectsPerSecond: &none}, User: &v1.Rate{BytesPerSecond: &rate}, OnExcess: "drop",
 			}}}},
-			&v1alpha1.TopicPolicy{ObjectMeta: place("fast"), Spec: v1alpha1.TopicPolicySpec{BrokerRef: ref, VHost: "told", Filter: "a", MaxMessagesPerSecond: &rate, OnExcess: "disconnect"}},
+			&v1.TopicPolicy{ObjectMeta: place("fast"), Spec: v1.TopicPolicySpec{BrokerRef: ref, VHost: "told", Filter: "a", MaxMessagesPerSecond: &rate, OnExcess: "disconnect"}},
 		)
 		for key, want := range map[object.Key]string{
 			{Kind: object.KindVirtualHost, Name: "told"}:                      `{"events":["connected","disconnected"]}`,
@@ -168,16 +168,16 @@ var _ = Describe("A topology object in a broker", func() {
 	It("reports errors, and serves the rest", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		ref := v1alpha1.BrokerReference{Name: "broker"}
+		ref := v1.BrokerReference{Name: "broker"}
 		place := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: b.namespace, Name: name} }
-		older := &v1alpha1.Queue{ObjectMeta: place("older"), Spec: v1alpha1.QueueSpec{BrokerRef: ref, Name: "shared"}}
+		older := &v1.Queue{ObjectMeta: place("older"), Spec: v1.QueueSpec{BrokerRef: ref, Name: "shared"}}
 		create(ctx, older)
 		expectReason(ctx, condition.Synced, older)
-		younger := &v1alpha1.Queue{ObjectMeta: place("younger"), Spec: v1alpha1.QueueSpec{BrokerRef: ref, Name: "shared"}}
-		lost := &v1alpha1.Binding{ObjectMeta: place("lost"), Spec: v1alpha1.BindingSpec{BrokerRef: ref, Source: "amq.topic", Destination: "nowhere"}}
-		alone := &v1alpha1.Queue{ObjectMeta: place("alone"), Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "other"}}}
-		secretless := &v1alpha1.User{ObjectMeta: place("secretless"), Spec: v1alpha1.UserSpec{BrokerRef: ref, PasswordSecretRef: &v1alpha1.PasswordReference{Name: "missing"}}}
-		good := &v1alpha1.Queue{ObjectMeta: place("good"), Spec: v1alpha1.QueueSpec{BrokerRef: ref}}
+		younger := &v1.Queue{ObjectMeta: place("younger"), Spec: v1.QueueSpec{BrokerRef: ref, Name: "shared"}}
+		lost := &v1.Binding{ObjectMeta: place("lost"), Spec: v1.BindingSpec{BrokerRef: ref, Source: "amq.topic", Destination: "nowhere"}}
+		alone := &v1.Queue{ObjectMeta: place("alone"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "other"}}}
+		secretless := &v1.User{ObjectMeta: place("secretless"), Spec: v1.UserSpec{BrokerRef: ref, PasswordSecretRef: &v1.PasswordReference{Name: "missing"}}}
+		good := &v1.Queue{ObjectMeta: place("good"), Spec: v1.QueueSpec{BrokerRef: ref}}
 		create(ctx, younger, lost, alone, secretless, good)
 		expectReason(ctx, condition.Synced, good, older)
 		expectReason(ctx, condition.ResourceConflict, younger)
@@ -185,7 +185,7 @@ var _ = Describe("A topology object in a broker", func() {
 		expectReason(ctx, condition.BrokerNotFound, alone)
 		expectReason(ctx, condition.SecretNotFound, secretless)
 
-		create(ctx, &v1alpha1.Queue{ObjectMeta: place("nowhere"), Spec: v1alpha1.QueueSpec{BrokerRef: ref}})
+		create(ctx, &v1.Queue{ObjectMeta: place("nowhere"), Spec: v1.QueueSpec{BrokerRef: ref}})
 		expectReason(ctx, condition.Synced, lost)
 		Expect(api.Delete(ctx, older)).To(Succeed())
 		expectReason(ctx, condition.Synced, younger)
@@ -194,7 +194,7 @@ var _ = Describe("A topology object in a broker", func() {
 	It("keeps a queue that holds messages until it is empty", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		q := &v1alpha1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "full"}, Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}}}
+		q := &v1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "full"}, Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}}}
 		create(ctx, q)
 		expectReason(ctx, condition.Synced, q)
 		put(ctx, b, "/", "full")
@@ -207,8 +207,8 @@ var _ = Describe("A topology object in a broker", func() {
 	It("keeps a virtual host in which clients have messages until there are none, or until its policy allows it", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		host := func(name string, policy v1alpha1.DeletionPolicy) *v1alpha1.VirtualHost {
-			o := &v1alpha1.VirtualHost{ObjectMeta: in(b.namespace, name), Spec: v1alpha1.VirtualHostSpec{BrokerRef: toBroker, DeletionPolicy: policy}}
+		host := func(name string, policy v1.DeletionPolicy) *v1.VirtualHost {
+			o := &v1.VirtualHost{ObjectMeta: in(b.namespace, name), Spec: v1.VirtualHostSpec{BrokerRef: toBroker, DeletionPolicy: policy}}
 			create(ctx, o)
 			expectReason(ctx, condition.Synced, o)
 			q, err := object.New(object.KindQueue, name, "invoices", object.QueueSpec{Durable: true})
@@ -218,7 +218,7 @@ var _ = Describe("A topology object in a broker", func() {
 			put(ctx, b, name, "invoices")
 			return o
 		}
-		shop, scratch := host("shop", ""), host("scratch", v1alpha1.DeletionDelete)
+		shop, scratch := host("shop", ""), host("scratch", v1.DeletionDelete)
 		Expect(sentence(ctx, shop)).To(BeEmpty())
 		Expect(sentence(ctx, scratch)).To(HavePrefix("deleting this object deletes the virtual host with its queues and messages"))
 		remove(ctx, shop, scratch)
@@ -237,7 +237,7 @@ var _ = Describe("A topology object in a broker", func() {
 				o.namespace = b.namespace
 			}
 			running := o.start()
-			q := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "full"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}
+			q := &v1.Queue{ObjectMeta: in(b.namespace, "full"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
 			create(ctx, q)
 			expectReason(ctx, condition.Synced, q)
 			put(ctx, b, "/", "full")
@@ -255,7 +255,7 @@ var _ = Describe("A topology object in a broker", func() {
 		b := newBroker(ctx)
 		guest := newNamespace(ctx, "guest")
 		serving{namespace: guest}.start()
-		q := &v1alpha1.Queue{ObjectMeta: in(guest, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker", Namespace: b.namespace}}}
+		q := &v1.Queue{ObjectMeta: in(guest, "q"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker", Namespace: b.namespace}}}
 		create(ctx, q)
 		expectReason(ctx, condition.BrokerNotFound, q)
 		Expect(sentence(ctx, q)).To(Equal(fmt.Sprintf("this operator serves namespace %s alone and sees no broker in %q: add that to its --namespaces", guest, b.namespace)))
@@ -268,12 +268,12 @@ var _ = Describe("A topology object in a broker", func() {
 	It("is left as it is while its broker is paused", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
-		before, late := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "before"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}, &v1alpha1.Queue{ObjectMeta: in(b.namespace, "late"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}
+		before, late := &v1.Queue{ObjectMeta: in(b.namespace, "before"), Spec: v1.QueueSpec{BrokerRef: toBroker}}, &v1.Queue{ObjectMeta: in(b.namespace, "late"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
 		create(ctx, before)
 		expectReason(ctx, condition.Synced, before)
-		mb := &v1alpha1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
-		change(ctx, mb, func(mb *v1alpha1.MessageBroker) {
-			mb.Annotations = map[string]string{v1alpha1.AnnotationPaused: "true"}
+		mb := &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
+		change(ctx, mb, func(mb *v1.MessageBroker) {
+			mb.Annotations = map[string]string{v1.AnnotationPaused: "true"}
 		})
 		create(ctx, late)
 		expectReason(ctx, condition.Paused, late)
@@ -282,7 +282,7 @@ var _ = Describe("A topology object in a broker", func() {
 		Expect(b.objects(object.KindQueue)).To(ConsistOf("before"))
 		calls := b.called("/v1/apply")
 		Consistently(func() int { return b.called("/v1/apply") }, 3*time.Second).Should(Equal(calls))
-		change(ctx, mb, func(mb *v1alpha1.MessageBroker) { mb.Annotations = nil })
+		change(ctx, mb, func(mb *v1.MessageBroker) { mb.Annotations = nil })
 		expectReason(ctx, condition.Synced, late)
 		expectGone(ctx, before)
 		Expect(b.objects(object.KindQueue)).To(ConsistOf("late"))
@@ -293,23 +293,23 @@ var _ = Describe("A topology object in a broker", func() {
 		startOperator(nil)
 		guest := newNamespace(ctx, "guest")
 		b.connection(ctx, guest, "there")
-		there := v1alpha1.BrokerReference{ConnectionSecret: &v1alpha1.LocalReference{Name: "there"}}
-		admins := v1alpha1.UserSpec{BrokerRef: toBroker, Tags: []string{"administrator"}, RotationOverlap: &metav1.Duration{}, Management: v1alpha1.Management{Adopt: true}}
+		there := v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}
+		admins := v1.UserSpec{BrokerRef: toBroker, Tags: []string{"administrator"}, RotationOverlap: &metav1.Duration{}, Management: v1.Management{Adopt: true}}
 		byName, byObject, elsewhere, same := admins, admins, admins, admins
 		byName.Name, elsewhere.Name, elsewhere.BrokerRef, same.BrokerRef, same.Name = "admin", "admin", there, there, "admin"
-		same.PasswordSecretRef = &v1alpha1.PasswordReference{Name: "there", Key: "password"}
-		refused := []v1alpha1.Topology{
-			&v1alpha1.User{ObjectMeta: in(b.namespace, "root"), Spec: byName},
-			&v1alpha1.User{ObjectMeta: in(b.namespace, "admin"), Spec: byObject},
-			&v1alpha1.User{ObjectMeta: in(guest, "root"), Spec: elsewhere},
+		same.PasswordSecretRef = &v1.PasswordReference{Name: "there", Key: "password"}
+		refused := []v1.Topology{
+			&v1.User{ObjectMeta: in(b.namespace, "root"), Spec: byName},
+			&v1.User{ObjectMeta: in(b.namespace, "admin"), Spec: byObject},
+			&v1.User{ObjectMeta: in(guest, "root"), Spec: elsewhere},
 		}
 		create(ctx, refused...)
 		expectReason(ctx, condition.ResourceConflict, refused...)
 		Expect(sentence(ctx, refused[0])).To(Equal(`user "admin" is the operator's own account in this broker: choose another name`))
 		remove(ctx, refused...)
 		expectGone(ctx, refused...)
-		managed := &v1alpha1.User{ObjectMeta: in(guest, "managed"), Spec: same}
-		q := &v1alpha1.Queue{ObjectMeta: in(b.namespace, "q"), Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}
+		managed := &v1.User{ObjectMeta: in(guest, "managed"), Spec: same}
+		q := &v1.Queue{ObjectMeta: in(b.namespace, "q"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
 		create(ctx, managed, q)
 		expectReason(ctx, condition.Synced, managed, q)
 	})
@@ -326,7 +326,7 @@ var _ = Describe("A topology object in a broker", func() {
 			})
 		}
 		authority("of the operator")
-		u := &v1alpha1.User{ObjectMeta: in(b.namespace, "app"), Spec: v1alpha1.UserSpec{BrokerRef: toBroker}}
+		u := &v1.User{ObjectMeta: in(b.namespace, "app"), Spec: v1.UserSpec{BrokerRef: toBroker}}
 		create(ctx, u)
 		expectReason(ctx, condition.Synced, u)
 		binding := func() map[string][]byte {
@@ -341,7 +341,7 @@ var _ = Describe("A topology object in a broker", func() {
 		Eventually(binding, waitTimeout).Should(HaveKeyWithValue("ca.crt", []byte("of another issuer")))
 
 		By("a User that is not Ready, whose clients go on using the binding")
-		change(ctx, u, func(u *v1alpha1.User) { u.Spec.PasswordSecretRef = &v1alpha1.PasswordReference{Name: "missing"} })
+		change(ctx, u, func(u *v1.User) { u.Spec.PasswordSecretRef = &v1.PasswordReference{Name: "missing"} })
 		expectReason(ctx, condition.SecretNotFound, u)
 		password := binding()["password"]
 		authority("of the next rotation")
@@ -363,7 +363,7 @@ var _ = Describe("A topology object in a broker", func() {
 			Expect(api.Delete(ctx, o)).To(Succeed())
 		}
 		Consistently(gone(ctx, objects[0]), time.Second).Should(BeFalse())
-		mb := &v1alpha1.MessageBroker{}
+		mb := &v1.MessageBroker{}
 		mb.Namespace, mb.Name = b.namespace, b.name
 		Expect(api.Delete(ctx, mb)).To(Succeed())
 		for _, o := range objects {
@@ -392,7 +392,7 @@ var _ = Describe("A topology object in a broker", func() {
 		const many = 2000
 		start := time.Now()
 		for i := range many {
-			create(ctx, &v1alpha1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: fmt.Sprintf("q%04d", i)}, Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}}})
+			create(ctx, &v1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: fmt.Sprintf("q%04d", i)}, Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}}})
 		}
 		created := time.Since(start)
 		Eventually(func(g Gomega) int { return readyQueues(ctx, g, b.namespace) }, 2*time.Minute, 200*time.Millisecond).Should(Equal(many))
@@ -402,7 +402,7 @@ var _ = Describe("A topology object in a broker", func() {
 
 		writes.Store(0)
 		again := startOperator(count)
-		sentinel := &v1alpha1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "sentinel"}, Spec: v1alpha1.QueueSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}}}
+		sentinel := &v1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "sentinel"}, Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}}}
 		create(ctx, sentinel)
 		expectReason(ctx, condition.Synced, sentinel)
 		again.stop()
@@ -411,7 +411,7 @@ var _ = Describe("A topology object in a broker", func() {
 })
 
 func readyQueues(ctx context.Context, g Gomega, namespace string) (n int) {
-	list := &v1alpha1.QueueList{}
+	list := &v1.QueueList{}
 	g.Expect(api.List(ctx, list, client.InNamespace(namespace))).To(Succeed())
 	for i := range list.Items {
 		if condition.IsReady(list.Items[i].Status.Conditions) {

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -22,30 +22,30 @@ import (
 type kind struct {
 	name   object.Kind
 	plural string // in URLs of the API
-	sample v1alpha1.Topology
+	sample v1.Topology
 	list   client.ObjectList // of a watch
 	// translate returns the wanted object in the broker.
-	translate func(o v1alpha1.Topology, s *scope) (object.Object, error)
+	translate func(o v1.Topology, s *scope) (object.Object, error)
 }
 
 // kinds are all kinds of objects in a broker.
 var kinds = []kind{
-	{object.KindVirtualHost, "virtualhosts", &v1alpha1.VirtualHost{}, &v1alpha1.VirtualHostList{}, virtualHost},
-	{object.KindUser, "users", &v1alpha1.User{}, &v1alpha1.UserList{}, user},
-	{object.KindPermission, "permissions", &v1alpha1.Permission{}, &v1alpha1.PermissionList{}, permission},
-	{object.KindRole, "roles", &v1alpha1.Role{}, &v1alpha1.RoleList{}, role},
-	{object.KindTopicPolicy, "topicpolicies", &v1alpha1.TopicPolicy{}, &v1alpha1.TopicPolicyList{}, topicPolicy},
-	{object.KindPolicy, "policies", &v1alpha1.Policy{}, &v1alpha1.PolicyList{}, policy},
-	{object.KindOperatorPolicy, "operatorpolicies", &v1alpha1.OperatorPolicy{}, &v1alpha1.OperatorPolicyList{}, operatorPolicy},
-	{object.KindExchange, "exchanges", &v1alpha1.Exchange{}, &v1alpha1.ExchangeList{}, exchange},
-	{object.KindQueue, "queues", &v1alpha1.Queue{}, &v1alpha1.QueueList{}, queue},
-	{object.KindBinding, "bindings", &v1alpha1.Binding{}, &v1alpha1.BindingList{}, binding},
-	{object.KindLink, "links", &v1alpha1.Link{}, &v1alpha1.LinkList{}, link},
-	{object.KindRule, "rules", &v1alpha1.Rule{}, &v1alpha1.RuleList{}, rule},
+	{object.KindVirtualHost, "virtualhosts", &v1.VirtualHost{}, &v1.VirtualHostList{}, virtualHost},
+	{object.KindUser, "users", &v1.User{}, &v1.UserList{}, user},
+	{object.KindPermission, "permissions", &v1.Permission{}, &v1.PermissionList{}, permission},
+	{object.KindRole, "roles", &v1.Role{}, &v1.RoleList{}, role},
+	{object.KindTopicPolicy, "topicpolicies", &v1.TopicPolicy{}, &v1.TopicPolicyList{}, topicPolicy},
+	{object.KindPolicy, "policies", &v1.Policy{}, &v1.PolicyList{}, policy},
+	{object.KindOperatorPolicy, "operatorpolicies", &v1.OperatorPolicy{}, &v1.OperatorPolicyList{}, operatorPolicy},
+	{object.KindExchange, "exchanges", &v1.Exchange{}, &v1.ExchangeList{}, exchange},
+	{object.KindQueue, "queues", &v1.Queue{}, &v1.QueueList{}, queue},
+	{object.KindBinding, "bindings", &v1.Binding{}, &v1.BindingList{}, binding},
+	{object.KindLink, "links", &v1.Link{}, &v1.LinkList{}, link},
+	{object.KindRule, "rules", &v1.Rule{}, &v1.RuleList{}, rule},
 }
 
-func virtualHost(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.VirtualHost).Spec
+func virtualHost(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.VirtualHost).Spec
 	spec := object.VirtualHostSpec{Description: s.Description, MaxConnections: int(s.MaxConnections), MaxQueues: int(s.MaxQueues), NoConnections: s.NoConnections, NoQueues: s.NoQueues,
 		DefaultQueueType: s.DefaultQueueType, TopicMapping: object.TopicMapping(s.TopicMapping), Tags: slices.Sorted(slices.Values(s.Tags)), Tracing: s.Tracing}
 	for _, e := range slices.Sorted(slices.Values(s.Events)) {
@@ -54,8 +54,8 @@ func virtualHost(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	return object.New(object.KindVirtualHost, "", o.NameInBroker(), spec)
 }
 
-func user(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.User).Spec
+func user(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.User).Spec
 	spec := object.UserSpec{Tags: slices.Sorted(slices.Values(s.Tags)), ClientIDs: slices.Sorted(slices.Values(s.ClientIDs))}
 	spec.Disabled, spec.DisplayName, spec.Description = s.Disabled, s.DisplayName, s.Description
 	if l := s.Limits; l != nil {
@@ -66,7 +66,7 @@ func user(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	return object.New(object.KindUser, "", o.NameInBroker(), spec)
 }
 
-func rateOf(r *v1alpha1.Rate) object.Rate {
+func rateOf(r *v1.Rate) object.Rate {
 	if r == nil {
 		return object.Rate{}
 	}
@@ -76,8 +76,8 @@ func rateOf(r *v1alpha1.Rate) object.Rate {
 	}
 }
 
-func permission(o v1alpha1.Topology, sc *scope) (object.Object, error) {
-	p := o.(*v1alpha1.Permission)
+func permission(o v1.Topology, sc *scope) (object.Object, error) {
+	p := o.(*v1.Permission)
 	name := p.Spec.User
 	if ref := p.Spec.UserRef; ref != nil {
 		u := sc.users[types.NamespacedName{Namespace: p.Namespace, Name: ref.Name}]
@@ -96,8 +96,8 @@ func permission(o v1alpha1.Topology, sc *scope) (object.Object, error) {
 	return object.New(object.KindPermission, p.Spec.VHost, name, spec)
 }
 
-func topicPolicy(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.TopicPolicy).Spec
+func topicPolicy(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.TopicPolicy).Spec
 	spec := object.TopicPolicySpec{
 		Priority: int(s.Priority), Filter: s.Filter, Publishers: s.Publishers, Subscribers: s.Subscribers, RetainAllowed: s.RetainAllowed,
 		MessageExpirySeconds: valueOf(s.MessageExpirySeconds), MaxPayloadBytes: valueOf(s.MaxPayloadBytes),
@@ -124,17 +124,17 @@ func topicPolicy(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	return object.New(object.KindTopicPolicy, s.VHost, o.NameInBroker(), spec)
 }
 
-func policy(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.Policy).Spec
+func policy(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.Policy).Spec
 	return policyObject(object.KindPolicy, o, s.VHost, s.Pattern, s.ApplyTo, s.Priority, s.Definition)
 }
 
-func operatorPolicy(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.OperatorPolicy).Spec
+func operatorPolicy(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.OperatorPolicy).Spec
 	return policyObject(object.KindOperatorPolicy, o, s.VHost, s.Pattern, s.ApplyTo, s.Priority, s.Definition)
 }
 
-func policyObject(kind object.Kind, o v1alpha1.Topology, vhost, pattern, applyTo string, priority int32, raw map[string]apiextensionsv1.JSON) (object.Object, error) {
+func policyObject(kind object.Kind, o v1.Topology, vhost, pattern, applyTo string, priority int32, raw map[string]apiextensionsv1.JSON) (object.Object, error) {
 	definition, err := argumentsWithUnits(raw, "x-")
 	if err != nil {
 		return object.Object{}, fmt.Errorf("definition: %w", err)
@@ -142,8 +142,8 @@ func policyObject(kind object.Kind, o v1alpha1.Topology, vhost, pattern, applyTo
 	return object.New(kind, vhost, o.NameInBroker(), object.PolicySpec{Pattern: pattern, ApplyTo: object.ApplyTo(applyTo), Priority: int(priority), Definition: definition})
 }
 
-func exchange(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.Exchange).Spec
+func exchange(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.Exchange).Spec
 	arguments, err := rawArguments(s.Arguments)
 	if err != nil {
 		return object.Object{}, err
@@ -155,8 +155,8 @@ func exchange(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	})
 }
 
-func queue(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.Queue).Spec
+func queue(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.Queue).Spec
 	arguments, err := argumentsWithUnits(s.Arguments, "")
 	if err != nil {
 		return object.Object{}, err
@@ -167,8 +167,8 @@ func queue(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 	})
 }
 
-func binding(o v1alpha1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1alpha1.Binding).Spec
+func binding(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.Binding).Spec
 	arguments, err := rawArguments(s.Arguments)
 	if err != nil {
 		return object.Object{}, err
@@ -184,8 +184,8 @@ func binding(o v1alpha1.Topology, _ *scope) (object.Object, error) {
 }
 
 // setRule writes the filter and the action of a binding; a typed one wins over a raw argument of the same name.
-func setRule(a object.Arguments, s *v1alpha1.BindingSpec) error {
-	filter, action := cmp.Or(s.Filter, new(v1alpha1.BindingFilter)), cmp.Or(s.Action, new(v1alpha1.BindingAction))
+func setRule(a object.Arguments, s *v1.BindingSpec) error {
+	filter, action := cmp.Or(s.Filter, new(v1.BindingFilter)), cmp.Or(s.Action, new(v1.BindingAction))
 	for name, text := range map[string]string{
 		object.FilterSelector: filter.Selector, object.FilterSQL: filter.SQL, object.ActionSQL: action.SQL, object.RuleName: s.RuleName,
 	} {
@@ -211,7 +211,7 @@ func setRule(a object.Arguments, s *v1alpha1.BindingSpec) error {
 const defaultGroupBuckets = int64(1024)
 
 // settings writes the typed arguments of a queue; a typed one wins over a raw one of the same name.
-func settings(a object.Arguments, s v1alpha1.QueueSettings) {
+func settings(a object.Arguments, s v1.QueueSettings) {
 	setMillis(a, "x-message-ttl", s.MessageTTL)
 	setMillis(a, "x-expires", s.Expires)
 	setValue(a, "x-max-length", s.MaxLength)
@@ -242,7 +242,7 @@ func settings(a object.Arguments, s v1alpha1.QueueSettings) {
 // defaultRetryMillis is the delayedRetry.minDelay of a queue that has none.
 const defaultRetryMillis = int64(1000)
 
-func workSettings(a object.Arguments, s v1alpha1.WorkSettings) {
+func workSettings(a object.Arguments, s v1.WorkSettings) {
 	setMillis(a, object.LockDuration, s.LockDuration)
 	setMillis(a, object.DuplicateWindow, s.DuplicateWindow)
 	setValue(a, object.Scheduling, s.Scheduling)
@@ -280,11 +280,11 @@ func valueOf(v *int64) int64 {
 }
 
 // argumentUnits are the arguments of a queue that are sizes or times.
-var argumentUnits = map[string]v1alpha1.Unit{
-	"x-message-ttl": v1alpha1.Millis, "x-expires": v1alpha1.Millis, "x-consumer-timeout": v1alpha1.Millis,
-	"x-max-length-bytes": v1alpha1.Bytes, "x-max-in-memory-bytes": v1alpha1.Bytes,
-	object.LockDuration: v1alpha1.Millis, object.DuplicateWindow: v1alpha1.Millis,
-	object.DelayedRetryMin: v1alpha1.Millis, object.DelayedRetryMax: v1alpha1.Millis,
+var argumentUnits = map[string]v1.Unit{
+	"x-message-ttl": v1.Millis, "x-expires": v1.Millis, "x-consumer-timeout": v1.Millis,
+	"x-max-length-bytes": v1.Bytes, "x-max-in-memory-bytes": v1.Bytes,
+	object.LockDuration: v1.Millis, object.DuplicateWindow: v1.Millis,
+	object.DelayedRetryMin: v1.Millis, object.DelayedRetryMax: v1.Millis,
 }
 
 // argumentsWithUnits is rawArguments with numbers for text such as 1Gi and 7d. The prefix turns a key into the name of a queue's argument.
@@ -295,7 +295,7 @@ func argumentsWithUnits(raw map[string]apiextensionsv1.JSON, prefix string) (obj
 	}
 	for _, name := range slices.Sorted(maps.Keys(a)) {
 		text, isText := a[name].(string)
-		if unit := argumentUnits[prefix+name]; isText && unit != v1alpha1.NoUnit {
+		if unit := argumentUnits[prefix+name]; isText && unit != v1.NoUnit {
 			if a[name], err = unit.Parse(text); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
@@ -330,12 +330,12 @@ func (e *missingError) Error() string { return e.text }
 // Translate returns the object that a broker should have for a Kubernetes object, as the reconciler does, for other programs.
 // The map has the Users of the object's namespace by name, for a Permission or a Link that names a User. The CRDs' defaults must be set.
 // A Link has object.HiddenSecret for the values of its Secrets.
-func Translate(o v1alpha1.Topology, users map[string]*v1alpha1.User) (object.Object, error) {
+func Translate(o v1.Topology, users map[string]*v1.User) (object.Object, error) {
 	for _, k := range kinds {
 		if reflect.TypeOf(k.sample) != reflect.TypeOf(o) {
 			continue
 		}
-		byKey := make(map[types.NamespacedName]*v1alpha1.User, len(users))
+		byKey := make(map[types.NamespacedName]*v1.User, len(users))
 		for name, u := range users {
 			byKey[types.NamespacedName{Namespace: o.GetNamespace(), Name: name}] = u
 		}

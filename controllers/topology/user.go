@@ -27,7 +27,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -68,7 +68,7 @@ func (r *Reconciler) loadPasswords(ctx context.Context, s *scope) {
 		return
 	}
 	for _, e := range s.entries {
-		u, ok := e.object.(*v1alpha1.User)
+		u, ok := e.object.(*v1.User)
 		if !ok || e.decided && e.follows == nil || e.deleting || e.failed != nil {
 			continue
 		}
@@ -77,7 +77,7 @@ func (r *Reconciler) loadPasswords(ctx context.Context, s *scope) {
 }
 
 // password determines the password of a user. Its binding is created before the broker is called, and changed after.
-func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1alpha1.User) error {
+func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1.User) error {
 	had, err := r.binding(ctx, u)
 	if err != nil || had != nil && !belongs(had, u) {
 		return e.foreignBinding(u, err)
@@ -106,7 +106,7 @@ func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1alph
 	return r.makeBinding(ctx, s, e, u)
 }
 
-func (e *entry) foreignBinding(u *v1alpha1.User, err error) error {
+func (e *entry) foreignBinding(u *v1.User, err error) error {
 	if err == nil {
 		e.decide(condition.Stuck(condition.SecretNotFound, fmt.Sprintf("Secret %q exists and is not the operator's: delete it, or give the User another name", CredentialsSecret(u.Name))))
 	}
@@ -115,20 +115,20 @@ func (e *entry) foreignBinding(u *v1alpha1.User, err error) error {
 
 // belongs reports whether a binding is that of a user, or of an earlier one of the same name, whose binding is taken
 // over before the garbage collector deletes it.
-func belongs(b *corev1.Secret, u *v1alpha1.User) bool {
+func belongs(b *corev1.Secret, u *v1.User) bool {
 	owner := metav1.GetControllerOf(b)
 	return owner != nil && owner.Kind == "User" && owner.Name == u.Name
 }
 
 // isFor reports whether a binding was made for a MessageBroker. The name of a connection Secret identifies no broker:
 // its address can change.
-func isFor(b *corev1.Secret, broker *v1alpha1.MessageBroker) bool {
+func isFor(b *corev1.Secret, broker *v1.MessageBroker) bool {
 	_, external := connection.SecretOf(broker.Name)
 	return !external && string(b.Data["host"]) == resource.Host(client.ObjectKeyFromObject(broker))
 }
 
 // binding reads the Secret of a user; nil if there is none.
-func (r *Reconciler) binding(ctx context.Context, u *v1alpha1.User) (*corev1.Secret, error) {
+func (r *Reconciler) binding(ctx context.Context, u *v1.User) (*corev1.Secret, error) {
 	b := &corev1.Secret{}
 	err := r.Get(ctx, types.NamespacedName{Namespace: u.Namespace, Name: CredentialsSecret(u.Name)}, b)
 	if apierrors.IsNotFound(err) {
@@ -193,7 +193,7 @@ func hasLeft(had, given *corev1.Secret, key string) bool {
 }
 
 // givenPassword returns the password from the binding as long as that has the one of the current Secret.
-func (r *Reconciler) givenPassword(ctx context.Context, s *scope, e *entry, u *v1alpha1.User, had *corev1.Secret) (err error) {
+func (r *Reconciler) givenPassword(ctx context.Context, s *scope, e *entry, u *v1.User, had *corev1.Secret) (err error) {
 	ref := u.Spec.PasswordSecretRef
 	present, err := r.options.Foreign.Version(ctx, types.NamespacedName{Namespace: u.Namespace, Name: ref.Name})
 	if err != nil {
@@ -214,7 +214,7 @@ func (r *Reconciler) givenPassword(ctx context.Context, s *scope, e *entry, u *v
 
 // madePassword returns the password in the binding. For another revision it generates another one, which follows
 // from the current one: if the operator ends before the binding has it, the next run generates the same.
-func (r *Reconciler) madePassword(ctx context.Context, s *scope, e *entry, u *v1alpha1.User, had *corev1.Secret) error {
+func (r *Reconciler) madePassword(ctx context.Context, s *scope, e *entry, u *v1.User, had *corev1.Secret) error {
 	if e.planned && had == nil {
 		return nil // one would be generated
 	}
@@ -235,13 +235,13 @@ func (r *Reconciler) madePassword(ctx context.Context, s *scope, e *entry, u *v1
 }
 
 // nextPassword returns the successor of a password, which does not reveal it: that takes the key of the broker.
-func nextPassword(key []byte, u *v1alpha1.User, present string) string {
+func nextPassword(key []byte, u *v1.User, present string) string {
 	next := code(key, fmt.Sprintf("next\x00%s\x00%d\x00%s", u.UID, u.Spec.PasswordRevision, present))
 	return base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(next)
 }
 
 // revisionText returns spec.passwordRevision in the form of the annotation: no annotation is the first one.
-func revisionText(u *v1alpha1.User) string {
+func revisionText(u *v1.User) string {
 	if u.Spec.PasswordRevision == 0 {
 		return ""
 	}
@@ -300,7 +300,7 @@ func (r *Reconciler) newBroker(e *entry, err error) error {
 }
 
 // bindingOf returns the wanted binding of a user.
-func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1alpha1.User) (*corev1.Secret, error) {
+func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1.User) (*corev1.Secret, error) {
 	from, err := r.waysIn(ctx, s)
 	if err != nil {
 		return nil, err
@@ -315,7 +315,7 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1alp
 	e.accessKey.addTo(b, s.broker, u)
 	b.Namespace = u.Namespace // which may be another than the broker's
 	b.OwnerReferences = []metav1.OwnerReference{{
-		APIVersion: v1alpha1.GroupVersion.String(), Kind: "User", Name: u.Name, UID: u.UID, Controller: new(true),
+		APIVersion: v1.GroupVersion.String(), Kind: "User", Name: u.Name, UID: u.UID, Controller: new(true),
 	}}
 	b.Annotations = map[string]string{}
 	for key, value := range map[string]string{
@@ -329,7 +329,7 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1alp
 }
 
 // makeBinding creates the Secret of a user that has none: no client knows another password.
-func (r *Reconciler) makeBinding(ctx context.Context, s *scope, e *entry, u *v1alpha1.User) error {
+func (r *Reconciler) makeBinding(ctx context.Context, s *scope, e *entry, u *v1.User) error {
 	wanted, err := r.bindingOf(ctx, s, e, u)
 	if err != nil {
 		return r.newBroker(e, err)
@@ -355,7 +355,7 @@ func (r *Reconciler) writeBindings(ctx context.Context, s *scope) {
 		return
 	}
 	r.each(ctx, s, func(ctx context.Context, e *entry) error {
-		u, ok := e.object.(*v1alpha1.User)
+		u, ok := e.object.(*v1.User)
 		if !ok || e.deleting || e.planned {
 			return nil
 		}
@@ -392,7 +392,7 @@ func (r *Reconciler) writeBindings(ctx context.Context, s *scope) {
 
 // updateAuthorities updates ca.crt alone. The clients of a User that is not Ready still use its binding, and a rotation of the
 // broker's authority does not wait for them.
-func (r *Reconciler) updateAuthorities(ctx context.Context, s *scope, u *v1alpha1.User, had *corev1.Secret) error {
+func (r *Reconciler) updateAuthorities(ctx context.Context, s *scope, u *v1.User, had *corev1.Secret) error {
 	if !belongs(had, u) || !isFor(had, s.broker) {
 		return nil
 	}
@@ -419,7 +419,7 @@ func sameContent(wanted, had *corev1.Secret) bool {
 }
 
 // patchBinding changes a binding, unless another client did meanwhile.
-func (r *Reconciler) patchBinding(ctx context.Context, u *v1alpha1.User, had *corev1.Secret, change func(*corev1.Secret)) error {
+func (r *Reconciler) patchBinding(ctx context.Context, u *v1.User, had *corev1.Secret, change func(*corev1.Secret)) error {
 	b := had.DeepCopy()
 	if b.Data == nil {
 		b.Data = map[string][]byte{}
@@ -442,18 +442,18 @@ func (e *entry) withPassword() (json.RawMessage, error) {
 		return json.Marshal(spec)
 	}
 	spec.Password, spec.PasswordHash = e.secret.password, namedHash(e.secret.hash)
-	if o := e.object.(*v1alpha1.User).Spec.RotationOverlap; o != nil {
+	if o := e.object.(*v1.User).Spec.RotationOverlap; o != nil {
 		spec.OverlapSeconds = int64(o.Duration / time.Second)
 	}
 	return json.Marshal(spec)
 }
 
 // secretNames returns the Secrets that a user or a link reads, and a user's binding.
-func secretNames(o v1alpha1.Topology) (names []string) {
+func secretNames(o v1.Topology) (names []string) {
 	for _, ref := range SecretsOf(o) {
 		names = append(names, ref.Name)
 	}
-	u, ok := o.(*v1alpha1.User)
+	u, ok := o.(*v1.User)
 	if !ok {
 		return names
 	}

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -52,11 +52,11 @@ func (e *entry) userRef() (types.NamespacedName, bool) {
 }
 
 // userRefOf returns the userRef of a Permission, a Link or a Rule; nil for none.
-func userRefOf(o v1alpha1.Topology) *v1alpha1.LocalReference {
+func userRefOf(o v1.Topology) *v1.LocalReference {
 	switch o := o.(type) {
-	case *v1alpha1.Permission:
+	case *v1.Permission:
 		return o.Spec.UserRef
-	case v1alpha1.Runner:
+	case v1.Runner:
 		_, ref := o.ActsAs()
 		return ref
 	}
@@ -64,6 +64,6 @@ func userRefOf(o v1alpha1.Topology) *v1alpha1.LocalReference {
 }
 
 // wasAccepted reports whether the status of a User shows that the broker has accepted it.
-func wasAccepted(u *v1alpha1.User) bool {
+func wasAccepted(u *v1.User) bool {
 	return u.Status.Applied != nil || condition.IsReady(u.Status.Conditions)
 }

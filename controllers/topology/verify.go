@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -218,7 +218,7 @@ func (x *index) saw(m *brokerState, kind int, key, have object.Sum, at uint64, o
 		m.found[key] = kept
 	}
 	asWished := have == first.wanted && first.next == nil && first.settled
-	ignored := first.next == nil && first.settled && first.traits.Value().drift == v1alpha1.DriftIgnore
+	ignored := first.next == nil && first.settled && first.traits.Value().drift == v1.DriftIgnore
 	if !asWished && !ignored {
 		m.touch(first)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A Unit is what a number counts. The syntax includes the syntax of v1alpha1.Unit, which the broker may not import.
+// A Unit is what a number counts. The syntax includes the syntax of v1.Unit, which the broker may not import.
 type Unit uint8
 
 // The units.

@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -36,7 +36,7 @@ func (a *Admin) Close() {
 }
 
 // Admin connects to the admin API of a broker: at an address if there is one, otherwise at its ServingPod.
-func (c *Cluster) Admin(ctx context.Context, b *v1alpha1.MessageBroker, address string) (*Admin, error) {
+func (c *Cluster) Admin(ctx context.Context, b *v1.MessageBroker, address string) (*Admin, error) {
 	if address != "" {
 		return c.adminAt(ctx, b, address)
 	}
@@ -48,7 +48,7 @@ func (c *Cluster) Admin(ctx context.Context, b *v1alpha1.MessageBroker, address 
 }
 
 // AdminOf connects to the admin API of one pod.
-func (c *Cluster) AdminOf(ctx context.Context, b *v1alpha1.MessageBroker, pod corev1.Pod) (*Admin, error) {
+func (c *Cluster) AdminOf(ctx context.Context, b *v1.MessageBroker, pod corev1.Pod) (*Admin, error) {
 	t, err := c.Forward(ctx, pod, connection.AdminPort)
 	if err != nil {
 		return nil, err
@@ -62,8 +62,8 @@ func (c *Cluster) AdminOf(ctx context.Context, b *v1alpha1.MessageBroker, pod co
 	return a, nil
 }
 
-func (c *Cluster) adminAt(ctx context.Context, b *v1alpha1.MessageBroker, address string) (*Admin, error) {
-	pool := &connection.Pool{Reader: c.Client, Address: func(*v1alpha1.MessageBroker) string { return address }}
+func (c *Cluster) adminAt(ctx context.Context, b *v1.MessageBroker, address string) (*Admin, error) {
+	pool := &connection.Pool{Reader: c.Client, Address: func(*v1.MessageBroker) string { return address }}
 	a, err := pool.To(ctx, b)
 	switch {
 	case apierrors.IsNotFound(err):
@@ -97,7 +97,7 @@ type Credentials struct {
 }
 
 // Credentials returns the credentials in the Secret of a user; with an empty name, those of the broker's default user.
-func (c *Cluster) Credentials(ctx context.Context, b *v1alpha1.MessageBroker, secret string) (Credentials, error) {
+func (c *Cluster) Credentials(ctx context.Context, b *v1.MessageBroker, secret string) (Credentials, error) {
 	secret = cmp.Or(secret, resource.DefaultUserSecret(b.Name))
 	s := &corev1.Secret{}
 	if err := c.Client.Get(ctx, client.ObjectKey{Namespace: b.Namespace, Name: secret}, s); err != nil {
@@ -112,7 +112,7 @@ func (c *Cluster) Credentials(ctx context.Context, b *v1alpha1.MessageBroker, se
 }
 
 // trust returns a configuration that verifies the broker's certificate, as the client of the admin API does.
-func (c *Cluster) trust(ctx context.Context, b *v1alpha1.MessageBroker) (*tls.Config, error) {
+func (c *Cluster) trust(ctx context.Context, b *v1.MessageBroker) (*tls.Config, error) {
 	t, err := (&connection.Pool{Reader: c.Client}).TLS(ctx, b)
 	if err != nil {
 		return nil, Explain(err)

@@ -25,7 +25,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -33,7 +33,7 @@ import (
 // Scheme has the kinds of Kubernetes and ours.
 var Scheme = func() *runtime.Scheme {
 	s := runtime.NewScheme()
-	utilruntime.Must(errors.Join(scheme.AddToScheme(s), v1alpha1.AddToScheme(s))) // it fails for two types of one name
+	utilruntime.Must(errors.Join(scheme.AddToScheme(s), v1.AddToScheme(s))) // it fails for two types of one name
 	return s
 }()
 
@@ -92,8 +92,8 @@ func Explain(err error) error {
 }
 
 // Broker returns a MessageBroker. If it does not exist, the error names the existing ones.
-func (c *Cluster) Broker(ctx context.Context, name string) (*v1alpha1.MessageBroker, error) {
-	b := &v1alpha1.MessageBroker{}
+func (c *Cluster) Broker(ctx context.Context, name string) (*v1.MessageBroker, error) {
+	b := &v1.MessageBroker{}
 	err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: name}, b)
 	if !apierrors.IsNotFound(err) {
 		return b, Explain(err)
@@ -110,8 +110,8 @@ func (c *Cluster) Broker(ctx context.Context, name string) (*v1alpha1.MessageBro
 }
 
 // Brokers returns those of a namespace, or of all with an empty one.
-func (c *Cluster) Brokers(ctx context.Context, namespace string) ([]v1alpha1.MessageBroker, error) {
-	list := &v1alpha1.MessageBrokerList{}
+func (c *Cluster) Brokers(ctx context.Context, namespace string) ([]v1.MessageBroker, error) {
+	list := &v1.MessageBrokerList{}
 	if err := c.Client.List(ctx, list, client.InNamespace(namespace)); err != nil {
 		return nil, Explain(err)
 	}
@@ -120,8 +120,8 @@ func (c *Cluster) Brokers(ctx context.Context, namespace string) ([]v1alpha1.Mes
 
 // Topology returns the topology objects of a namespace, in the order of object.Kinds and names; those of one broker
 // if it is named. It leaves out kinds that a cluster with other CustomResourceDefinitions does not know.
-func (c *Cluster) Topology(ctx context.Context, namespace, broker string) ([]v1alpha1.Topology, error) {
-	var out []v1alpha1.Topology
+func (c *Cluster) Topology(ctx context.Context, namespace, broker string) ([]v1.Topology, error) {
+	var out []v1.Topology
 	var unknown []error
 	for _, kind := range object.Kinds {
 		some, err := c.listKind(ctx, kind, namespace, broker)
@@ -140,8 +140,8 @@ func (c *Cluster) Topology(ctx context.Context, namespace, broker string) ([]v1a
 }
 
 // listKind returns the objects of a kind.
-func (c *Cluster) listKind(ctx context.Context, kind object.Kind, namespace, broker string) (out []v1alpha1.Topology, err error) {
-	list, err := Scheme.New(v1alpha1.GroupVersion.WithKind(string(kind) + "List"))
+func (c *Cluster) listKind(ctx context.Context, kind object.Kind, namespace, broker string) (out []v1.Topology, err error) {
+	list, err := Scheme.New(v1.GroupVersion.WithKind(string(kind) + "List"))
 	if err != nil {
 		return nil, err // a kind without a type: a bug
 	}
@@ -151,8 +151,8 @@ func (c *Cluster) listKind(ctx context.Context, kind object.Kind, namespace, bro
 			return nil, err
 		}
 		if err := meta.EachListItem(list, func(o runtime.Object) error {
-			if t := o.DeepCopyObject().(v1alpha1.Topology); broker == "" || t.BrokerName() == broker {
-				t.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(string(kind)))
+			if t := o.DeepCopyObject().(v1.Topology); broker == "" || t.BrokerName() == broker {
+				t.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(string(kind)))
 				out = append(out, t)
 			}
 			return nil
@@ -166,7 +166,7 @@ func (c *Cluster) listKind(ctx context.Context, kind object.Kind, namespace, bro
 }
 
 // Pods returns a broker's pods by name.
-func (c *Cluster) Pods(ctx context.Context, b *v1alpha1.MessageBroker) ([]corev1.Pod, error) {
+func (c *Cluster) Pods(ctx context.Context, b *v1.MessageBroker) ([]corev1.Pod, error) {
 	list := &corev1.PodList{}
 	if err := c.Client.List(ctx, list, client.InNamespace(b.Namespace), client.MatchingLabels(resource.Selector(b.Name))); err != nil {
 		return nil, fmt.Errorf("list pods: %w", Explain(err))
@@ -192,7 +192,7 @@ func Running(pods []corev1.Pod) []corev1.Pod {
 }
 
 // Named returns the one of a broker's pods that has a name. If there is none, the error names the others.
-func Named(b *v1alpha1.MessageBroker, pods []corev1.Pod, name string) (corev1.Pod, error) {
+func Named(b *v1.MessageBroker, pods []corev1.Pod, name string) (corev1.Pod, error) {
 	var names []string
 	for _, p := range pods {
 		if p.Name == name {
@@ -204,7 +204,7 @@ func Named(b *v1alpha1.MessageBroker, pods []corev1.Pod, name string) (corev1.Po
 }
 
 // RunningPod is Named for a pod that must run.
-func RunningPod(b *v1alpha1.MessageBroker, pods []corev1.Pod, name string) (corev1.Pod, error) {
+func RunningPod(b *v1.MessageBroker, pods []corev1.Pod, name string) (corev1.Pod, error) {
 	p, err := Named(b, pods, name)
 	if err == nil && p.Status.Phase != corev1.PodRunning {
 		err = fmt.Errorf("pod %s of MessageBroker %q is not running", name, b.Name)
@@ -230,7 +230,7 @@ func Ready(p corev1.Pod) bool {
 }
 
 // WhyNotRunning returns why none of a broker's pods accepts connections.
-func WhyNotRunning(b *v1alpha1.MessageBroker, pods []corev1.Pod) error {
+func WhyNotRunning(b *v1.MessageBroker, pods []corev1.Pod) error {
 	for _, p := range pods {
 		if problems := resource.Problems(&p); len(problems) > 0 {
 			return fmt.Errorf("no pod of MessageBroker %q runs: pod %s: %s", b.Name, p.Name, strings.Join(problems, "; "))

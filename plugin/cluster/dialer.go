@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 )
 
@@ -18,7 +18,7 @@ const dialTimeout = 10 * time.Second
 // the port and reads the trusted certificates again, so it outlives pods and certificates. It is safe for concurrent use.
 type AdminDialer struct {
 	cluster *Cluster
-	broker  *v1alpha1.MessageBroker
+	broker  *v1.MessageBroker
 	address string // HOST:PORT; empty is a pod of the broker
 
 	mu     sync.Mutex
@@ -28,7 +28,7 @@ type AdminDialer struct {
 }
 
 // AdminDialer returns a dialer for a HOST:PORT if there is one, otherwise for the broker's pods. It does not connect.
-func (c *Cluster) AdminDialer(b *v1alpha1.MessageBroker, address string) *AdminDialer {
+func (c *Cluster) AdminDialer(b *v1.MessageBroker, address string) *AdminDialer {
 	return &AdminDialer{cluster: c, broker: b, address: address}
 }
 

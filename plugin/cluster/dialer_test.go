@@ -20,7 +20,7 @@ import (
 	"k8s.io/streaming/pkg/httpstream/spdy"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -106,7 +106,7 @@ func TestAdminDialerOutlivesPods(t *testing.T) {
 	defer api.Close()
 	config := &rest.Config{Host: api.URL}
 	c := &Cluster{Client: n, Clientset: kubernetes.NewForConfigOrDie(config), config: config}
-	d := c.AdminDialer(&v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "broker"}}, "")
+	d := c.AdminDialer(&v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "broker"}}, "")
 	defer d.Close()
 	expect := func(want string) {
 		t.Helper()

@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 )
@@ -40,7 +40,7 @@ type Probe struct {
 }
 
 // ServingPod returns a pod of a broker that serves clients. If none does, it returns the one that can answer most.
-func (c *Cluster) ServingPod(ctx context.Context, b *v1alpha1.MessageBroker) (corev1.Pod, error) {
+func (c *Cluster) ServingPod(ctx context.Context, b *v1.MessageBroker) (corev1.Pod, error) {
 	pods, err := c.Pods(ctx, b)
 	if err != nil {
 		return corev1.Pod{}, err
@@ -59,7 +59,7 @@ func (c *Cluster) ServingPod(ctx context.Context, b *v1alpha1.MessageBroker) (co
 	}
 }
 
-func (c *Cluster) healthiest(ctx context.Context, b *v1alpha1.MessageBroker, pods []corev1.Pod) Probe {
+func (c *Cluster) healthiest(ctx context.Context, b *v1.MessageBroker, pods []corev1.Pod) Probe {
 	var probing sync.WaitGroup
 	defer probing.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -87,7 +87,7 @@ func (c *Cluster) healthiest(ctx context.Context, b *v1alpha1.MessageBroker, pod
 }
 
 // Probes asks some pods at once, and returns their answers in the same order. It needs no password.
-func (c *Cluster) Probes(ctx context.Context, b *v1alpha1.MessageBroker, pods []corev1.Pod) []Probe {
+func (c *Cluster) Probes(ctx context.Context, b *v1.MessageBroker, pods []corev1.Pod) []Probe {
 	probes := make([]Probe, len(pods))
 	var probing sync.WaitGroup
 	for i, pod := range pods {
@@ -97,7 +97,7 @@ func (c *Cluster) Probes(ctx context.Context, b *v1alpha1.MessageBroker, pods []
 	return probes
 }
 
-func (c *Cluster) probe(ctx context.Context, b *v1alpha1.MessageBroker, pod corev1.Pod) Probe {
+func (c *Cluster) probe(ctx context.Context, b *v1.MessageBroker, pod corev1.Pod) Probe {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	a, err := c.anonymous(ctx, b, pod)
@@ -119,7 +119,7 @@ func (c *Cluster) probe(ctx context.Context, b *v1alpha1.MessageBroker, pod core
 }
 
 // anonymous connects to the admin API of a pod without a user.
-func (c *Cluster) anonymous(ctx context.Context, b *v1alpha1.MessageBroker, pod corev1.Pod) (*Admin, error) {
+func (c *Cluster) anonymous(ctx context.Context, b *v1.MessageBroker, pod corev1.Pod) (*Admin, error) {
 	trust, err := c.trust(ctx, b)
 	if err != nil {
 		return nil, err

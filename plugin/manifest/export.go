@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -26,13 +26,13 @@ type Source struct {
 	object.Object
 	At string
 	// Declared is the Kubernetes object of a link or a rule, whose references to Secrets are kept; nil for none.
-	Declared v1alpha1.Runner
+	Declared v1.Runner
 }
 
 // Export returns manifests for a broker's objects, in the order of keys. Objects that every broker has by default
 // are left out without a report; objects and fields that a manifest cannot have are reported as skipped. The
 // permissions and links of a user with a manifest refer to that, so that they wait for it.
-func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admin.Skipped) {
+func Export(sources []Source, t Target) (out []v1.Topology, skipped []admin.Skipped) {
 	sources = slices.DeleteFunc(slices.Clone(sources), func(s Source) bool {
 		if s.At != "" && s.Kind == object.KindUser && firstUser(s.Name) {
 			skipped = append(skipped, admin.Skipped{What: s.At, Why: "the operator gives every broker a user of this name with a password of its own: give this one another name"})
@@ -45,17 +45,17 @@ func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admi
 		subjects[i] = subject{key: s.Key, had: refName(s.Ref), base: baseOf(s.Object)}
 	}
 	names := nameAll(subjects)
-	users := make(map[string]*v1alpha1.User) // by their names in the broker; they come before permissions
+	users := make(map[string]*v1.User) // by their names in the broker; they come before permissions
 	for i, s := range sources {
 		made, err := t.make(s, names[i], users)
 		if err != nil {
 			skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()), Why: err.Error()})
 			continue
 		}
-		if u, ok := made.(*v1alpha1.User); ok {
+		if u, ok := made.(*v1.User); ok {
 			users[s.Name] = u
 		}
-		if l, ok := made.(v1alpha1.Runner); ok {
+		if l, ok := made.(v1.Runner); ok {
 			if why := missingSecret(l, s); why != "" {
 				skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()) + " secrets", Why: why})
 			}
@@ -65,7 +65,7 @@ func Export(sources []Source, t Target) (out []v1alpha1.Topology, skipped []admi
 	return out, skipped
 }
 
-func (t Target) make(s Source, name string, users map[string]*v1alpha1.User) (v1alpha1.Topology, error) {
+func (t Target) make(s Source, name string, users map[string]*v1.User) (v1.Topology, error) {
 	o := s.Object
 	if name == "" {
 		return nil, fmt.Errorf("no Kubernetes object name can be derived from its name")
@@ -79,28 +79,28 @@ func (t Target) make(s Source, name string, users map[string]*v1alpha1.User) (v1
 	}
 	made.SetName(name)
 	made.SetNamespace(t.Namespace)
-	made.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(string(o.Kind)))
+	made.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(string(o.Kind)))
 	Place(made, t.Broker)
 	if inBroker := specField(made, "Name"); inBroker.IsValid() && o.Name != name { // permissions and bindings have none
 		inBroker.SetString(o.Name)
 	}
-	if u, ok := made.(*v1alpha1.User); ok { // with a name, a service account would get a password
-		if account, ok := strings.CutPrefix(o.Name, v1alpha1.ServiceAccountUser(t.Namespace, "")); ok {
+	if u, ok := made.(*v1.User); ok { // with a name, a service account would get a password
+		if account, ok := strings.CutPrefix(o.Name, v1.ServiceAccountUser(t.Namespace, "")); ok {
 			u.Spec.Name, u.Spec.ServiceAccountName = "", account
-		} else if strings.HasPrefix(o.Name, v1alpha1.ServiceAccountPrefix) {
+		} else if strings.HasPrefix(o.Name, v1.ServiceAccountPrefix) {
 			return nil, fmt.Errorf("it is a service account, whose User must be in its namespace: export with --with-namespace if that is the broker's, or create a User with serviceAccountName there")
 		}
 	}
-	byName := make(map[string]*v1alpha1.User)
-	if p, ok := made.(*v1alpha1.Permission); ok && users[o.Name] != nil {
+	byName := make(map[string]*v1.User)
+	if p, ok := made.(*v1.Permission); ok && users[o.Name] != nil {
 		u := users[o.Name]
-		p.Spec.User, p.Spec.UserRef = "", &v1alpha1.LocalReference{Name: u.Name}
+		p.Spec.User, p.Spec.UserRef = "", &v1.LocalReference{Name: u.Name}
 		byName[u.Name] = u
 	}
-	if l, ok := made.(v1alpha1.Runner); ok {
+	if l, ok := made.(v1.Runner); ok {
 		user, _ := l.ActsAs()
 		if u := users[user]; u != nil {
-			l.ActAs(&v1alpha1.LocalReference{Name: u.Name})
+			l.ActAs(&v1.LocalReference{Name: u.Name})
 			byName[u.Name] = u
 		}
 		if err := referToSecrets(l, s); err != nil {
@@ -163,12 +163,12 @@ func edited[S any](o object.Object, edit func(*S)) object.Object {
 }
 
 // Place sets the broker of an object.
-func Place(o v1alpha1.Topology, broker string) {
-	specField(o, "BrokerRef").Addr().Interface().(*v1alpha1.BrokerReference).Name = broker
+func Place(o v1.Topology, broker string) {
+	specField(o, "BrokerRef").Addr().Interface().(*v1.BrokerReference).Name = broker
 }
 
 // specField returns a field of an object's spec; the zero Value if the kind has no such field.
-func specField(o v1alpha1.Topology, name string) reflect.Value {
+func specField(o v1.Topology, name string) reflect.Value {
 	return reflect.ValueOf(o).Elem().FieldByName("Spec").FieldByName(name)
 }
 

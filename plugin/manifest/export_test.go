@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/brokertest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -186,8 +186,8 @@ func TestLinksAreExportedWithoutSecrets(t *testing.T) {
 	ruled := make2(t, object.KindRule, "/", "ruled", object.RuleSpec{User: "app", SQL: `SELECT * FROM "t"`, ErrorAction: &object.RuleAction{Webhook: webhook}})
 	buffer := make2(t, object.KindQueue, "/", "buffer", object.QueueSpec{Durable: true})
 	buffer.Owner = "turnstone-links"
-	made, skipped := Export(append(sources([]object.Object{hook, orphan, ruled, buffer}), Source{Object: declared, Declared: &v1alpha1.Link{
-		Spec: v1alpha1.LinkSpec{Target: v1alpha1.LinkEnd{URLSecretRef: &v1alpha1.SecretKeyReference{Name: "own", Key: "uri"}}},
+	made, skipped := Export(append(sources([]object.Object{hook, orphan, ruled, buffer}), Source{Object: declared, Declared: &v1.Link{
+		Spec: v1.LinkSpec{Target: v1.LinkEnd{URLSecretRef: &v1.SecretKeyReference{Name: "own", Key: "uri"}}},
 	}}), Target{Broker: "broker"})
 	text, err := written(made)
 	for _, s := range skipped {
@@ -261,21 +261,21 @@ func TestExport(t *testing.T) {
 func reread(t *testing.T, text []byte) (out []object.Object) {
 	t.Helper()
 	scheme := runtime.NewScheme()
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
+	if err := v1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
 	docs, err := ReadStream("-", text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	users := make(map[string]*v1alpha1.User)
+	users := make(map[string]*v1.User)
 	for _, d := range docs {
 		o, err := d.Topology(scheme, "default")
 		if err != nil {
 			t.Fatal(err)
 		}
 		Default(o)
-		if u, ok := o.(*v1alpha1.User); ok {
+		if u, ok := o.(*v1.User); ok {
 			users[u.Name] = u
 		}
 		wanted, err := topology.Translate(o, users)
@@ -363,15 +363,15 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func written(objects []v1alpha1.Topology) ([]byte, error) {
+func written(objects []v1.Topology) ([]byte, error) {
 	var b bytes.Buffer
 	err := Write(&b, objects)
 	return b.Bytes(), err
 }
 
 func TestServiceAccountsGetNoPassword(t *testing.T) {
-	o := make2(t, object.KindUser, "", v1alpha1.ServiceAccountUser("shop", "app"), object.UserSpec{})
-	if made, err := (Target{Namespace: "shop"}).make(Source{Object: o}, "app", nil); err != nil || made.(*v1alpha1.User).Spec.ServiceAccountName != "app" {
+	o := make2(t, object.KindUser, "", v1.ServiceAccountUser("shop", "app"), object.UserSpec{})
+	if made, err := (Target{Namespace: "shop"}).make(Source{Object: o}, "app", nil); err != nil || made.(*v1.User).Spec.ServiceAccountName != "app" {
 		t.Errorf("in its own namespace: %+v, error %v", made, err)
 	}
 	if made, err := (Target{Namespace: "other"}).make(Source{Object: o}, "app", nil); err == nil {

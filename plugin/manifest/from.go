@@ -12,13 +12,13 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // kinds has a function for each kind that returns the Kubernetes object for an object of a broker, without its metadata, its broker and
 // its name. They are the reverse of the operator's translation.
-var kinds = map[object.Kind]func(object.Object) (v1alpha1.Topology, error){
+var kinds = map[object.Kind]func(object.Object) (v1.Topology, error){
 	object.KindVirtualHost:    from(virtualHost),
 	object.KindUser:           from(user),
 	object.KindPermission:     from(permission),
@@ -33,8 +33,8 @@ var kinds = map[object.Kind]func(object.Object) (v1alpha1.Topology, error){
 	object.KindRule:           from(rule),
 }
 
-func from[S any](f func(object.Object, S) (v1alpha1.Topology, error)) func(object.Object) (v1alpha1.Topology, error) {
-	return func(o object.Object) (v1alpha1.Topology, error) {
+func from[S any](f func(object.Object, S) (v1.Topology, error)) func(object.Object) (v1.Topology, error) {
+	return func(o object.Object) (v1.Topology, error) {
 		spec, err := object.Decode[S](o)
 		if err != nil {
 			return nil, err
@@ -43,14 +43,14 @@ func from[S any](f func(object.Object, S) (v1alpha1.Topology, error)) func(objec
 	}
 }
 
-func virtualHost(_ object.Object, s object.VirtualHostSpec) (v1alpha1.Topology, error) {
-	out := &v1alpha1.VirtualHost{Spec: v1alpha1.VirtualHostSpec{Description: s.Description, MaxConnections: int32(s.MaxConnections), MaxQueues: int32(s.MaxQueues), NoConnections: s.NoConnections, NoQueues: s.NoQueues,
+func virtualHost(_ object.Object, s object.VirtualHostSpec) (v1.Topology, error) {
+	out := &v1.VirtualHost{Spec: v1.VirtualHostSpec{Description: s.Description, MaxConnections: int32(s.MaxConnections), MaxQueues: int32(s.MaxQueues), NoConnections: s.NoConnections, NoQueues: s.NoQueues,
 		DefaultQueueType: s.DefaultQueueType, TopicMapping: string(s.TopicMapping), Tags: s.Tags, Tracing: s.Tracing}}
 	if s.MaxConnections > math.MaxInt32 || s.MaxQueues > math.MaxInt32 {
 		return nil, fmt.Errorf("a limit is over %d", math.MaxInt32)
 	}
 	if s.ProtectedFromDeletion {
-		out.Spec.DeletionPolicy = v1alpha1.DeletionRetain
+		out.Spec.DeletionPolicy = v1.DeletionRetain
 	}
 	for _, e := range s.Events {
 		out.Spec.Events = append(out.Spec.Events, string(e))
@@ -58,8 +58,8 @@ func virtualHost(_ object.Object, s object.VirtualHostSpec) (v1alpha1.Topology, 
 	return out, nil
 }
 
-func user(_ object.Object, s object.UserSpec) (v1alpha1.Topology, error) {
-	out := &v1alpha1.User{Spec: v1alpha1.UserSpec{Tags: s.Tags, ClientIDs: s.ClientIDs}}
+func user(_ object.Object, s object.UserSpec) (v1.Topology, error) {
+	out := &v1.User{Spec: v1.UserSpec{Tags: s.Tags, ClientIDs: s.ClientIDs}}
 	out.Spec.Disabled, out.Spec.DisplayName, out.Spec.Description = s.Disabled, s.DisplayName, s.Description
 	if s.Limits == (object.UserLimits{}) {
 		return out, nil
@@ -67,7 +67,7 @@ func user(_ object.Object, s object.UserSpec) (v1alpha1.Topology, error) {
 	if s.Limits.MaxConnections > math.MaxInt32 {
 		return nil, fmt.Errorf("limits.maxConnections is over %d", math.MaxInt32)
 	}
-	l := &v1alpha1.UserLimits{MaxConnections: int32(s.Limits.MaxConnections), NoConnections: s.Limits.NoConnections}
+	l := &v1.UserLimits{MaxConnections: int32(s.Limits.MaxConnections), NoConnections: s.Limits.NoConnections}
 	l.OnExcess = string(s.Limits.OnExcess)
 	var err error
 	if l.Client, err = rate(s.Limits.Client); err != nil {
@@ -80,11 +80,11 @@ func user(_ object.Object, s object.UserSpec) (v1alpha1.Topology, error) {
 	return out, nil
 }
 
-func rate(r object.Rate) (*v1alpha1.Rate, error) {
+func rate(r object.Rate) (*v1.Rate, error) {
 	if r == (object.Rate{}) {
 		return nil, nil
 	}
-	out := &v1alpha1.Rate{}
+	out := &v1.Rate{}
 	var err error
 	if out.MessagesPerSecond, err = whole("messagesPerSecond", r.MessagesPerSecond); err != nil {
 		return nil, err
@@ -107,28 +107,28 @@ func whole(field string, f float64) (*int64, error) {
 	return new(int64(f)), nil
 }
 
-func permission(o object.Object, s object.PermissionSpec) (v1alpha1.Topology, error) {
+func permission(o object.Object, s object.PermissionSpec) (v1.Topology, error) {
 	if s.NoAccess {
 		return nil, fmt.Errorf("user %q has only topic permissions there, and a Permission would let it connect", o.Name)
 	}
-	out := &v1alpha1.Permission{Spec: v1alpha1.PermissionSpec{VHost: o.VirtualHost, User: o.Name, Configure: s.Configure, Write: s.Write, Read: s.Read}}
+	out := &v1.Permission{Spec: v1.PermissionSpec{VHost: o.VirtualHost, User: o.Name, Configure: s.Configure, Write: s.Write, Read: s.Read}}
 	out.Spec.Roles = assignments(s.Roles)
 	for _, t := range s.Topics {
-		out.Spec.Topics = append(out.Spec.Topics, v1alpha1.TopicRule{Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe})
+		out.Spec.Topics = append(out.Spec.Topics, v1.TopicRule{Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe})
 	}
 	for _, t := range s.TopicPermissions {
-		out.Spec.TopicPermissions = append(out.Spec.TopicPermissions, v1alpha1.TopicPermission{Exchange: t.Exchange, Write: t.Write, Read: t.Read})
+		out.Spec.TopicPermissions = append(out.Spec.TopicPermissions, v1.TopicPermission{Exchange: t.Exchange, Write: t.Write, Read: t.Read})
 	}
 	return out, nil
 }
 
-func role(o object.Object, s object.RoleSpec) (v1alpha1.Topology, error) {
-	out := &v1alpha1.Role{Spec: v1alpha1.RoleSpec{
+func role(o object.Object, s object.RoleSpec) (v1.Topology, error) {
+	out := &v1.Role{Spec: v1.RoleSpec{
 		VHost: o.VirtualHost, Users: s.Users, Priority: int32(s.Priority), Configure: s.Configure, Write: s.Write, Read: s.Read,
 		NoWildcards: s.NoWildcards, Roles: assignments(s.Roles), DisplayName: s.DisplayName, Description: s.Description,
 	}}
 	for _, t := range s.Topics {
-		out.Spec.Topics = append(out.Spec.Topics, v1alpha1.RoleRule{
+		out.Spec.Topics = append(out.Spec.Topics, v1.RoleRule{
 			Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe, Deny: t.Deny,
 			Receive: t.Receive, Unsubscribe: t.Unsubscribe, Match: string(t.Match), Priority: int64(t.Priority),
 		})
@@ -136,15 +136,15 @@ func role(o object.Object, s object.RoleSpec) (v1alpha1.Topology, error) {
 	return out, nil
 }
 
-func assignments(roles []object.RoleAssignment) (out []v1alpha1.RoleAssignment) {
+func assignments(roles []object.RoleAssignment) (out []v1.RoleAssignment) {
 	for _, r := range roles {
-		out = append(out, v1alpha1.RoleAssignment{Name: r.Name, Priority: int64(r.Priority)})
+		out = append(out, v1.RoleAssignment{Name: r.Name, Priority: int64(r.Priority)})
 	}
 	return out
 }
 
-func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1alpha1.Topology, error) {
-	out := &v1alpha1.TopicPolicy{Spec: v1alpha1.TopicPolicySpec{
+func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1.Topology, error) {
+	out := &v1.TopicPolicy{Spec: v1.TopicPolicySpec{
 		VHost: o.VirtualHost, Priority: int32(s.Priority), Filter: s.Filter, Publishers: s.Publishers, Subscribers: s.Subscribers,
 		RetainAllowed: s.RetainAllowed, OnExcess: string(s.OnExcess),
 	}}
@@ -165,10 +165,10 @@ func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1alpha1.Topology, 
 		return nil, err
 	}
 	if r := s.Rewrite; r != nil {
-		out.Spec.Rewrite = &v1alpha1.TopicRewrite{To: r.To, Publish: r.Publish, Subscribe: r.Subscribe}
+		out.Spec.Rewrite = &v1.TopicRewrite{To: r.To, Publish: r.Publish, Subscribe: r.Subscribe}
 	}
 	for _, a := range s.AutoSubscribe {
-		out.Spec.AutoSubscribe = append(out.Spec.AutoSubscribe, v1alpha1.AutoSubscription{
+		out.Spec.AutoSubscribe = append(out.Spec.AutoSubscribe, v1.AutoSubscription{
 			Filter: a.Filter, QoS: int32(a.QoS), NoLocal: a.NoLocal, RetainAsPublished: a.RetainAsPublished, RetainHandling: int32(a.RetainHandling),
 		})
 	}
@@ -177,12 +177,12 @@ func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1alpha1.Topology, 
 		if len(rest) > 0 {
 			return nil, fmt.Errorf("queues: arguments %v have no field", slices.Sorted(maps.Keys(rest)))
 		}
-		out.Spec.Queues = &v1alpha1.QueuePolicy{Pattern: s.QueuePattern, QueueSettings: typed}
+		out.Spec.Queues = &v1.QueuePolicy{Pattern: s.QueuePattern, QueueSettings: typed}
 	}
 	return out, nil
 }
 
-func policy(o object.Object, s object.PolicySpec) (v1alpha1.Topology, error) {
+func policy(o object.Object, s object.PolicySpec) (v1.Topology, error) {
 	s.ApplyTo = appliesTo(o.Kind, s.ApplyTo)
 	return Policy(o.Kind, "", o.VirtualHost, s)
 }
@@ -196,26 +196,26 @@ func appliesTo(kind object.Kind, to object.ApplyTo) object.ApplyTo {
 }
 
 // Policy returns the Kubernetes object for the spec of a policy or an operator policy.
-func Policy(kind object.Kind, name, vhost string, s object.PolicySpec) (v1alpha1.Topology, error) {
+func Policy(kind object.Kind, name, vhost string, s object.PolicySpec) (v1.Topology, error) {
 	definition, err := Raw(s.Definition)
-	spec := v1alpha1.PolicySpec{Name: name, VHost: vhost, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: int32(s.Priority), Definition: definition}
+	spec := v1.PolicySpec{Name: name, VHost: vhost, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: int32(s.Priority), Definition: definition}
 	if kind == object.KindOperatorPolicy {
-		return &v1alpha1.OperatorPolicy{Spec: v1alpha1.OperatorPolicySpec(spec)}, err
+		return &v1.OperatorPolicy{Spec: v1.OperatorPolicySpec(spec)}, err
 	}
-	return &v1alpha1.Policy{Spec: spec}, err
+	return &v1.Policy{Spec: spec}, err
 }
 
-func exchange(o object.Object, s object.ExchangeSpec) (v1alpha1.Topology, error) {
+func exchange(o object.Object, s object.ExchangeSpec) (v1.Topology, error) {
 	return Exchange(o.VirtualHost, s)
 }
 
-func queue(o object.Object, s object.QueueSpec) (v1alpha1.Topology, error) {
+func queue(o object.Object, s object.QueueSpec) (v1.Topology, error) {
 	return Queue(o.VirtualHost, s)
 }
 
 // Exchange returns the Kubernetes object for the spec of an exchange.
-func Exchange(vhost string, s object.ExchangeSpec) (*v1alpha1.Exchange, error) {
-	out := &v1alpha1.Exchange{Spec: v1alpha1.ExchangeSpec{VHost: vhost, Type: s.Type, Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, Internal: s.Internal}}
+func Exchange(vhost string, s object.ExchangeSpec) (*v1.Exchange, error) {
+	out := &v1.Exchange{Spec: v1.ExchangeSpec{VHost: vhost, Type: s.Type, Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, Internal: s.Internal}}
 	rest := maps.Clone(s.Arguments)
 	out.Spec.AlternateExchange = takeText(rest, object.AlternateExchange)
 	out.Spec.DelayedType = takeText(rest, object.DelayedType)
@@ -225,17 +225,17 @@ func Exchange(vhost string, s object.ExchangeSpec) (*v1alpha1.Exchange, error) {
 }
 
 // Queue returns the Kubernetes object for the spec of a queue.
-func Queue(vhost string, s object.QueueSpec) (*v1alpha1.Queue, error) {
+func Queue(vhost string, s object.QueueSpec) (*v1.Queue, error) {
 	typed, rest := queueSettings(s.Arguments)
 	arguments, err := Raw(rest)
-	return &v1alpha1.Queue{Spec: v1alpha1.QueueSpec{
+	return &v1.Queue{Spec: v1.QueueSpec{
 		VHost: vhost, Durable: unlessTrue(s.Durable), AutoDelete: s.AutoDelete, QueueSettings: typed, Arguments: arguments,
 	}}, err
 }
 
-func binding(o object.Object, s object.BindingSpec) (v1alpha1.Topology, error) {
+func binding(o object.Object, s object.BindingSpec) (v1.Topology, error) {
 	arguments, err := Raw(s.Arguments)
-	return &v1alpha1.Binding{Spec: v1alpha1.BindingSpec{
+	return &v1.Binding{Spec: v1.BindingSpec{
 		VHost: o.VirtualHost, Source: s.Source, Destination: s.Destination, DestinationType: string(s.DestinationType), RoutingKey: s.RoutingKey, Arguments: arguments,
 	}}, err
 }
@@ -249,7 +249,7 @@ func unlessTrue(b bool) *bool {
 }
 
 // queueSettings returns the arguments of a queue that have a field, with values that the field can have, and the rest.
-func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Arguments) {
+func queueSettings(a object.Arguments) (s v1.QueueSettings, rest object.Arguments) {
 	rest = maps.Clone(a)
 	s.MessageTTL = millis(takeInt(rest, "x-message-ttl", 0, maxMillis))
 	s.Expires = millis(takeInt(rest, "x-expires", 1, maxMillis))
@@ -264,7 +264,7 @@ func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Ar
 		s.LastValueKey = k
 	}
 	if n := takeInt(rest, "x-group-buckets", 1, object.MaxGroupBuckets); n != nil {
-		s.MessageGroups = &v1alpha1.MessageGroups{Buckets: *n, Rebalance: takeBool(rest, "x-group-rebalance")}
+		s.MessageGroups = &v1.MessageGroups{Buckets: *n, Rebalance: takeBool(rest, "x-group-rebalance")}
 	}
 	overflows := []any{"drop-head", "reject-publish", "reject-publish-dlx"}
 	if o := rest["x-overflow"]; slices.Contains(overflows, o) && (s.MaxLength != nil || s.MaxLengthBytes != nil) {
@@ -272,7 +272,7 @@ func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Ar
 		delete(rest, "x-overflow")
 	}
 	if x := takeText(rest, "x-dead-letter-exchange"); x != nil {
-		s.DeadLetter = &v1alpha1.DeadLetter{Exchange: *x, RoutingKey: takeText(rest, "x-dead-letter-routing-key")}
+		s.DeadLetter = &v1.DeadLetter{Exchange: *x, RoutingKey: takeText(rest, "x-dead-letter-routing-key")}
 	}
 	if strategy, _ := rest[object.DeadLetterStrategy].(string); strategy == object.AtMostOnce || strategy == object.AtLeastOnce {
 		s.DeadLetterStrategy = strategy
@@ -285,8 +285,8 @@ func queueSettings(a object.Arguments) (s v1alpha1.QueueSettings, rest object.Ar
 // maxMillis is the longest duration that the fields of a queue admit.
 const maxMillis = int64(1193 * time.Hour / time.Millisecond)
 
-func takeWorkSettings(a object.Arguments) v1alpha1.WorkSettings {
-	s := v1alpha1.WorkSettings{
+func takeWorkSettings(a object.Arguments) v1.WorkSettings {
+	s := v1.WorkSettings{
 		LockDuration:      millis(takeInt(a, object.LockDuration, 0, maxMillis)),
 		DuplicateWindow:   millis(takeInt(a, object.DuplicateWindow, 1, maxMillis)),
 		Scheduling:        takeBool(a, object.Scheduling),
@@ -296,12 +296,12 @@ func takeWorkSettings(a object.Arguments) v1alpha1.WorkSettings {
 	}
 	if kind, _ := a[object.DelayedRetryType].(string); slices.Contains(object.DelayedRetryTypes, kind) {
 		if delay := millis(takeInt(a, object.DelayedRetryMin, 0, maxMillis)); delay != nil { // the field would add its default
-			s.DelayedRetry = &v1alpha1.DelayedRetry{Type: kind, MinDelay: delay, MaxDelay: millis(takeInt(a, object.DelayedRetryMax, 0, maxMillis))}
+			s.DelayedRetry = &v1.DelayedRetry{Type: kind, MinDelay: delay, MaxDelay: millis(takeInt(a, object.DelayedRetryMax, 0, maxMillis))}
 			delete(a, object.DelayedRetryType)
 		}
 	}
 	if x := takeText(a, object.ForwardExchange); x != nil {
-		s.Forward = &v1alpha1.Forward{Exchange: *x, RoutingKey: takeText(a, object.ForwardRoutingKey)}
+		s.Forward = &v1.Forward{Exchange: *x, RoutingKey: takeText(a, object.ForwardRoutingKey)}
 	}
 	return s
 }

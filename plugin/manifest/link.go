@@ -10,28 +10,28 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 )
 
-func link(o object.Object, s object.LinkSpec) (v1alpha1.Topology, error) {
+func link(o object.Object, s object.LinkSpec) (v1.Topology, error) {
 	return Link(o.VirtualHost, s)
 }
 
 // Link returns the Kubernetes object for the spec of a link, without its passwords, keys and certificates.
-func Link(vhost string, s object.LinkSpec) (*v1alpha1.Link, error) {
+func Link(vhost string, s object.LinkSpec) (*v1.Link, error) {
 	if len(s.StandbyFor.URLs) > 0 {
 		return nil, errors.New("a Link has no standbyFor: finish the migration, or remove that field")
 	}
-	out := &v1alpha1.Link{}
+	out := &v1.Link{}
 	err := convert(s, &out.Spec)
 	out.Spec.VHost = vhost
 	return out, err
 }
 
-func rule(o object.Object, s object.RuleSpec) (v1alpha1.Topology, error) {
-	out := &v1alpha1.Rule{}
+func rule(o object.Object, s object.RuleSpec) (v1.Topology, error) {
+	out := &v1.Rule{}
 	err := convert(s, &out.Spec)
 	out.Spec.VHost = o.VirtualHost
 	return out, err
@@ -47,14 +47,14 @@ func convert(from, to any) error {
 }
 
 // linkSecret returns the name of the Secret that an exported Link or Rule needs.
-func linkSecret(l v1alpha1.Runner, s Source) string {
+func linkSecret(l v1.Runner, s Source) string {
 	return l.GetName() + "-" + strings.ToLower(string(s.Kind))
 }
 
 // referToSecrets gives a Link or a Rule a reference for each secret of its source: the one that is declared in Kubernetes, or else a key
 // of linkSecret.
-func referToSecrets(l v1alpha1.Runner, s Source) error {
-	var declared map[string]v1alpha1.LinkEnd
+func referToSecrets(l v1.Runner, s Source) error {
+	var declared map[string]v1.LinkEnd
 	if s.Declared != nil {
 		declared = s.Declared.Ends()
 	}
@@ -72,19 +72,19 @@ func referToSecrets(l v1alpha1.Runner, s Source) error {
 type secretEnd struct {
 	secret, side string
 	has          *object.LinkEnd
-	declared     *v1alpha1.LinkEnd
+	declared     *v1.LinkEnd
 	hidesURLs    bool
 }
 
 // ref returns the reference for a value; nil if there is no value.
-func (e secretEnd) ref(value, key string, declared *v1alpha1.SecretKeyReference) *v1alpha1.SecretKeyReference {
+func (e secretEnd) ref(value, key string, declared *v1.SecretKeyReference) *v1.SecretKeyReference {
 	if value == "" {
 		return nil
 	}
-	return cmp.Or(declared, &v1alpha1.SecretKeyReference{Name: e.secret, Key: e.side + "-" + key})
+	return cmp.Or(declared, &v1.SecretKeyReference{Name: e.secret, Key: e.side + "-" + key})
 }
 
-func (e secretEnd) refer(out *v1alpha1.LinkEnd) {
+func (e secretEnd) refer(out *v1.LinkEnd) {
 	has, declared := e.has, e.declared
 	out.PasswordSecretRef = e.ref(has.Password, "password", declared.PasswordSecretRef)
 	switch {
@@ -103,14 +103,14 @@ func (e secretEnd) refer(out *v1alpha1.LinkEnd) {
 	case slices.ContainsFunc(has.URLs, mayHaveToken):
 		out.URLs, out.URLSecretRef = nil, e.ref(has.URLs[0], "url", nil)
 	}
-	if t, was := out.TLS, cmp.Or(declared.TLS, &v1alpha1.LinkTLS{}); t != nil {
+	if t, was := out.TLS, cmp.Or(declared.TLS, &v1.LinkTLS{}); t != nil {
 		t.CASecretRef = e.ref(has.TLS.CA, "ca.crt", was.CASecretRef)
 		t.CertificateSecretRef = e.ref(has.TLS.Certificate, "tls.crt", was.CertificateSecretRef)
 		t.KeySecretRef = e.ref(has.TLS.Key, "tls.key", was.KeySecretRef)
 	}
-	if h, was := out.HTTP, cmp.Or(declared.HTTP, &v1alpha1.LinkWebhook{}); h != nil {
+	if h, was := out.HTTP, cmp.Or(declared.HTTP, &v1.LinkWebhook{}); h != nil {
 		h.SigningKeySecretRef = e.ref(has.HTTP.SigningKey, "signing-key", was.SigningKeySecretRef)
-		h.SecretRefs = make(map[string]v1alpha1.SecretKeyReference)
+		h.SecretRefs = make(map[string]v1.SecretKeyReference)
 		for name := range has.HTTP.Secrets {
 			h.SecretRefs[name] = cmp.Or(was.SecretRefs[name], *e.ref(object.HiddenSecret, "secret-"+name, nil))
 		}
@@ -119,7 +119,7 @@ func (e secretEnd) refer(out *v1alpha1.LinkEnd) {
 }
 
 // referToHeaders replaces the value of each header that the broker hides: by the declared one, or else by a secret.
-func (e secretEnd) referToHeaders(h, declared *v1alpha1.LinkWebhook) {
+func (e secretEnd) referToHeaders(h, declared *v1.LinkWebhook) {
 	secrets := e.has.Secrets()
 	for name := range h.Headers {
 		if _, isSecret := secrets["http.headers."+strings.ToLower(name)]; !isSecret {
@@ -144,8 +144,8 @@ func mayHaveToken(text string) bool {
 }
 
 // missingSecret returns what the user must create for an exported Link; empty if it needs nothing.
-func missingSecret(l v1alpha1.Runner, s Source) string {
-	var declared []v1alpha1.SecretKeyReference
+func missingSecret(l v1.Runner, s Source) string {
+	var declared []v1.SecretKeyReference
 	if s.Declared != nil {
 		declared = topology.SecretsOf(s.Declared)
 	}

@@ -10,11 +10,11 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // Write writes objects as a stream of YAML documents. The same objects always give the same bytes.
-func Write(w io.Writer, objects []v1alpha1.Topology) error {
+func Write(w io.Writer, objects []v1.Topology) error {
 	for i, o := range objects {
 		b, err := yaml.Marshal(o)
 		if err != nil {
@@ -31,20 +31,20 @@ func Write(w io.Writer, objects []v1alpha1.Topology) error {
 }
 
 // Default sets the defaults of the CRDs, for objects that were not sent to an API server.
-func Default(o v1alpha1.Topology) {
+func Default(o v1.Topology) {
 	if vhost := specField(o, "VHost"); vhost.IsValid() && vhost.IsZero() {
 		vhost.SetString("/")
 	}
 	switch o := o.(type) {
-	case *v1alpha1.Policy:
+	case *v1.Policy:
 		o.Spec.ApplyTo = cmp.Or(o.Spec.ApplyTo, "all")
-	case *v1alpha1.OperatorPolicy:
+	case *v1.OperatorPolicy:
 		o.Spec.ApplyTo = cmp.Or(o.Spec.ApplyTo, "queues")
-	case *v1alpha1.Exchange:
+	case *v1.Exchange:
 		o.Spec.Type = cmp.Or(o.Spec.Type, "direct")
-	case *v1alpha1.Binding:
+	case *v1.Binding:
 		o.Spec.DestinationType = cmp.Or(o.Spec.DestinationType, "queue")
-	case *v1alpha1.User:
+	case *v1.User:
 		if r := o.Spec.PasswordSecretRef; r != nil {
 			r.Key = cmp.Or(r.Key, "password")
 		}

@@ -19,7 +19,7 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/internal/spec"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
@@ -189,18 +189,18 @@ func (d Document) Group() string {
 }
 
 // Topology returns a document as a topology object; nil when it is a MessageBroker or not ours.
-func (d Document) Topology(s *runtime.Scheme, namespace string) (v1alpha1.Topology, error) {
-	if d.Group() != v1alpha1.GroupVersion.Group {
+func (d Document) Topology(s *runtime.Scheme, namespace string) (v1.Topology, error) {
+	if d.Group() != v1.GroupVersion.Group {
 		return nil, nil
 	}
-	if d.APIVersion != v1alpha1.GroupVersion.String() {
-		return nil, fmt.Errorf("%s: apiVersion %s is not known; this plugin knows %s", d.At, d.APIVersion, v1alpha1.GroupVersion)
+	if !v1.IsServed(d.APIVersion) {
+		return nil, fmt.Errorf("%s: apiVersion %s is not known; this plugin knows %s", d.At, d.APIVersion, v1.GroupVersion)
 	}
-	o, err := s.New(v1alpha1.GroupVersion.WithKind(d.Kind))
+	o, err := s.New(v1.GroupVersion.WithKind(d.Kind))
 	if err != nil {
-		return nil, fmt.Errorf("%s: kind %s does not exist in %s", d.At, d.Kind, v1alpha1.GroupVersion)
+		return nil, fmt.Errorf("%s: kind %s does not exist in %s", d.At, d.Kind, v1.GroupVersion)
 	}
-	t, ok := o.(v1alpha1.Topology)
+	t, ok := o.(v1.Topology)
 	if !ok {
 		return nil, nil
 	}
@@ -211,6 +211,7 @@ func (d Document) Topology(s *runtime.Scheme, namespace string) (v1alpha1.Topolo
 	if t.GetName() == "" {
 		return nil, fmt.Errorf("%s: %s has no metadata.name", d.At, d.Kind)
 	}
+	t.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(d.Kind))
 	t.SetNamespace(cmp.Or(t.GetNamespace(), namespace))
 	return t, nil
 }
@@ -232,11 +233,11 @@ func strict(data []byte, into any) error {
 }
 
 // unmarshalStrict refuses unknown fields, also in a spec that decodes itself.
-func unmarshalStrict(data []byte, t v1alpha1.Topology) error {
+func unmarshalStrict(data []byte, t v1.Topology) error {
 	if err := strict(data, t); err != nil {
 		return err
 	}
-	spec, ok := reflect.ValueOf(t).Elem().FieldByName("Spec").Addr().Interface().(v1alpha1.UnitDecoder)
+	spec, ok := reflect.ValueOf(t).Elem().FieldByName("Spec").Addr().Interface().(v1.UnitDecoder)
 	var parts struct{ Spec json.RawMessage }
 	if err := json.Unmarshal(data, &parts); err != nil || !ok || parts.Spec == nil {
 		return err

@@ -9,11 +9,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
-const two = "apiVersion: messaging.turnstone.dev/v1alpha1\nkind: Queue\nmetadata: {name: a}\nspec: {brokerRef: {name: b}}\n---\n# nothing\n---\n" +
-	`{"apiVersion":"v1","kind":"List","items":[{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"c"}},{"apiVersion":"messaging.turnstone.dev/v1alpha1","kind":"Binding","metadata":{"name":"d","namespace":"n"},"spec":{"source":"s","destination":"q","brokerRef":{"name":"b"}}}]}` + "\n"
+const two = "apiVersion: messaging.turnstone.dev/v1\nkind: Queue\nmetadata: {name: a}\nspec: {brokerRef: {name: b}}\n---\n# nothing\n---\n" +
+	`{"apiVersion":"v1","kind":"List","items":[{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"c"}},{"apiVersion":"messaging.turnstone.dev/v1","kind":"Binding","metadata":{"name":"d","namespace":"n"},"spec":{"source":"s","destination":"q","brokerRef":{"name":"b"}}}]}` + "\n"
 
 func TestRead(t *testing.T) {
 	dir := t.TempDir()
@@ -43,7 +43,7 @@ func TestRead(t *testing.T) {
 	}
 	var got []string
 	scheme := runtime.NewScheme()
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
+	if err := v1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
 	for _, d := range docs {
@@ -64,15 +64,15 @@ func TestRead(t *testing.T) {
 
 func TestWrongManifests(t *testing.T) {
 	scheme := runtime.NewScheme()
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
+	if err := v1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	const head = "apiVersion: messaging.turnstone.dev/v1alpha1\n"
+	const head = "apiVersion: messaging.turnstone.dev/v1\n"
 	for text, want := range map[string]string{
 		"a: [": "x[0]: yaml: line 1: did not find expected node content",
 		"a: 1": "x[0]: it is not a Kubernetes object: apiVersion or kind is missing",
 		"- 1":  "it is not a Kubernetes object",
-		head + "kind: Shelf\nmetadata: {name: a}":                                                           "x[0]: kind Shelf does not exist in messaging.turnstone.dev/v1alpha1",
+		head + "kind: Shelf\nmetadata: {name: a}":                                                           "x[0]: kind Shelf does not exist in messaging.turnstone.dev/v1",
 		"apiVersion: messaging.turnstone.dev/v9\nkind: Queue\nmetadata: {name: a}":                          "apiVersion messaging.turnstone.dev/v9 is not known",
 		head + "kind: Queue\nmetadata: {name: a}\nspec: {brokerRef: {name: b}, maxlen: 5}":                  `x[0]: Queue "a": unknown field "maxlen"`,
 		head + "kind: Binding\nmetadata: {name: a}\nspec: {source: s, destination: q, routingKey: NO}":      "routingKey must be a text",
@@ -99,7 +99,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(two))
 	f.Add([]byte(`{"apiVersion":"v1","kind":"List","items":[{"items":[]}]}`))
 	scheme := runtime.NewScheme()
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
+	if err := v1.AddToScheme(scheme); err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
@@ -134,7 +134,7 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 
 func TestSizesAndDurations(t *testing.T) {
 	scheme := runtime.NewScheme()
-	if err := v1alpha1.AddToScheme(scheme); err != nil {
+	if err := v1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
 	for spec, want := range map[string]string{
@@ -142,13 +142,13 @@ func TestSizesAndDurations(t *testing.T) {
 		"{messageTTL: 7d, maxLenght: 1}":        `unknown field "maxLenght"`,
 		"{maxLengthBytes: 1GB}":                 `maxLengthBytes: "1GB" is not a size`,
 	} {
-		docs, err := Parse("in", []byte("{apiVersion: messaging.turnstone.dev/v1alpha1, kind: Queue, metadata: {name: q}, spec: "+spec+"}"))
+		docs, err := Parse("in", []byte("{apiVersion: messaging.turnstone.dev/v1, kind: Queue, metadata: {name: q}, spec: "+spec+"}"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		o, err := docs[0].Topology(scheme, "here")
 		got := fmt.Sprint(err)
-		if q, ok := o.(*v1alpha1.Queue); ok && q.Spec.MessageTTL != nil && q.Spec.MaxLengthBytes != nil {
+		if q, ok := o.(*v1.Queue); ok && q.Spec.MessageTTL != nil && q.Spec.MaxLengthBytes != nil {
 			got = fmt.Sprint(q.Spec.MessageTTL.Duration, *q.Spec.MaxLengthBytes)
 		}
 		if !strings.Contains(got, want) {

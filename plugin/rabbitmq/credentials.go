@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
@@ -45,11 +45,11 @@ func (t *translation) secret(name string) (keys map[string]string, found bool) {
 }
 
 // credentials gives a user the name and the password of a Secret. The manifest refers to the Secret, and has none of its secrets.
-func (t *translation) credentials(spec *v1alpha1.UserSpec, name string) {
+func (t *translation) credentials(spec *v1.UserSpec, name string) {
 	const field = "spec.importCredentialsSecret"
 	keys, found := t.secret(name)
 	if !found {
-		spec.PasswordSecretRef = &v1alpha1.PasswordReference{Name: name, Key: keyPassword}
+		spec.PasswordSecretRef = &v1.PasswordReference{Name: name, Key: keyPassword}
 		t.skip(field, "Secret %s is not in the input, or cannot be read, so the user is called %q and has the password of the key %s: "+
 			"if the Secret has another %s, or a %s, import it together with the User", name, t.meta.Name, keyPassword, keyName, keyHash)
 		return
@@ -60,13 +60,13 @@ func (t *translation) credentials(spec *v1alpha1.UserSpec, name string) {
 	case hashed && hash == "":
 		t.skip(field, "%s of Secret %s is empty, so the user had no password: %s; certificates need none", keyHash, name, generated)
 	case hashed:
-		spec.PasswordHashSecretRef = &v1alpha1.HashReference{Name: name, Key: keyHash}
+		spec.PasswordHashSecretRef = &v1.HashReference{Name: name, Key: keyHash}
 		if _, err := definitions.StoredHash("", hash); err != nil {
 			t.skip(field, "%s of Secret %s: %v: the User is not Ready until the key has the output of rabbitmqctl hash_password", keyHash, name, err)
 		}
 	case keys[keyPassword] == "":
 		t.skip(field, "Secret %s has neither %s nor %s: %s", name, keyPassword, keyHash, generated)
 	default:
-		spec.PasswordSecretRef = &v1alpha1.PasswordReference{Name: name, Key: keyPassword}
+		spec.PasswordSecretRef = &v1.PasswordReference{Name: name, Key: keyPassword}
 	}
 }

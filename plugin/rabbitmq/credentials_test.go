@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 
@@ -36,7 +36,7 @@ kind: Secret
 			t.Fatal(err)
 		}
 		r := Resources(docs, manifest.Target{})
-		spec, key := r.Objects[0].(*v1alpha1.User).Spec, ""
+		spec, key := r.Objects[0].(*v1.User).Spec, ""
 		if spec.PasswordSecretRef != nil {
 			key += spec.PasswordSecretRef.Key
 		}

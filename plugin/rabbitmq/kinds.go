@@ -5,12 +5,12 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 
-func (t *translation) queue(s queueSpec) (v1alpha1.Topology, error) {
+func (t *translation) queue(s queueSpec) (v1.Topology, error) {
 	if s.Type == "stream" {
 		return nil, fmt.Errorf("streams do not exist")
 	}
@@ -32,14 +32,14 @@ func (t *translation) queue(s queueSpec) (v1alpha1.Topology, error) {
 	switch {
 	case o.Spec.DeletionPolicy != "" || s.DeleteIfEmpty:
 	case s.DeleteIfUnused:
-		o.Spec.DeletionPolicy = v1alpha1.DeletionDeleteIfUnused
+		o.Spec.DeletionPolicy = v1.DeletionDeleteIfUnused
 	default:
-		o.Spec.DeletionPolicy = v1alpha1.DeletionDelete // as RabbitMQ's operator does
+		o.Spec.DeletionPolicy = v1.DeletionDelete // as RabbitMQ's operator does
 	}
 	return o, err
 }
 
-func (t *translation) exchange(s exchangeSpec) (v1alpha1.Topology, error) {
+func (t *translation) exchange(s exchangeSpec) (v1.Topology, error) {
 	if s.Type != "" && !slices.Contains(object.ExchangeTypes, s.Type) {
 		return nil, fmt.Errorf("exchanges of type %s do not exist; there are %v", s.Type, object.ExchangeTypes)
 	}
@@ -52,7 +52,7 @@ func (t *translation) exchange(s exchangeSpec) (v1alpha1.Topology, error) {
 	return o, err
 }
 
-func (t *translation) binding(s bindingSpec) (v1alpha1.Topology, error) {
+func (t *translation) binding(s bindingSpec) (v1.Topology, error) {
 	if s.Source == "" {
 		return nil, fmt.Errorf("every queue is bound to the default exchange already")
 	}
@@ -61,13 +61,13 @@ func (t *translation) binding(s bindingSpec) (v1alpha1.Topology, error) {
 		return nil, err
 	}
 	raw, err := manifest.Raw(a)
-	return &v1alpha1.Binding{Spec: v1alpha1.BindingSpec{
+	return &v1.Binding{Spec: v1.BindingSpec{
 		VHost: s.VHost, Source: s.Source, Destination: s.Destination, DestinationType: s.DestinationType, RoutingKey: s.RoutingKey, Arguments: raw,
 	}}, err
 }
 
-func (t *translation) virtualHost(s vhostSpec) (v1alpha1.Topology, error) {
-	o := &v1alpha1.VirtualHost{Spec: v1alpha1.VirtualHostSpec{Name: t.nameIn(s.Name), DeletionPolicy: deletion(s.DeletionPolicy)}}
+func (t *translation) virtualHost(s vhostSpec) (v1.Topology, error) {
+	o := &v1.VirtualHost{Spec: v1.VirtualHostSpec{Name: t.nameIn(s.Name), DeletionPolicy: deletion(s.DeletionPolicy)}}
 	if l := s.Limits; l != nil {
 		o.Spec.MaxConnections, o.Spec.NoConnections = limit(l.Connections)
 		o.Spec.MaxQueues, o.Spec.NoQueues = limit(l.Queues)
@@ -94,8 +94,8 @@ func limit(n *int32) (maximum int32, nothing bool) {
 	return *n, *n == 0
 }
 
-func (t *translation) user(s userSpec) (v1alpha1.Topology, error) {
-	o := &v1alpha1.User{Spec: v1alpha1.UserSpec{Tags: s.Tags}}
+func (t *translation) user(s userSpec) (v1.Topology, error) {
+	o := &v1.User{Spec: v1.UserSpec{Tags: s.Tags}}
 	if l := s.Limits; l != nil {
 		maximum, nothing := limit(l.Connections)
 		switch n, mute := limit(l.Channels); {
@@ -106,7 +106,7 @@ func (t *translation) user(s userSpec) (v1alpha1.Topology, error) {
 			t.skip("spec.limits.channels", "users have no channel limit: limits.channels in the configuration applies to every connection")
 		}
 		if maximum > 0 || nothing {
-			o.Spec.Limits = &v1alpha1.UserLimits{MaxConnections: maximum, NoConnections: nothing}
+			o.Spec.Limits = &v1.UserLimits{MaxConnections: maximum, NoConnections: nothing}
 		}
 	}
 	if c := s.ImportCredentials; c != nil {
@@ -117,8 +117,8 @@ func (t *translation) user(s userSpec) (v1alpha1.Topology, error) {
 	return o, nil
 }
 
-func (t *translation) permission(s permissionSpec) (v1alpha1.Topology, error) {
-	o := &v1alpha1.Permission{Spec: v1alpha1.PermissionSpec{
+func (t *translation) permission(s permissionSpec) (v1.Topology, error) {
+	o := &v1.Permission{Spec: v1.PermissionSpec{
 		VHost: s.VHost, Configure: s.Permissions.Configure, Write: s.Permissions.Write, Read: s.Permissions.Read,
 	}}
 	switch {
@@ -133,7 +133,7 @@ func (t *translation) permission(s permissionSpec) (v1alpha1.Topology, error) {
 }
 
 // policy leaves out the keys that the broker does not know.
-func (t *translation) policy(kind object.Kind, s policySpec) (v1alpha1.Topology, error) {
+func (t *translation) policy(kind object.Kind, s policySpec) (v1.Topology, error) {
 	a, err := arguments(s.Definition)
 	if err != nil {
 		return nil, err

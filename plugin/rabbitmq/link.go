@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -57,10 +57,10 @@ var linkKinds = map[string]linkKind{
 
 // linkSpec has the fields that a Shovel and a Federation share.
 type linkSpec struct {
-	Name           string                   `json:"name"`
-	VHost          string                   `json:"vhost,omitempty"`
-	URISecret      *v1alpha1.LocalReference `json:"uriSecret"`
-	DeletionPolicy string                   `json:"deletionPolicy,omitempty"`
+	Name           string             `json:"name"`
+	VHost          string             `json:"vhost,omitempty"`
+	URISecret      *v1.LocalReference `json:"uriSecret"`
+	DeletionPolicy string             `json:"deletionPolicy,omitempty"`
 }
 
 // addLink adds the Link for a Shovel or a Federation, and a user for it if its URIs name none.
@@ -87,15 +87,15 @@ func (t *translation) addLink(d manifest.Document, kind linkKind) error {
 		return err
 	}
 	d.Kind = string(object.KindLink)
-	if err := read(t, d, func(s linkSpec) (v1alpha1.Topology, error) { return t.link(kind, s, value) }); err != nil {
+	if err := read(t, d, func(s linkSpec) (v1.Topology, error) { return t.link(kind, s, value) }); err != nil {
 		return err
 	}
-	t.giveUser(t.result.Objects[len(t.result.Objects)-1].(*v1alpha1.Link))
+	t.giveUser(t.result.Objects[len(t.result.Objects)-1].(*v1.Link))
 	return nil
 }
 
 // link returns the Link for a parameter's value without its URIs. The manifest refers to the Secret, and has none of its secrets.
-func (t *translation) link(kind linkKind, s linkSpec, value map[string]any) (v1alpha1.Topology, error) {
+func (t *translation) link(kind linkKind, s linkSpec, value map[string]any) (v1.Topology, error) {
 	const field = "spec.uriSecret"
 	if s.URISecret == nil {
 		return nil, errors.New("it has no spec.uriSecret")
@@ -124,14 +124,14 @@ func (t *translation) link(kind linkKind, s linkSpec, value map[string]any) (v1a
 	}
 	l.Spec.Name, l.Spec.DeletionPolicy = t.nameIn(s.Name), deletion(s.DeletionPolicy)
 	for i, u := range kind.uris {
-		e := []*v1alpha1.LinkEnd{&l.Spec.Source, &l.Spec.Target}[i]
+		e := []*v1.LinkEnd{&l.Spec.Source, &l.Spec.Target}[i]
 		if e.IsLocal() {
 			continue
 		}
 		if found && !sameURLs(keys[u.secret], e.URLs) {
 			t.skip(field, "key %s of Secret %s: the Link has the settings of its URIs as fields, and is not Ready until you remove their queries, and with AMQP 1.0 their paths", u.secret, s.URISecret.Name)
 		}
-		e.URLs, e.Username, e.URLSecretRef = nil, "", &v1alpha1.SecretKeyReference{Name: s.URISecret.Name, Key: u.secret}
+		e.URLs, e.Username, e.URLSecretRef = nil, "", &v1.SecretKeyReference{Name: s.URISecret.Name, Key: u.secret}
 	}
 	if !found {
 		t.skip(field, "Secret %s is not in the input, or cannot be read, so each end is taken for another broker: if a URI has a query or no host, import the Secret too", s.URISecret.Name)
@@ -149,34 +149,34 @@ func sameURLs(value string, urls []string) bool {
 }
 
 // giveUser lets a Link without a user act as definitions.LinkUser, and adds the manifests of that user which are missing.
-func (t *translation) giveUser(l *v1alpha1.Link) {
+func (t *translation) giveUser(l *v1.Link) {
 	if l.Spec.User != "" {
 		return
 	}
 	name := l.BrokerName() + "-links"
-	l.Spec.UserRef = &v1alpha1.LocalReference{Name: name}
+	l.Spec.UserRef = &v1.LocalReference{Name: name}
 	t.skip("user", "the link acts as %q, a new user with all permissions in the link's virtual hosts: narrow them, or name another in spec.userRef", definitions.LinkUser)
-	add := func(o v1alpha1.Topology, kind object.Kind, name string) {
-		o.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(string(kind)))
+	add := func(o v1.Topology, kind object.Kind, name string) {
+		o.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(string(kind)))
 		o.SetNamespace(l.Namespace)
 		o.SetName(name)
-		if !slices.ContainsFunc(t.result.Objects, func(other v1alpha1.Topology) bool {
+		if !slices.ContainsFunc(t.result.Objects, func(other v1.Topology) bool {
 			return other.GetObjectKind().GroupVersionKind().Kind == string(kind) && other.GetNamespace() == l.Namespace && other.GetName() == name
 		}) {
 			t.result.Objects = append(t.result.Objects, o)
 		}
 	}
-	add(&v1alpha1.User{Spec: v1alpha1.UserSpec{BrokerRef: l.Spec.BrokerRef, Name: definitions.LinkUser}}, object.KindUser, name)
+	add(&v1.User{Spec: v1.UserSpec{BrokerRef: l.Spec.BrokerRef, Name: definitions.LinkUser}}, object.KindUser, name)
 	hosts := []string{l.Spec.VHost}
-	for _, e := range []*v1alpha1.LinkEnd{&l.Spec.Source, &l.Spec.Target} {
+	for _, e := range []*v1.LinkEnd{&l.Spec.Source, &l.Spec.Target} {
 		if e.IsLocal() && e.VHost != "" {
 			hosts = append(hosts, e.VHost)
 		}
 	}
 	for _, vhost := range hosts {
 		const digits = 8 // a name of a virtual host can have any character
-		p := v1alpha1.PermissionSpec{BrokerRef: l.Spec.BrokerRef, VHost: vhost, UserRef: l.Spec.UserRef, Configure: ".*", Write: ".*", Read: ".*"}
-		add(&v1alpha1.Permission{Spec: p}, object.KindPermission, name+"-"+object.SumOf([]byte(vhost)).String()[:digits])
+		p := v1.PermissionSpec{BrokerRef: l.Spec.BrokerRef, VHost: vhost, UserRef: l.Spec.UserRef, Configure: ".*", Write: ".*", Read: ".*"}
+		add(&v1.Permission{Spec: p}, object.KindPermission, name+"-"+object.SumOf([]byte(vhost)).String()[:digits])
 	}
 }
 

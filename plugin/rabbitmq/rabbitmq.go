@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -19,7 +19,7 @@ import (
 
 // Result is the translation of files.
 type Result struct {
-	Objects []v1alpha1.Topology
+	Objects []v1.Topology
 	Skipped []admin.Skipped // parts that were not translated, or need a check
 }
 

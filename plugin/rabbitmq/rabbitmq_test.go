@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
@@ -100,7 +100,7 @@ func TestProtectedVirtualHostIsRetained(t *testing.T) {
 	}
 }
 
-func written(objects []v1alpha1.Topology) ([]byte, error) {
+func written(objects []v1.Topology) ([]byte, error) {
 	var b bytes.Buffer
 	err := manifest.Write(&b, objects)
 	return b.Bytes(), err
@@ -121,7 +121,7 @@ func TestDefinitionsInYAMLKeepTheirText(t *testing.T) {
 		t.Fatal("the file counts as a manifest")
 	}
 	r, err := Definitions(file, "", manifest.Target{Broker: "b"})
-	if err != nil || len(r.Objects) != 1 || r.Objects[0].(*v1alpha1.Queue).Spec.Name != "NO" {
+	if err != nil || len(r.Objects) != 1 || r.Objects[0].(*v1.Queue).Spec.Name != "NO" {
 		t.Errorf("got %+v, %v", r, err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
@@ -77,8 +77,8 @@ type vhostSpec struct {
 }
 
 type userSpec struct {
-	Tags              []string                 `json:"tags,omitempty"`
-	ImportCredentials *v1alpha1.LocalReference `json:"importCredentialsSecret,omitempty"`
+	Tags              []string           `json:"tags,omitempty"`
+	ImportCredentials *v1.LocalReference `json:"importCredentialsSecret,omitempty"`
 	Limits            *struct {
 		Connections *int32 `json:"connections,omitempty"`
 		Channels    *int32 `json:"channels,omitempty"`
@@ -86,9 +86,9 @@ type userSpec struct {
 }
 
 type permissionSpec struct {
-	VHost       string                   `json:"vhost"`
-	User        string                   `json:"user,omitempty"`
-	UserRef     *v1alpha1.LocalReference `json:"userReference,omitempty"`
+	VHost       string             `json:"vhost"`
+	User        string             `json:"user,omitempty"`
+	UserRef     *v1.LocalReference `json:"userReference,omitempty"`
 	Permissions struct {
 		Configure string `json:"configure,omitempty"`
 		Write     string `json:"write,omitempty"`
@@ -171,13 +171,13 @@ func (t *translation) add(d manifest.Document) error {
 	case "Permission":
 		return read(t, d, t.permission)
 	case "Policy", "OperatorPolicy":
-		return read(t, d, func(s policySpec) (v1alpha1.Topology, error) { return t.policy(object.Kind(d.Kind), s) })
+		return read(t, d, func(s policySpec) (v1.Topology, error) { return t.policy(object.Kind(d.Kind), s) })
 	}
 	return fmt.Errorf("kind %s is not known", d.Kind)
 }
 
 // read decodes a resource, reports unknown fields, and adds the result of f.
-func read[S any](t *translation, d manifest.Document, f func(S) (v1alpha1.Topology, error)) error {
+func read[S any](t *translation, d manifest.Document, f func(S) (v1.Topology, error)) error {
 	var resource struct {
 		Metadata metadata        `json:"metadata"`
 		Spec     json.RawMessage `json:"spec"`
@@ -220,11 +220,11 @@ func unknown(text json.RawMessage, structs ...any) []string {
 }
 
 // finish gives an object its metadata and its broker, and adds it to the result if the operator can translate it.
-func (t *translation) finish(o v1alpha1.Topology, kind string, in reference) error {
+func (t *translation) finish(o v1.Topology, kind string, in reference) error {
 	if kind == "Vhost" {
 		kind = string(object.KindVirtualHost)
 	}
-	o.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(kind))
+	o.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(kind))
 	o.SetName(t.meta.Name)
 	o.SetLabels(t.meta.Labels)
 	o.SetNamespace(cmp.Or(t.target.Namespace, t.meta.Namespace))
@@ -237,9 +237,9 @@ func (t *translation) finish(o v1alpha1.Topology, kind string, in reference) err
 	}
 	manifest.Place(o, broker)
 	manifest.Default(o)
-	users := map[string]*v1alpha1.User{}
-	if p, ok := o.(*v1alpha1.Permission); ok {
-		users[userOf(p)] = &v1alpha1.User{}
+	users := map[string]*v1.User{}
+	if p, ok := o.(*v1.Permission); ok {
+		users[userOf(p)] = &v1.User{}
 	}
 	_, err := topology.Translate(o, users)
 	if err == nil {
@@ -266,9 +266,9 @@ func arguments(raw *runtime.RawExtension) (object.Arguments, error) {
 }
 
 // deletion translates the deletion policy; RabbitMQ's has delete and retain.
-func deletion(policy string) v1alpha1.DeletionPolicy {
+func deletion(policy string) v1.DeletionPolicy {
 	if policy == "retain" {
-		return v1alpha1.DeletionRetain
+		return v1.DeletionRetain
 	}
 	return ""
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 
@@ -17,10 +17,10 @@ const topicPermissionKind = "TopicPermission"
 type topicPermission struct {
 	Metadata metadata `json:"metadata"`
 	Spec     struct {
-		VHost       string                   `json:"vhost"`
-		User        string                   `json:"user,omitempty"`
-		UserRef     *v1alpha1.LocalReference `json:"userReference,omitempty"`
-		Permissions v1alpha1.TopicPermission `json:"permissions"`
+		VHost       string             `json:"vhost"`
+		User        string             `json:"user,omitempty"`
+		UserRef     *v1.LocalReference `json:"userReference,omitempty"`
+		Permissions v1.TopicPermission `json:"permissions"`
 	} `json:"spec"`
 }
 
@@ -50,7 +50,7 @@ func (r *Result) restrictBy(d manifest.Document, t manifest.Target) error {
 	}
 	found := false
 	for _, o := range r.Objects {
-		of, ok := o.(*v1alpha1.Permission)
+		of, ok := o.(*v1.Permission)
 		if !ok || of.Namespace != namespace || of.Spec.VHost != p.Spec.VHost || userOf(of) != user {
 			continue
 		}
@@ -63,7 +63,7 @@ func (r *Result) restrictBy(d manifest.Document, t manifest.Target) error {
 	return nil
 }
 
-func userOf(p *v1alpha1.Permission) string {
+func userOf(p *v1.Permission) string {
 	if p.Spec.UserRef != nil {
 		return p.Spec.UserRef.Name
 	}

@@ -21,16 +21,13 @@ import (
 
 // promised are the folders of the packages whose exported API keeps working.
 var promised = []string{
-	"api/v1alpha1",
+	"api/v1",
 	"broker/admin/client", "broker/backup", "broker/config", "broker/definitions", "broker/object", "broker/server",
 	"broker/amqp091/frame", "broker/amqp10/frame", "broker/mqtt/packet",
 }
 
 // announced are the breaking changes since the last release for which the changelog has an upgrade step.
 var announced = []string{
-	"github.com/turnstone-mq/turnstone/api/v1alpha1: Backup: old is comparable, new is not",
-	"github.com/turnstone-mq/turnstone/api/v1alpha1: Configuration: old is comparable, new is not",
-	"github.com/turnstone-mq/turnstone/api/v1alpha1: LDAPSource.StartTLS: changed from bool to *bool",
 	"github.com/turnstone-mq/turnstone/broker/config: LDAPSource.StartTLS: changed from bool to *bool",
 	"github.com/turnstone-mq/turnstone/broker/definitions: (*Imported).OmitLabels: removed",
 	"github.com/turnstone-mq/turnstone/broker/object: (*RuleSpec).BufferArguments: removed",

@@ -43,7 +43,7 @@ func backup(p *plant) {
 		s.putCredentials(ctx, other)
 		place["prefix"] = string(p.namespace) + "/" + p.broker
 		broker, err := json.Marshal(map[string]any{
-			"apiVersion": "messaging.turnstone.dev/v1alpha1", "kind": "MessageBroker", "metadata": map[string]any{"name": other.broker},
+			"apiVersion": "messaging.turnstone.dev/v1", "kind": "MessageBroker", "metadata": map[string]any{"name": other.broker},
 			"spec": map[string]any{
 				"storage": map[string]any{"size": "1Gi", "storageClassName": "growing"},
 				"tls":     map[string]any{"secretRef": map[string]any{"name": "listener"}},

@@ -21,7 +21,7 @@ apiVersion: v1
 kind: Namespace
 metadata: {name: small, labels: {pod-security.kubernetes.io/enforce: restricted}}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: MessageBroker
 metadata: {name: main, namespace: small}
 spec:

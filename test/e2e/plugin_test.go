@@ -59,12 +59,12 @@ func plugin(p *plant) {
 		It("plan shows the effect of manifests, and does nothing", func(ctx SpecContext) {
 			file := filepath.Join(GinkgoT().TempDir(), "queues.yaml")
 			manifests := `
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata: {name: fresh}
 spec: {brokerRef: {name: main}}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata: {name: events}
 spec: {brokerRef: {name: main}, durable: false}

@@ -14,7 +14,7 @@ import (
 	. "github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // replicated is the broker of testdata/replicas.yaml.
@@ -163,7 +163,7 @@ func copyQueues() string {
 `
 	var manifests strings.Builder
 	for i := range 8 {
-		fmt.Fprintf(&manifests, pair, v1alpha1.GroupVersion, fmt.Sprint("copy-", i))
+		fmt.Fprintf(&manifests, pair, v1.GroupVersion, fmt.Sprint("copy-", i))
 	}
 	return manifests.String()
 }
@@ -247,11 +247,11 @@ func (r *replicated) claims(ctx context.Context) []string {
 	return strings.Fields(r.must(ctx, "get", "persistentvolumeclaims", "-o", "name"))
 }
 
-func (r *replicated) membersByNode(ctx context.Context) map[string]v1alpha1.Member {
+func (r *replicated) membersByNode(ctx context.Context) map[string]v1.Member {
 	GinkgoHelper()
-	var b v1alpha1.MessageBroker
+	var b v1.MessageBroker
 	Expect(json.Unmarshal([]byte(r.must(ctx, "get", replicatedBroker, "-o", "json")), &b)).To(Succeed())
-	members := map[string]v1alpha1.Member{}
+	members := map[string]v1.Member{}
 	for _, m := range b.Status.Members {
 		members[m.Node] = m
 	}

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -65,12 +65,12 @@ var _ = Describe("Under the admission policy, the operator", func() {
 	It("runs a broker, and adopts its retained objects", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		b := newBench(underPolicy(ctx, n))
-		o := b.settle(ctx, newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", S3: v1alpha1.S3{Bucket: "backups"}}
+		o := b.settle(ctx, newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: v1.S3{Bucket: "backups"}}
 		}))
 		claim := bind(ctx, o, "any")
 		Expect(api.Delete(ctx, o)).To(Succeed())
-		o = b.settle(ctx, newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete }))
+		o = b.settle(ctx, newBroker(ctx, n, func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete }))
 		b.pods.start(ctx, o)
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		Expect(api.Delete(ctx, o)).To(Succeed())

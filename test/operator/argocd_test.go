@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -154,7 +154,7 @@ var _ = Describe("Argo CD and Flux", func() {
 
 		running := &pods{}
 		o := startOperator(n, running, time.Minute)
-		b := &v1alpha1.MessageBroker{}
+		b := &v1.MessageBroker{}
 		b.Namespace, b.Name = n, "broker"
 		o.serve(ctx, b)
 		Eventually(allReady(ctx, all)).Should(BeEmpty())
@@ -195,7 +195,7 @@ var _ = Describe("Argo CD and Flux", func() {
 		seen := func(o client.Object, kind string) func() string {
 			return func() string {
 				u := &unstructured.Unstructured{}
-				u.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(kind))
+				u.SetGroupVersionKind(v1.GroupVersion.WithKind(kind))
 				u.SetNamespace(n)
 				u.SetName(o.GetName())
 				live := now(ctx, u)
@@ -210,11 +210,11 @@ var _ = Describe("Argo CD and Flux", func() {
 		o.serving(ctx, n)
 		Eventually(seen(early, "Queue")).Should(Equal("Healthy Current"))
 
-		alone := &v1alpha1.Binding{}
+		alone := &v1.Binding{}
 		alone.Namespace, alone.Name = n, "alone"
-		alone.Spec = v1alpha1.BindingSpec{BrokerRef: v1alpha1.BrokerReference{Name: "broker"}, Source: "amq.topic", Destination: "nowhere"}
+		alone.Spec = v1.BindingSpec{BrokerRef: v1.BrokerReference{Name: "broker"}, Source: "amq.topic", Destination: "nowhere"}
 		Expect(api.Create(ctx, alone)).To(Succeed())
-		bad := &v1alpha1.Policy{}
+		bad := &v1.Policy{}
 		bad.Namespace, bad.Name = n, "bad"
 		bad.Spec.BrokerRef.Name, bad.Spec.Pattern = "broker", "q"
 		Expect(json.Unmarshal([]byte(`{"max-length": "many"}`), &bad.Spec.Definition)).To(Succeed()) // no number
@@ -232,7 +232,7 @@ var _ = Describe("Argo CD and Flux", func() {
 		Expect(api.Create(ctx, queue)).To(Succeed())
 		of := func(o client.Object, kind string) *unstructured.Unstructured {
 			u := &unstructured.Unstructured{}
-			u.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(kind))
+			u.SetGroupVersionKind(v1.GroupVersion.WithKind(kind))
 			u.SetNamespace(n)
 			u.SetName(o.GetName())
 			return now(ctx, u)

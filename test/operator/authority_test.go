@@ -8,7 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -16,7 +16,7 @@ import (
 var _ = Describe("The authority of a MessageBroker", func() {
 	It("is rotated with an overlap, by an operator that restarts before every step", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Standalone = new(false) })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Standalone = new(false) })
 		b.settle(ctx, o)
 		p := b.pods.start(ctx, o)
 		// The clock of the operator stays behind the real time, by which certificates are verified.
@@ -42,8 +42,8 @@ var _ = Describe("The authority of a MessageBroker", func() {
 			Expect(template(ctx, o)).To(Equal(pods))
 		}
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{Authority: &v1alpha1.Authority{Revision: 1}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{Authority: &v1.Authority{Revision: 1}}
 		})
 		Expect(after(0)).To(because(metav1.ConditionUnknown, condition.TrustingNew))
 		Expect(after(59 * time.Minute)).To(because(metav1.ConditionUnknown, condition.TrustingNew))
@@ -60,22 +60,22 @@ var _ = Describe("The authority of a MessageBroker", func() {
 	It("keeps the overlap of a rotation whose request is reverted", func(ctx SpecContext) {
 		b := newBench(api)
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{Authority: &v1alpha1.Authority{Revision: 2, Overlap: "30d"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{Authority: &v1.Authority{Revision: 2, Overlap: "30d"}}
 		})
 		promised := note(b.settle(ctx, b.settle(ctx, o)), condition.AuthorityRotated).Message
 		Expect(promised).To(ContainSubstring("begins to sign at "))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.TLS = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = nil })
 		Expect(note(b.settle(ctx, o), condition.AuthorityRotated).Message).To(And(HavePrefix(promised), ContainSubstring("a revision above 2")))
 	}, NodeTimeout(time.Minute))
 
 	It("does not sign while the broker is not ready", func(ctx SpecContext) {
 		b := newBench(api)
-		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{Authority: &v1alpha1.Authority{Revision: 3}}
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{Authority: &v1.Authority{Revision: 3}}
 		}))
 		Expect(note(o, condition.AuthorityRotated)).To(because(metav1.ConditionTrue, condition.Rotated), "a new broker has a new authority")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.TLS.Authority.Revision++ })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS.Authority.Revision++ })
 		for range 4 {
 			b.now = b.now.Add(2 * time.Hour)
 			Expect(note(b.settle(ctx, o), condition.AuthorityRotated)).To(because(metav1.ConditionUnknown, condition.TrustingNew))

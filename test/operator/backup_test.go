@@ -14,13 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // end runs a CronJob once, as the controllers of Kubernetes would, and has its pod say something.
-func end(ctx context.Context, o *v1alpha1.MessageBroker, cronJob, job string, at time.Time, ok bool, said string) {
+func end(ctx context.Context, o *v1.MessageBroker, cronJob, job string, at time.Time, ok bool, said string) {
 	GinkgoHelper()
 	c := &batchv1.CronJob{}
 	Expect(api.Get(ctx, client.ObjectKey{Namespace: o.Namespace, Name: cronJob}, c)).To(Succeed())
@@ -50,16 +50,16 @@ func end(ctx context.Context, o *v1alpha1.MessageBroker, cronJob, job string, at
 }
 
 // store is an object store, whose Secret is called store.
-var store = v1alpha1.S3{Bucket: "backups", Endpoint: "https://store.example:9000", SecretName: "store"}
+var store = v1.S3{Bucket: "backups", Endpoint: "https://store.example:9000", SecretName: "store"}
 
 var storeKeys = map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET_ACCESS_KEY": []byte("key")}
 
 var _ = Describe("The backups of a MessageBroker", func() {
 	It("are scheduled, and their results reported", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", Verify: true, S3: store}
-			s.NetworkPolicy = &v1alpha1.NetworkPolicy{}
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Backup = &v1.Backup{Schedule: "0 3 * * *", Verify: true, S3: store}
+			s.NetworkPolicy = &v1.NetworkPolicy{}
 		})
 		b.settle(ctx, o)
 		b.pods.start(ctx, o)
@@ -109,11 +109,11 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		write(ctx, o.Namespace, "store", storeKeys)
 		Expect(note(b.settle(ctx, o), condition.BackupSucceeded)).To(because(metav1.ConditionFalse, condition.BackupFailed), "the result outlasts an obstacle")
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
 		b.settle(ctx, o)
 		Expect(reread(ctx, backup).Spec.Suspend).To(HaveValue(BeTrue()), "there is no pod to back up")
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Backup = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Backup = nil })
 		b.settle(ctx, o)
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(backup), backup))).To(BeTrue())
 		policy.Name = "broker-backup"
@@ -125,7 +125,7 @@ var _ = Describe("The backups of a MessageBroker", func() {
 
 	It("say why a job has not begun, which would say nothing itself", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", S3: store} })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: store} })
 		write(ctx, o.Namespace, "store", storeKeys)
 		b.settle(ctx, o)
 		c := &batchv1.CronJob{}
@@ -155,8 +155,8 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		b.Logs = func(_ context.Context, pod types.NamespacedName, container string) (string, error) {
 			return "512 of 1024 MiB of " + pod.Name + "/" + container, nil
 		}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Restore = &v1alpha1.Restore{Name: "20260102T030000Z", S3: store}
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Restore = &v1.Restore{Name: "20260102T030000Z", S3: store}
 			s.Restore.S3.Prefix = "production/orders"
 		})
 		b.settle(ctx, o)
@@ -188,14 +188,14 @@ var _ = Describe("The backups of a MessageBroker", func() {
 
 		By("keeping the pod when the spec names another backup, with which it would not start")
 		from, restored := o.Spec.Restore.DeepCopy(), template(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Restore.S3.Bucket = "other" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore.S3.Bucket = "other" })
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
 		Expect(template(ctx, o)).To(Equal(restored))
 
 		By("reverting the removal of restore")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Restore = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore = nil })
 		Expect(template(ctx, b.settle(ctx, o)).Spec.InitContainers).To(BeEmpty())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Restore = from })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore = from })
 		Expect(template(ctx, b.settle(ctx, o))).To(Equal(restored))
 	}, NodeTimeout(time.Minute))
 
@@ -203,7 +203,7 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		b := newBench(api)
 		o, _ := b.serving(ctx)
 		before := template(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Restore = &v1alpha1.Restore{S3: store} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore = &v1.Restore{S3: store} })
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
 		Expect(readiness(o).Message).To(ContainSubstring("PersistentVolumeClaim data-broker-0 has other data"))
 		Expect(template(ctx, o)).To(Equal(before))

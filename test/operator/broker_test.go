@@ -19,7 +19,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/broker"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -46,12 +46,12 @@ func newBenchOn(c client.Client, p *pods) *bench {
 	return b
 }
 
-func (b *bench) reconcile(ctx context.Context, o *v1alpha1.MessageBroker) (ctrl.Result, error) {
+func (b *bench) reconcile(ctx context.Context, o *v1.MessageBroker) (ctrl.Result, error) {
 	return b.Reconcile(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(o)})
 }
 
 // settle reconciles and reads the result.
-func (b *bench) settle(ctx context.Context, o *v1alpha1.MessageBroker) *v1alpha1.MessageBroker {
+func (b *bench) settle(ctx context.Context, o *v1.MessageBroker) *v1.MessageBroker {
 	GinkgoHelper()
 	_, err := b.reconcile(ctx, o)
 	Expect(err).NotTo(HaveOccurred())
@@ -59,7 +59,7 @@ func (b *bench) settle(ctx context.Context, o *v1alpha1.MessageBroker) *v1alpha1
 }
 
 // serving returns a Ready broker with a claim, in a namespace of its own, and its pod.
-func (b *bench) serving(ctx context.Context) (*v1alpha1.MessageBroker, *pod) {
+func (b *bench) serving(ctx context.Context) (*v1.MessageBroker, *pod) {
 	GinkgoHelper()
 	o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
 	bind(ctx, o, "any")
@@ -75,7 +75,7 @@ func reread[T client.Object](ctx context.Context, o T) T {
 }
 
 // readiness is the condition Ready; empty if there is none.
-func readiness(b *v1alpha1.MessageBroker) metav1.Condition {
+func readiness(b *v1.MessageBroker) metav1.Condition {
 	c := apimeta.FindStatusCondition(b.Status.Conditions, condition.Ready)
 	if c == nil {
 		return metav1.Condition{}
@@ -202,13 +202,13 @@ var _ = Describe("A MessageBroker", func() {
 		rendered.Namespace, rendered.Name = o.Namespace, o.Name
 		before := reread(ctx, set).Generation
 
-		o.Spec.Configuration = &v1alpha1.Configuration{AMQP: &v1alpha1.AMQPConfiguration{FrameMaxBytes: new(4096)}, LogLevel: "warn"}
+		o.Spec.Configuration = &v1.Configuration{AMQP: &v1.AMQPConfiguration{FrameMaxBytes: new(4096)}, LogLevel: "warn"}
 		Expect(api.Update(ctx, o)).To(Succeed())
 		b.settle(ctx, o)
 		Expect(reread(ctx, rendered).Data["turnstone.yaml"]).To(And(ContainSubstring("frameMaxBytes: 4096"), ContainSubstring("level: warn")))
 		Expect(reread(ctx, set).Generation).To(Equal(before))
 
-		o.Spec.Configuration.MQTT = &v1alpha1.MQTTConfiguration{Exchange: "mqtt"}
+		o.Spec.Configuration.MQTT = &v1.MQTTConfiguration{Exchange: "mqtt"}
 		Expect(api.Update(ctx, o)).To(Succeed())
 		b.settle(ctx, o)
 		Expect(reread(ctx, set).Generation).To(BeNumerically(">", before))
@@ -272,23 +272,23 @@ var _ = Describe("A MessageBroker", func() {
 			Expect(failing).To(BeNumerically("<", limit), "the reconciler does not come to an end")
 			n := newNamespace(ctx)
 			write(ctx, n, "certificate", pairData(us.issue("a"), us.ca.Certificate))
-			o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-				s.TLS = &v1alpha1.TLS{
-					SecretRef:            &v1alpha1.LocalReference{Name: "certificate"},
-					ClientAuthentication: &v1alpha1.ClientAuthentication{CASecretRef: v1alpha1.CAReference{Name: "certificate"}},
+			o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+				s.TLS = &v1.TLS{
+					SecretRef:            &v1.LocalReference{Name: "certificate"},
+					ClientAuthentication: &v1.ClientAuthentication{CASecretRef: v1.CAReference{Name: "certificate"}},
 				}
-				s.WebSocket = &v1alpha1.WebSocket{Ingress: &v1alpha1.Ingress{Host: "mqtt.example.com"}}
-				s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", Verify: true, S3: store}
-				s.InheritedMetadata = &v1alpha1.InheritedMetadata{Labels: map[string]string{"team": "plant"}}
+				s.WebSocket = &v1.WebSocket{Ingress: &v1.Ingress{Host: "mqtt.example.com"}}
+				s.Backup = &v1.Backup{Schedule: "0 3 * * *", Verify: true, S3: store}
+				s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "plant"}}
 			})
 			write(ctx, n, "store", storeKeys)
 			b := newBench(api)
 			b.settle(ctx, o)
 			claim := bind(ctx, o, "grows")
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
+			change(ctx, o, func(s *v1.MessageBrokerSpec) {
 				s.Storage.Size = apiresource.MustParse("20Gi")
 				s.WebSocket.Path = "/mqtt"
-				s.Configuration = &v1alpha1.Configuration{Durability: "interval"}
+				s.Configuration = &v1.Configuration{Durability: "interval"}
 			})
 			write(ctx, n, "certificate", pairData(us.issue("b"), us.ca.Certificate))
 			c := &counter{failAt: failing}
@@ -367,7 +367,7 @@ var _ = Describe("A MessageBroker", func() {
 	It("can be called default, like the ServiceAccount that every namespace has", func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		Expect(api.Create(ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "default"}})).To(Succeed())
-		o := &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "default"}}
+		o := &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "default"}}
 		Expect(api.Create(ctx, o)).To(Succeed())
 		Expect(readiness(newBench(api).settle(ctx, o))).To(because(metav1.ConditionFalse, condition.Pending))
 		Expect(template(ctx, o).Spec.ServiceAccountName).To(Equal("default-broker"))
@@ -378,7 +378,7 @@ var _ = Describe("A MessageBroker", func() {
 		o := newBroker(ctx, newNamespace(ctx), nil)
 		b.settle(ctx, o)
 		before := template(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Configuration = &v1alpha1.Configuration{DrainSeconds: new(600)} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Configuration = &v1.Configuration{DrainSeconds: new(600)} })
 		b.settle(ctx, o)
 		Expect(template(ctx, o)).To(Equal(before))
 
@@ -390,7 +390,7 @@ var _ = Describe("A MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(template(ctx, o).Spec.TerminationGracePeriodSeconds).To(HaveValue(BeEquivalentTo(26)))
 		Expect(note(o, condition.ConfigurationPending)).To(because(metav1.ConditionTrue, condition.Restart))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.PriorityClassName = "high" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" })
 		b.settle(ctx, o)
 		Expect(template(ctx, o).Spec.TerminationGracePeriodSeconds).To(HaveValue(BeEquivalentTo(618)), "it restarts in any case")
 	}, NodeTimeout(time.Minute))

@@ -15,13 +15,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/broker"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
-func firstClaim(o *v1alpha1.MessageBroker) *corev1.PersistentVolumeClaim {
+func firstClaim(o *v1.MessageBroker) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: resource.Claim(o.Name, 0)}}
 }
 
@@ -36,7 +36,7 @@ func isGone(ctx context.Context, o client.Object) bool {
 }
 
 // restarts reconciles a changed spec until the StatefulSet's controller has seen it, and reports whether the operator has ended the pod.
-func (b *bench) restarts(ctx context.Context, o *v1alpha1.MessageBroker) bool {
+func (b *bench) restarts(ctx context.Context, o *v1.MessageBroker) bool {
 	GinkgoHelper()
 	b.settle(ctx, o)
 	observed(ctx, setOf(ctx, o), 1)
@@ -53,12 +53,12 @@ var _ = Describe("A change of a MessageBroker", func() {
 		Expect(setOf(ctx, o).Spec.UpdateStrategy.Type).To(Equal(appsv1.OnDeleteStatefulSetStrategyType))
 		Expect(b.emitted()).NotTo(ContainElement(HavePrefix("Warning")))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "broker:nope" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:nope" })
 		Expect(b.restarts(ctx, o)).To(BeTrue())
 		rolled(ctx, o)
 		crash(ctx, o)
 		Expect(b.restarts(ctx, o)).To(BeFalse(), "it has the template")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "" })
 		Expect(b.restarts(ctx, o)).To(BeTrue(), "a pod that is down")
 	}, NodeTimeout(time.Minute))
 
@@ -74,7 +74,7 @@ var _ = Describe("A change of a MessageBroker", func() {
 		}))
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
 		Expect(api.Patch(ctx, setOf(ctx, o), merge(`{"spec": {"minReadySeconds": 7}}`), broker.Owner)).To(Succeed())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.PriorityClassName = "high" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" })
 		Expect(b.reconcile(ctx, o)).Error().To(MatchError(apierrors.IsConflict, "IsConflict"))
 		conflicts = false
 		Expect(setOf(ctx, b.settle(ctx, o)).Spec.MinReadySeconds).To(BeZero())
@@ -91,7 +91,7 @@ var _ = Describe("A change of a MessageBroker", func() {
 		Expect(reread(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}}).Data).To(ContainElement(ContainSubstring("level: warn")))
 
 		for _, replicas := range []int32{0, 1} {
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = &replicas })
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = &replicas })
 			Expect(setOf(ctx, b.settle(ctx, o)).Spec.Replicas).To(HaveValue(Equal(replicas)))
 		}
 	},
@@ -106,7 +106,7 @@ var _ = Describe("A change of a MessageBroker", func() {
 		b := newBench(api)
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
 		Expect(api.Patch(ctx, setOf(ctx, o), merge(`{"spec": {"replicas": 7}}`))).To(Succeed())
-		Expect(setOf(ctx, b.settle(ctx, o)).Spec.Replicas).To(HaveValue(BeNumerically("<=", v1alpha1.MaxReplicas)))
+		Expect(setOf(ctx, b.settle(ctx, o)).Spec.Replicas).To(HaveValue(BeNumerically("<=", v1.MaxReplicas)))
 	}, NodeTimeout(time.Minute))
 
 	It("is refused during hibernation if the image does not know its keys", func(ctx SpecContext) {
@@ -115,12 +115,12 @@ var _ = Describe("A change of a MessageBroker", func() {
 		b.pods.set(o, brokerWithout(ctx, o, "limits.tableDepth"))
 		b.Connections.Drop(client.ObjectKeyFromObject(o))
 		b.settle(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
 		b.settle(ctx, o)
 		ended(ctx, setOf(ctx, o))
 		b.settle(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Configuration = &v1alpha1.Configuration{Additional: &apiextensionsv1.JSON{Raw: []byte(`{"limits": {"tableDepth": 20}}`)}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Configuration = &v1.Configuration{Additional: &apiextensionsv1.JSON{Raw: []byte(`{"limits": {"tableDepth": 20}}`)}}
 		})
 		Expect(readiness(b.settle(ctx, o)).Message).To(HavePrefix("image broker:test does not support the configuration keys limits.tableDepth"))
 	}, NodeTimeout(time.Minute))
@@ -129,8 +129,8 @@ var _ = Describe("A change of a MessageBroker", func() {
 		b := newBench(api)
 		o, _ := b.serving(ctx)
 		opens := b.now.UTC().Add(2 * time.Hour).Truncate(time.Minute)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Image, s.MaintenanceWindows = "broker:2", []v1alpha1.MaintenanceWindow{{Start: opens.Format("15:04"), Duration: "1h"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Image, s.MaintenanceWindows = "broker:2", []v1.MaintenanceWindow{{Start: opens.Format("15:04"), Duration: "1h"}}
 		})
 		Expect(b.restarts(ctx, o)).To(BeFalse())
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
@@ -145,7 +145,7 @@ var _ = Describe("A change of a MessageBroker", func() {
 		rolled(ctx, o)
 		crash(ctx, o)
 		b.now = opens.Add(time.Hour)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "broker:3" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:3" })
 		Expect(b.restarts(ctx, o)).To(BeTrue())
 	}, NodeTimeout(time.Minute))
 
@@ -153,10 +153,10 @@ var _ = Describe("A change of a MessageBroker", func() {
 		b := newBench(api)
 		waits, _ := b.serving(ctx)
 		other, _ := b.serving(ctx)
-		change(ctx, waits, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Upgrades, s.MaintenanceWindows = v1alpha1.UpgradesAutomatic, []v1alpha1.MaintenanceWindow{{Start: b.now.UTC().Add(2 * time.Hour).Format("15:04"), Duration: "1h"}}
+		change(ctx, waits, func(s *v1.MessageBrokerSpec) {
+			s.Upgrades, s.MaintenanceWindows = v1.UpgradesAutomatic, []v1.MaintenanceWindow{{Start: b.now.UTC().Add(2 * time.Hour).Format("15:04"), Duration: "1h"}}
 		})
-		change(ctx, other, func(s *v1alpha1.MessageBrokerSpec) { s.Upgrades = v1alpha1.UpgradesAutomatic })
+		change(ctx, other, func(s *v1.MessageBrokerSpec) { s.Upgrades = v1.UpgradesAutomatic })
 		b.Image = "broker:next"
 		Expect(note(b.settle(ctx, waits), condition.UpgradeAvailable)).To(because(metav1.ConditionTrue, condition.OutsideWindow))
 		Expect(imageOf(ctx, b.settle(ctx, other))).To(Equal("broker:next"))
@@ -164,11 +164,11 @@ var _ = Describe("A change of a MessageBroker", func() {
 })
 
 var _ = Describe("The storage of a MessageBroker", func() {
-	class := func(name string) func(*v1alpha1.MessageBrokerSpec) {
-		return func(s *v1alpha1.MessageBrokerSpec) { s.Storage.StorageClassName = &name }
+	class := func(name string) func(*v1.MessageBrokerSpec) {
+		return func(s *v1.MessageBrokerSpec) { s.Storage.StorageClassName = &name }
 	}
 	// recreated reconciles until the StatefulSet was made again and has a pod.
-	recreated := func(ctx context.Context, b *bench, o *v1alpha1.MessageBroker) {
+	recreated := func(ctx context.Context, b *bench, o *v1.MessageBroker) {
 		GinkgoHelper()
 		b.settle(ctx, o)
 		orphaned(ctx, o)

@@ -23,13 +23,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // inForce waits until a broker has read its configuration.
-func (b *bench) inForce(ctx context.Context, o *v1alpha1.MessageBroker) {
+func (b *bench) inForce(ctx context.Context, o *v1.MessageBroker) {
 	GinkgoHelper()
 	Eventually(func() bool {
 		c := b.settle(ctx, o).Status.Configuration
@@ -40,7 +40,7 @@ func (b *bench) inForce(ctx context.Context, o *v1alpha1.MessageBroker) {
 }
 
 // running is the configuration that a broker says is in force.
-func (b *bench) running(ctx context.Context, o *v1alpha1.MessageBroker) string {
+func (b *bench) running(ctx context.Context, o *v1.MessageBroker) string {
 	GinkgoHelper()
 	c, err := b.Connections.To(ctx, o)
 	Expect(err).NotTo(HaveOccurred())
@@ -49,7 +49,7 @@ func (b *bench) running(ctx context.Context, o *v1alpha1.MessageBroker) string {
 	return string(state.Config)
 }
 
-func template(ctx context.Context, o *v1alpha1.MessageBroker) corev1.PodTemplateSpec {
+func template(ctx context.Context, o *v1.MessageBroker) corev1.PodTemplateSpec {
 	GinkgoHelper()
 	set := &appsv1.StatefulSet{}
 	Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
@@ -64,8 +64,8 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 		p := b.pods.start(ctx, o)
 		b.inForce(ctx, o)
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Configuration = &v1alpha1.Configuration{Limits: &v1alpha1.Limits{AuthFailuresPerMinute: new(int64(77))}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Configuration = &v1.Configuration{Limits: &v1.Limits{AuthFailuresPerMinute: new(int64(77))}}
 		})
 		before := template(ctx, o)
 		was := o.Status.Configuration.InForce
@@ -79,8 +79,8 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 		Expect(b.running(ctx, o)).To(ContainSubstring(`"authFailuresPerMinute":77`))
 		Expect(template(ctx, o)).To(Equal(before), "a live key restarts nothing")
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Configuration.MQTT = &v1alpha1.MQTTConfiguration{Exchange: "mqtt"}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Configuration.MQTT = &v1.MQTTConfiguration{Exchange: "mqtt"}
 		})
 		announced := ""
 		watching := interceptor.NewClient(api, interceptor.Funcs{
@@ -108,10 +108,10 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 
 	It("has every key of the broker, but those that the operator decides", func(ctx SpecContext) {
 		b := newBench(api)
-		additional := func(text string) *v1alpha1.Configuration {
-			return &v1alpha1.Configuration{Additional: &apiextensionsv1.JSON{Raw: []byte(text)}}
+		additional := func(text string) *v1.Configuration {
+			return &v1.Configuration{Additional: &apiextensionsv1.JSON{Raw: []byte(text)}}
 		}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
 			s.Configuration = additional(`{"limits": {"tableDepth": 32}, "storage": {"segmentBytes": 33554432}}`)
 		})
 		b.settle(ctx, o)
@@ -124,7 +124,7 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 			`{"webSocket": {"path": "/a"}}`:              "webSocket.path: must not be set here",
 			`{"limits": {"messageBytes": 999999999999}}`: "limits.messageBytes",
 		} {
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Configuration = additional(text) })
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Configuration = additional(text) })
 			b.settle(ctx, o)
 			Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
 			Expect(readiness(o).Message).To(ContainSubstring(why))
@@ -137,8 +137,8 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 		o := newBroker(ctx, newNamespace(ctx), nil)
 		b.settle(ctx, o)
 		reread(ctx, o)
-		o.Annotations = map[string]string{v1alpha1.AnnotationPaused: "true"}
-		o.Spec.Configuration = &v1alpha1.Configuration{LogLevel: "debug"}
+		o.Annotations = map[string]string{v1.AnnotationPaused: "true"}
+		o.Spec.Configuration = &v1.Configuration{LogLevel: "debug"}
 		Expect(api.Update(ctx, o)).To(Succeed())
 		writes.reset()
 		b.settle(ctx, o)
@@ -156,12 +156,12 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 
 	It("patches the pod, and refuses a patch that gives it rights", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
 			s.PodTemplate = &apiextensionsv1.JSON{Raw: []byte(`{"spec":{"containers":[{"name":"broker","env":[{"name":"A","value":"b"}]}]}}`)}
 		})
 		b.settle(ctx, o)
 		Expect(brokerOf(template(ctx, o).Spec).Env).To(ContainElement(corev1.EnvVar{Name: "A", Value: "b"}))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.PodTemplate = &apiextensionsv1.JSON{Raw: []byte(`{"spec":{"hostPID":true}}`)}
 		})
 		b.settle(ctx, o)
@@ -227,10 +227,10 @@ var _ = Describe("The ways to a MessageBroker", func() {
 	It("are the Services that the spec asks for, of both IP families where there are", func(ctx SpecContext) {
 		const nodePort = 30082 // the API server leaves the ports up to 30085 out when it chooses ports for the Services of other tests
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Service = v1alpha1.Service{
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Service = v1.Service{
 				Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new("example.com/lb"), LoadBalancerSourceRanges: []string{"10.0.0.0/8"},
-				ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, NodePorts: &v1alpha1.NodePorts{MQTT: nodePort}, IPFamilyPolicy: new(corev1.IPFamilyPolicyPreferDualStack),
+				ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, NodePorts: &v1.NodePorts{MQTT: nodePort}, IPFamilyPolicy: new(corev1.IPFamilyPolicyPreferDualStack),
 			}
 		})
 		b.settle(ctx, o)
@@ -251,7 +251,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(api.Status().Patch(ctx, s, client.MergeFrom(was))).To(Succeed())
 		b.settle(ctx, o)
 		Expect(o.Status.Endpoints.External).To(And(HaveLen(6), ContainElements("mqtts://[2001:db8::1]:8883", "amqps://lb.example.com:5671")))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service = v1alpha1.Service{Type: corev1.ServiceTypeClusterIP} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service = v1.Service{Type: corev1.ServiceTypeClusterIP} })
 		const afterTheBroker = 2
 		_, err := newBenchOn((&counter{failAt: afterTheBroker}).client(api), b.pods).reconcile(ctx, o)
 		Expect(err).To(MatchError(errInjected), "a first look that fails must not leave the ports open")
@@ -264,18 +264,18 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		before := inside.DeepCopy()
 		inside.Spec.Type = corev1.ServiceTypeLoadBalancer
 		Expect(api.Patch(ctx, inside, client.MergeFrom(before))).To(Succeed())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Service = v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtt", "mqtts", "amqp", "amqps", "https"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Service = v1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtt", "mqtts", "amqp", "amqps", "https"}}
 		})
 		b.settle(ctx, o)
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeLoadBalancer))
 		Expect(note(o, condition.ExposureRestricted)).To(because(metav1.ConditionFalse, condition.EveryPort))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service.Ports = []string{"mqtts"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.Ports = []string{"mqtts"} })
 		b.settle(ctx, o)
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeClusterIP))
 		Expect(reread(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker-external"}}).Spec.Ports).To(HaveExactElements(HaveField("Name", "mqtts")))
 		Expect(note(o, condition.ExposureRestricted)).To(Equal(metav1.Condition{}))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service.Ports = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.Ports = nil })
 		b.settle(ctx, o)
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeClusterIP), "a revert does not bring every port back")
 	}, NodeTimeout(time.Minute))
@@ -283,14 +283,14 @@ var _ = Describe("The ways to a MessageBroker", func() {
 	It("keep their fixed node ports when the choice of ports is reverted", func(ctx SpecContext) {
 		const nodePort = 30083 // in the range that the API server assigns last
 		b := newBench(api)
-		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Service = v1alpha1.Service{Type: corev1.ServiceTypeNodePort, NodePorts: &v1alpha1.NodePorts{MQTTS: nodePort}}
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Service = v1.Service{Type: corev1.ServiceTypeNodePort, NodePorts: &v1.NodePorts{MQTTS: nodePort}}
 		}))
 		for _, t := range []struct {
 			ports   []string
 			service string
 		}{{[]string{"mqtts"}, "broker-external"}, {nil, "broker-external"}} {
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service.Ports = t.ports })
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.Ports = t.ports })
 			Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.Pending))
 			s := reread(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: t.service}})
 			Expect(s.Spec.Ports).To(ContainElement(HaveField("NodePort", BeEquivalentTo(nodePort))))
@@ -301,15 +301,15 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		b := newBench(api)
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
 		before := template(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.AdminService = &v1alpha1.AdminService{Type: corev1.ServiceTypeLoadBalancer}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.AdminService = &v1.AdminService{Type: corev1.ServiceTypeLoadBalancer}
 		})
 		Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
 		s := reread(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker-admin"}})
 		Expect(s.Spec.Type).To(Equal(corev1.ServiceTypeLoadBalancer))
 		Expect(s.Spec.Ports).To(HaveExactElements(HaveField("Name", "https")))
 		Expect(resource.Pair(secretOf(ctx, o, "broker-tls")).Missing([]string{"broker-admin." + o.Namespace + ".svc"})).To(BeEmpty())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.AdminService = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.AdminService = nil })
 		b.settle(ctx, o)
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(s), s))).To(BeTrue())
 	}, NodeTimeout(time.Minute))
@@ -321,8 +321,8 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		taken.Spec.Type, taken.Spec.Ports = corev1.ServiceTypeNodePort, []corev1.ServicePort{{Port: 1}}
 		Expect(api.Create(ctx, taken)).To(Succeed())
 		port := taken.Spec.Ports[0].NodePort
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Service = v1alpha1.Service{Type: corev1.ServiceTypeNodePort, Ports: []string{"mqtts"}, NodePorts: &v1alpha1.NodePorts{MQTTS: port}}
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.Service = v1.Service{Type: corev1.ServiceTypeNodePort, Ports: []string{"mqtts"}, NodePorts: &v1.NodePorts{MQTTS: port}}
 		})
 		b.settle(ctx, o)
 		b.pods.start(ctx, o)
@@ -336,11 +336,11 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
 
 		By("reporting an error that waiting does not resolve")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
 			memory := func(q string) corev1.ResourceList {
 				return corev1.ResourceList{corev1.ResourceMemory: apiresource.MustParse(q)}
 			}
-			s.Resources = &v1alpha1.Resources{Requests: memory("2Gi"), Limits: memory("1Gi")}
+			s.Resources = &v1.Resources{Requests: memory("2Gi"), Limits: memory("1Gi")}
 		})
 		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
@@ -362,25 +362,25 @@ var _ = Describe("The ways to a MessageBroker", func() {
 			HaveField("From", HaveExactElements(team("monitoring"), team("operators"))),
 		)
 		Expect(reread(ctx, policy).Spec.Ingress).To(byDefault)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.NetworkPolicy = &v1alpha1.NetworkPolicy{From: []networkingv1.NetworkPolicyPeer{team("plant")}, AdminFrom: []networkingv1.NetworkPolicyPeer{team("monitoring")}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.NetworkPolicy = &v1.NetworkPolicy{From: []networkingv1.NetworkPolicyPeer{team("plant")}, AdminFrom: []networkingv1.NetworkPolicyPeer{team("monitoring")}}
 		})
 		b.settle(ctx, o)
 		Expect(reread(ctx, policy).Spec.Ingress).To(HaveExactElements(
 			And(HaveField("From", HaveExactElements(team("plant"))), HaveField("Ports", HaveLen(4))),
 			And(HaveField("From", HaveExactElements(team("monitoring"), team("operators"))), HaveField("Ports", HaveExactElements(HaveField("Port.IntVal", BeEquivalentTo(resource.PortAdmin))))),
 		))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.NetworkPolicy = &v1alpha1.NetworkPolicy{Enabled: new(false)} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = &v1.NetworkPolicy{Enabled: new(false)} })
 		b.settle(ctx, o)
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(policy), policy))).To(BeTrue())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.NetworkPolicy = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = nil })
 		b.settle(ctx, o)
 		Expect(reread(ctx, policy).Spec.Ingress).To(byDefault)
 	}, NodeTimeout(time.Minute))
 
 	It("include an open admin port only where it is exposed or was open before, with a warning", func(ctx SpecContext) {
 		b := newBench(api)
-		expectOpen := func(o *v1alpha1.MessageBroker, open bool) {
+		expectOpen := func(o *v1.MessageBroker, open bool) {
 			GinkgoHelper()
 			Expect(note(b.settle(ctx, o), condition.AdminRestricted).Reason == condition.EveryPeer).To(Equal(open))
 			rules := reread(ctx, &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}}).Spec.Ingress
@@ -390,32 +390,32 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		bind(ctx, old, "any")
 		b.Namespace = "operators"
 		expectOpen(old, true)
-		change(ctx, old, func(s *v1alpha1.MessageBrokerSpec) { s.NetworkPolicy = &v1alpha1.NetworkPolicy{} })
+		change(ctx, old, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = &v1.NetworkPolicy{} })
 		expectOpen(old, false)
-		change(ctx, old, func(s *v1alpha1.MessageBrokerSpec) { s.NetworkPolicy = nil })
+		change(ctx, old, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = nil })
 		expectOpen(old, true)
 
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
 		bind(ctx, o, "any")
 		for _, t := range []struct {
-			service v1alpha1.Service
-			admin   *v1alpha1.AdminService
+			service v1.Service
+			admin   *v1.AdminService
 			open    bool
 		}{
-			{service: v1alpha1.Service{Type: corev1.ServiceTypeNodePort}},
-			{service: v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer}},
-			{service: v1alpha1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"https"}}, open: true},
-			{admin: &v1alpha1.AdminService{Type: corev1.ServiceTypeLoadBalancer}, open: true},
-			{admin: &v1alpha1.AdminService{}},
+			{service: v1.Service{Type: corev1.ServiceTypeNodePort}},
+			{service: v1.Service{Type: corev1.ServiceTypeLoadBalancer}},
+			{service: v1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"https"}}, open: true},
+			{admin: &v1.AdminService{Type: corev1.ServiceTypeLoadBalancer}, open: true},
+			{admin: &v1.AdminService{}},
 		} {
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service, s.AdminService = t.service, t.admin })
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service, s.AdminService = t.service, t.admin })
 			expectOpen(o, t.open)
 		}
 	}, NodeTimeout(time.Minute))
 
 	It("have TLS alone when the listeners are chosen so", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
 			s.Listeners = []string{"mqtts", "amqps"}
 			s.Service.Type = corev1.ServiceTypeNodePort
 		})
@@ -440,7 +440,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(string(binding["ports"])).To(Equal("mqtts=8883,amqps=5671,https=15671"))
 		Expect(string(binding["port"])).To(Equal("5671"))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Listeners = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = nil })
 		b.settle(ctx, o)
 		Expect(note(o, condition.ConfigurationPending)).To(because(metav1.ConditionTrue, condition.Restart), "the pod restarts, and that is announced first")
 		p = b.pods.restart(ctx, o, p)
@@ -448,7 +448,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(secretOf(ctx, o, "broker-default-user").Data).To(HaveKey("mqtt_url"))
 
 		By("closing those of a broker that had all")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Listeners = []string{"mqtts"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = []string{"mqtts"} })
 		b.settle(ctx, o)
 		Expect(portsOf("broker")).To(HaveExactElements("mqtts", "https"))
 		Expect(portsOf("broker-nodes")).To(HaveExactElements("mqtts", "https", "peer"))
@@ -467,9 +467,9 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		ingress := &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker-management"}}
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(ingress), ingress)).To(MatchError(apierrors.IsNotFound, "IsNotFound"))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Management = &v1alpha1.ManagementPage{Ingress: &v1alpha1.Ingress{
-				Host: "broker.example.com", ClassName: new("nginx"), TLSSecretRef: &v1alpha1.LocalReference{Name: "web"},
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Management = &v1.ManagementPage{Ingress: &v1.Ingress{
+				Host: "broker.example.com", ClassName: new("nginx"), TLSSecretRef: &v1.LocalReference{Name: "web"},
 				Annotations: map[string]string{"haproxy.org/server-ssl": "chosen"},
 			}}
 		})
@@ -487,21 +487,21 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(note(o, condition.RouteReady)).To(because(metav1.ConditionFalse, condition.NotAdmitted))
 
 		for _, t := range []struct {
-			policy v1alpha1.NetworkPolicy
+			policy v1.NetworkPolicy
 			reason string
 		}{
-			{v1alpha1.NetworkPolicy{AdminFrom: []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{}}}}, condition.Routed},
-			{v1alpha1.NetworkPolicy{}, condition.NotAdmitted},
-			{v1alpha1.NetworkPolicy{Enabled: new(false)}, condition.Routed},
+			{v1.NetworkPolicy{AdminFrom: []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{}}}}, condition.Routed},
+			{v1.NetworkPolicy{}, condition.NotAdmitted},
+			{v1.NetworkPolicy{Enabled: new(false)}, condition.Routed},
 		} {
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.NetworkPolicy = &t.policy })
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = &t.policy })
 			Expect(note(b.settle(ctx, o), condition.RouteReady).Reason).To(Equal(t.reason), "%+v", t.policy)
 		}
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.AdminService = &v1alpha1.AdminService{} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.AdminService = &v1.AdminService{} })
 		b.settle(ctx, o)
 		Expect(backend().Name).To(Equal("broker-admin"))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Management = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Management = nil })
 		b.settle(ctx, o)
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(ingress), ingress)).To(MatchError(apierrors.IsNotFound, "IsNotFound"))
 		Expect(note(o, condition.RouteReady)).To(Equal(metav1.Condition{}))
@@ -511,10 +511,10 @@ var _ = Describe("The ways to a MessageBroker", func() {
 
 	It("lead to the WebSocket listener by Ingress and by Gateway, and go again", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.WebSocket = &v1alpha1.WebSocket{
-				Path: "/mqtt", Ingress: &v1alpha1.Ingress{Host: "mqtt.example.com"},
-				Gateway: &v1alpha1.Gateway{ParentRefs: []v1alpha1.GatewayReference{{Name: "public"}}},
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.WebSocket = &v1.WebSocket{
+				Path: "/mqtt", Ingress: &v1.Ingress{Host: "mqtt.example.com"},
+				Gateway: &v1.Gateway{ParentRefs: []v1.GatewayReference{{Name: "public"}}},
 			}
 		})
 		b.settle(ctx, o)
@@ -547,15 +547,15 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		answer(taken, map[string]any{"type": "ResolvedRefs", "status": "True", "reason": "ResolvedRefs"})
 		Expect(note(o, condition.RouteReady)).To(because(metav1.ConditionTrue, condition.Routed))
 		taken["observedGeneration"] = reread(ctx, route).GetGeneration()
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.WebSocket.Gateway.Hostnames = []string{"mqtt.example.com"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.WebSocket.Gateway.Hostnames = []string{"mqtt.example.com"} })
 		answer(taken)
 		Expect(note(o, condition.RouteReady)).To(because(metav1.ConditionFalse, condition.NotAccepted), "the answer is about the former route")
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.WebSocket.Gateway = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.WebSocket.Gateway = nil })
 		b.settle(ctx, o)
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(route), route))).To(BeTrue())
 		reread(ctx, ingress)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.WebSocket = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.WebSocket = nil })
 		b.settle(ctx, o)
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(ingress), ingress))).To(BeTrue())
 		Expect(note(o, condition.RouteReady)).To(Equal(metav1.Condition{}))
@@ -567,9 +567,9 @@ var _ = Describe("The listeners of a MessageBroker", func() {
 		installKind(ctx, "gateway.networking.k8s.io", "TCPRoute", "tcproutes")
 		installKind(ctx, "gateway.networking.k8s.io", "TLSRoute", "tlsroutes")
 		b := newBench(api)
-		gateways := []v1alpha1.GatewayReference{{Name: "public", Namespace: "gateways"}}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Routes = []v1alpha1.ListenerRoute{{Listener: "mqtts", ParentRefs: gateways, Hostnames: []string{"mqtt.example.com"}}, {Listener: "amqp", ParentRefs: gateways}}
+		gateways := []v1.GatewayReference{{Name: "public", Namespace: "gateways"}}
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Routes = []v1.ListenerRoute{{Listener: "mqtts", ParentRefs: gateways, Hostnames: []string{"mqtt.example.com"}}, {Listener: "amqp", ParentRefs: gateways}}
 		})
 		b.settle(ctx, o)
 		tls := resource.Foreign(o, resource.TLSRouteKind, "broker-mqtts")
@@ -593,7 +593,7 @@ var _ = Describe("The listeners of a MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(note(o, condition.RouteReady)).To(because(metav1.ConditionTrue, condition.Routed))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Routes = s.Routes[:1] })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Routes = s.Routes[:1] })
 		b.settle(ctx, o)
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(tcp), tcp))).To(BeTrue())
 		reread(ctx, tls)
@@ -611,7 +611,7 @@ var _ = Describe("A MessageBroker that hibernates", func() {
 		Expect(api.Create(ctx, q)).To(Succeed())
 		Eventually(func() metav1.Condition { return queueCondition(ctx, q) }).Should(HaveField("Status", metav1.ConditionTrue))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
 		set := &appsv1.StatefulSet{}
 		Eventually(func() *int32 {
 			Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
@@ -628,7 +628,7 @@ var _ = Describe("A MessageBroker that hibernates", func() {
 		Expect(api.Delete(ctx, late)).To(Succeed())
 		Eventually(func() error { return api.Get(ctx, client.ObjectKeyFromObject(late), late) }).Should(MatchError(ContainSubstring("not found")))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = new(int32(1)) })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(1)) })
 		Eventually(func() *int32 {
 			Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 			return set.Spec.Replicas

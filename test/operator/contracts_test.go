@@ -12,14 +12,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 var _ = Describe("In its environment, a broker", func() {
 	It("admits a client that shares the address of a node with one that has a wrong password", func(ctx SpecContext) {
 		b := newBench(api)
-		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Configuration = &v1alpha1.Configuration{Limits: &v1alpha1.Limits{AuthFailuresPerMinute: new(int64(2))}}
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Configuration = &v1.Configuration{Limits: &v1.Limits{AuthFailuresPerMinute: new(int64(2))}}
 		}))
 		address := b.pods.start(ctx, o).listen["mqtt"]
 		for range 3 {
@@ -35,7 +35,7 @@ var _ = Describe("In its environment, a broker", func() {
 		for i := range 20 {
 			volumes = append(volumes, fmt.Sprintf(`{"name":"v%d","hostPath":{"path":"/"}}`, i))
 		}
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
 			s.PodTemplate = &apiextensionsv1.JSON{Raw: []byte(`{"spec":{"volumes":[` + strings.Join(volumes, ",") + `]}}`)}
 		})
 		Eventually(func() ([]corev1.Event, error) {

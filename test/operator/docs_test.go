@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // pages are the documents that users read.
@@ -41,7 +41,7 @@ var _ = Describe("The documents", func() {
 			for _, block := range yamlBlock.FindAllStringSubmatch(readFile(page), -1) {
 				for document := range strings.SplitSeq(block[1], "\n---\n") {
 					u := &unstructured.Unstructured{}
-					if yaml.Unmarshal([]byte(document), &u.Object) != nil || u.GroupVersionKind().Group != v1alpha1.GroupVersion.Group {
+					if yaml.Unmarshal([]byte(document), &u.Object) != nil || u.GroupVersionKind().Group != v1.GroupVersion.Group {
 						continue // a fragment, or of another API
 					}
 					u.SetNamespace(n)
@@ -54,7 +54,7 @@ var _ = Describe("The documents", func() {
 	})
 
 	It("free MessageBrokers of a finalizer that an older operator does not know", Label("long"), func(ctx SpecContext) {
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
 		Expect(newBench(api).settle(ctx, o).Finalizers).To(HaveLen(1))
 		commands := regexp.MustCompile(`(?m)^    kubectl get messagebrokers .*\|\n(?:    .*\n)+`).FindString(readFile("../../docs/kubernetes/install.md"))
 		Expect(commands).To(ContainSubstring("finalizers"))
@@ -77,7 +77,7 @@ var _ = Describe("The documents", func() {
 			u := &unstructured.Unstructured{}
 			kind := map[string]string{"messagebroker": "MessageBroker", "queue": "Queue", "user.messaging.turnstone.dev": "User"}[resource]
 			Expect(yaml.Unmarshal([]byte("{kind: "+kind+", metadata: {name: patched}, spec: "+spec+"}"), &u.Object)).To(Succeed())
-			u.SetAPIVersion(v1alpha1.GroupVersion.String())
+			u.SetAPIVersion(v1.GroupVersion.String())
 			u.SetNamespace(n)
 			Expect(api.Create(ctx, u)).To(Succeed())
 			objects[resource] = u

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -49,7 +49,7 @@ var _ = Describe("make down in the current cluster", func() {
 			claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: apiresource.MustParse("1Gi")}
 			Expect(c.Create(ctx, claim)).To(Succeed())
 		}
-		other := &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-public", Name: "broker"}}
+		other := &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-public", Name: "broker"}}
 		Expect(c.Create(ctx, other)).To(Succeed())
 
 		said, err = shell(`"$ROOT/hack/down"`)

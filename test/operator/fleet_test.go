@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -25,8 +25,8 @@ var _ = It("Fleets: devices get a Service, and a User gets the variables of AWS 
 	}
 
 	By("waiting for the listener")
-	change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) {
-		s.Fleets = []v1alpha1.Fleet{{Dialect: "aws-iot", Region: "eu-west-1"}}
+	change(ctx, b, func(s *v1.MessageBrokerSpec) {
+		s.Fleets = []v1.Fleet{{Dialect: "aws-iot", Region: "eu-west-1"}}
 	})
 	Expect(api.Patch(ctx, u, merge(`{"spec": {"accessKey": {}}}`))).To(Succeed())
 	Eventually(ctx, userCondition).WithArguments(u).
@@ -45,6 +45,6 @@ var _ = It("Fleets: devices get a Service, and a User gets the variables of AWS 
 	))
 
 	By("removing the fleet")
-	change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) { s.Fleets = nil })
+	change(ctx, b, func(s *v1.MessageBrokerSpec) { s.Fleets = nil })
 	Eventually(service).Should(MatchError(ContainSubstring("not found")))
 })

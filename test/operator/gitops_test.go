@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 const gitopsTree = "config/samples/gitops"
@@ -54,7 +54,7 @@ func kustomized(folder string) []*unstructured.Unstructured {
 func ofOurs(all []*unstructured.Unstructured, namespace string) []*unstructured.Unstructured {
 	var out []*unstructured.Unstructured
 	for _, u := range all {
-		if u.GroupVersionKind().Group == v1alpha1.GroupVersion.Group {
+		if u.GroupVersionKind().Group == v1.GroupVersion.Group {
 			u = u.DeepCopy()
 			u.SetNamespace(namespace)
 			if u.GetKind() == "MessageBroker" { // these tests run one pod
@@ -92,7 +92,7 @@ func variants(namespace string) []*unstructured.Unstructured {
 	} {
 		kind, name, _ := strings.Cut(name, "/")
 		u := &unstructured.Unstructured{}
-		u.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(kind))
+		u.SetGroupVersionKind(v1.GroupVersion.WithKind(kind))
 		var s map[string]any
 		Expect(yaml.Unmarshal([]byte(spec), &s)).To(Succeed())
 		u.Object["spec"] = s
@@ -125,7 +125,7 @@ var _ = Describe("A GitOps tree", func() {
 		}
 		again("at once")
 		o := startOperator(n, &pods{}, time.Minute)
-		b := &v1alpha1.MessageBroker{}
+		b := &v1.MessageBroker{}
 		b.Namespace, b.Name = n, "broker"
 		o.serve(ctx, b)
 		Eventually(allReady(ctx, samples(n))).Should(BeEmpty())
@@ -155,7 +155,7 @@ var _ = Describe("A GitOps tree", func() {
 				Expect(u.GetLabels()).To(HaveKeyWithValue("environment", overlay))
 				serverSideApply(ctx, u)
 			}
-			b := &v1alpha1.MessageBroker{}
+			b := &v1.MessageBroker{}
 			b.Namespace, b.Name = n, "messages"
 			o.serve(ctx, b)
 			Eventually(allReady(ctx, all)).Should(BeEmpty(), "%s with seed %d", overlay, seed)

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -17,9 +17,9 @@ import (
 var _ = Describe("The objects of a MessageBroker", func() {
 	It("inherit labels and annotations, which restart nothing", func(ctx SpecContext) {
 		b := newBench(api)
-		b.Defaults.InheritedMetadata = &v1alpha1.InheritedMetadata{Labels: map[string]string{"cluster": "east", "team": "platform"}}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.InheritedMetadata = &v1alpha1.InheritedMetadata{Labels: map[string]string{"team": "plant"}, Annotations: map[string]string{"cost-center": "7"}}
+		b.Defaults.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"cluster": "east", "team": "platform"}}
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "plant"}, Annotations: map[string]string{"cost-center": "7"}}
 		})
 		b.settle(ctx, o)
 		b.pods.start(ctx, o)
@@ -36,8 +36,8 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		}
 
 		before := template(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.InheritedMetadata = &v1alpha1.InheritedMetadata{Labels: map[string]string{"team": "shop"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "shop"}}
 		})
 		b.settle(ctx, o)
 		Expect(template(ctx, o)).To(Equal(before), "the pod goes on")
@@ -48,11 +48,11 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		}
 
 		By("giving them to the template when something else restarts the pod")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.PriorityClassName = "system-cluster-critical" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "system-cluster-critical" })
 		b.settle(ctx, o)
 		Expect(template(ctx, o).Labels).To(HaveKeyWithValue("team", "shop"))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.InheritedMetadata.Labels = map[string]string{"a": "not a label's value"}
 		})
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
@@ -64,14 +64,14 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		b := newBench(api)
 		keys := map[string]string{"status": "live", "creationTimestamp": "today"}
 		hasKeys := And(HaveKeyWithValue("status", "live"), HaveKeyWithValue("creationTimestamp", "today"))
-		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.InheritedMetadata = &v1alpha1.InheritedMetadata{Labels: keys, Annotations: keys}
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.InheritedMetadata = &v1.InheritedMetadata{Labels: keys, Annotations: keys}
 		}))
 		for _, c := range children(ctx, o.Namespace) {
 			Expect(c.GetLabels()).To(hasKeys, "%T %s", c, c.GetName())
 			Expect(c.GetAnnotations()).To(hasKeys, "%T %s", c, c.GetName())
 		}
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.NodeSelector = keys })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NodeSelector = keys })
 		Expect(template(ctx, b.settle(ctx, o)).Spec.NodeSelector).To(Equal(keys))
 	}, NodeTimeout(time.Minute))
 
@@ -88,7 +88,7 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		Expect(err).NotTo(HaveOccurred())
 		b.settle(ctx, o)
 		Expect(template(ctx, o)).To(Equal(before))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.NodeSelector = map[string]string{"disk": "hdd"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NodeSelector = map[string]string{"disk": "hdd"} })
 		b.settle(ctx, o)
 		now := template(ctx, o).Spec
 		Expect(now.ImagePullSecrets).To(ConsistOf(corev1.LocalObjectReference{Name: "registry"}))
@@ -100,14 +100,14 @@ var _ = Describe("The objects of a MessageBroker", func() {
 
 	It("can have another ServiceAccount, or annotations on theirs", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.ServiceAccount = &v1alpha1.ServiceAccount{Annotations: map[string]string{"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/broker"}}
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.ServiceAccount = &v1.ServiceAccount{Annotations: map[string]string{"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/broker"}}
 		})
 		b.settle(ctx, o)
 		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker"}}
 		Expect(reread(ctx, account).Annotations).To(HaveKeyWithValue("eks.amazonaws.com/role-arn", "arn:aws:iam::1:role/broker"))
 		Expect(template(ctx, o).Spec.ServiceAccountName).To(Equal("broker"))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.ServiceAccount = &v1alpha1.ServiceAccount{Name: "own"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.ServiceAccount = &v1.ServiceAccount{Name: "own"} })
 		b.settle(ctx, o)
 		Expect(template(ctx, o).Spec.ServiceAccountName).To(Equal("own"))
 		o.Spec.ServiceAccount.Annotations = map[string]string{"a": "b"}
@@ -116,7 +116,7 @@ var _ = Describe("The objects of a MessageBroker", func() {
 
 	It("are no volume for a broker that needs none", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Ephemeral = true })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.Ephemeral = true })
 		b.settle(ctx, o)
 		p := b.pods.start(ctx, o)
 		b.settle(ctx, o)

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 var _ = Describe("The NetworkPolicy of links", func() {
@@ -20,9 +20,9 @@ var _ = Describe("The NetworkPolicy of links", func() {
 		b, _ := startOperator(n, &pods{}, time.Minute).serving(ctx, n)
 		set := &appsv1.StatefulSet{}
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(b), set)).To(Succeed())
-		l := &v1alpha1.Link{Spec: v1alpha1.LinkSpec{
-			BrokerRef: v1alpha1.BrokerReference{Name: b.Name}, User: "default", Paused: true, // so it connects to nothing
-			Source: v1alpha1.LinkEnd{Queue: "q"}, Target: v1alpha1.LinkEnd{URLs: []string{"amqps://far.invalid"}},
+		l := &v1.Link{Spec: v1.LinkSpec{
+			BrokerRef: v1.BrokerReference{Name: b.Name}, User: "default", Paused: true, // so it connects to nothing
+			Source: v1.LinkEnd{Queue: "q"}, Target: v1.LinkEnd{URLs: []string{"amqps://far.invalid"}},
 		}}
 		l.Namespace, l.Name = n, "away"
 		Expect(api.Create(ctx, l)).To(Succeed())

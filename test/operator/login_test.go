@@ -22,7 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
@@ -51,8 +51,8 @@ func newSigned(audience string) (keys, token string) {
 // admits returns the answer of a pod to a token.
 func (p *pod) admits(token string) byte { return login(p.listen["mqtt"], "", "any", token) }
 
-func withSources(sources ...v1alpha1.LoginSource) func(*v1alpha1.MessageBrokerSpec) {
-	return func(s *v1alpha1.MessageBrokerSpec) {
+func withSources(sources ...v1.LoginSource) func(*v1.MessageBrokerSpec) {
+	return func(s *v1.MessageBrokerSpec) {
 		s.LoginSources = nil
 		for _, source := range sources {
 			s.LoginSources = append(s.LoginSources, *source.DeepCopy())
@@ -61,9 +61,9 @@ func withSources(sources ...v1alpha1.LoginSource) func(*v1alpha1.MessageBrokerSp
 }
 
 var _ = Describe("Login sources", func() {
-	accounts := v1alpha1.LoginSource{Name: "kubernetes", ServiceAccounts: &v1alpha1.ServiceAccountSource{}}
-	tokens := v1alpha1.LoginSource{Name: "tokens", InternalUsers: true, Token: &v1alpha1.TokenSource{
-		Audiences: []string{"mq"}, Keys: []v1alpha1.TokenKey{{PublicKeySecretRef: &v1alpha1.SecretKeyReference{Name: "keys", Key: "set"}}},
+	accounts := v1.LoginSource{Name: "kubernetes", ServiceAccounts: &v1.ServiceAccountSource{}}
+	tokens := v1.LoginSource{Name: "tokens", InternalUsers: true, Token: &v1.TokenSource{
+		Audiences: []string{"mq"}, Keys: []v1.TokenKey{{PublicKeySecretRef: &v1.SecretKeyReference{Name: "keys", Key: "set"}}},
 	}}
 	isReady := because(metav1.ConditionTrue, condition.Available)
 
@@ -75,7 +75,7 @@ var _ = Describe("Login sources", func() {
 		audience, before := "broker."+n+".svc", template(ctx, b)
 
 		By("waiting for a source")
-		u := permitted(ctx, n, "app", func(s *v1alpha1.UserSpec) { s.ServiceAccountName = "checkout" })
+		u := permitted(ctx, n, "app", func(s *v1.UserSpec) { s.ServiceAccountName = "checkout" })
 		Eventually(ctx, userCondition).WithArguments(u).Should(because(metav1.ConditionFalse, condition.LoginSourceMissing))
 
 		By("adding the source")
@@ -95,11 +95,11 @@ var _ = Describe("Login sources", func() {
 		Expect(p.admits(tokenOf(ctx, other, "checkout", audience))).To(Equal(noRights))
 
 		By("giving a Role")
-		role := &v1alpha1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "reports"}, Spec: v1alpha1.RoleSpec{
-			BrokerRef: u.Spec.BrokerRef, Read: ".*", ServiceAccounts: []v1alpha1.ServiceAccountReference{{Name: "audit"}, {Namespace: other, Name: "report-*"}},
+		role := &v1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "reports"}, Spec: v1.RoleSpec{
+			BrokerRef: u.Spec.BrokerRef, Read: ".*", ServiceAccounts: []v1.ServiceAccountReference{{Name: "audit"}, {Namespace: other, Name: "report-*"}},
 		}}
 		Expect(api.Create(ctx, role)).To(Succeed())
-		audit := &v1alpha1.User{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "audit"}, Spec: v1alpha1.UserSpec{BrokerRef: u.Spec.BrokerRef, ServiceAccountName: "audit"}}
+		audit := &v1.User{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "audit"}, Spec: v1.UserSpec{BrokerRef: u.Spec.BrokerRef, ServiceAccountName: "audit"}}
 		Expect(api.Create(ctx, audit)).To(Succeed())
 		settled(ctx, audit)
 		Eventually(p.admits).WithArguments(tokenOf(ctx, n, "audit", audience)).Should(Equal(accepted))
@@ -166,15 +166,15 @@ var _ = Describe("Login sources", func() {
 		Expect(readiness(o)).To(isReady)
 
 		By("keeping the chain while a source is invalid")
-		change(ctx, o, withSources(v1alpha1.LoginSource{Name: "wrong", Token: &v1alpha1.TokenSource{}}))
+		change(ctx, o, withSources(v1.LoginSource{Name: "wrong", Token: &v1.TokenSource{}}))
 		Expect(readiness(b.settle(ctx, o))).To(And(because(metav1.ConditionFalse, condition.InvalidConfiguration), HaveField("Message", HavePrefix("loginSources[0].token.issuer"))))
 		Expect(secretOf(ctx, o, "broker-login-files").Data).To(Equal(map[string][]byte{"keys_set": []byte(keys)}))
 		Expect(p.admits(token)).To(Equal(accepted))
 
 		By("admitting the operator behind a directory that is down")
 		change(ctx, o, withSources(
-			v1alpha1.LoginSource{Name: "down", InternalUsers: true, LDAP: &v1alpha1.LDAPSource{Servers: []string{"ldap://" + closedport.Address()}, UserDN: "cn=%u"}},
-			v1alpha1.LoginSource{Name: "own", Internal: &v1alpha1.PlainSource{}, Listeners: []string{"amqps"}},
+			v1.LoginSource{Name: "down", InternalUsers: true, LDAP: &v1.LDAPSource{Servers: []string{"ldap://" + closedport.Address()}, UserDN: "cn=%u"}},
+			v1.LoginSource{Name: "own", Internal: &v1.PlainSource{}, Listeners: []string{"amqps"}},
 		))
 		b.inForce(ctx, o)
 		Expect(p.admits("password")).To(Equal(unavailable))
@@ -193,9 +193,9 @@ var _ = Describe("Login sources", func() {
 		b := newBench(api)
 		o, p := b.serving(ctx)
 		before, policy := template(ctx, o), &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}}
-		change(ctx, o, withSources(v1alpha1.LoginSource{Name: "devices", HTTP: &v1alpha1.HTTPSource{
-			RabbitMQ: &v1alpha1.RabbitMQService{UserURL: service.URL},
-			Headers:  []v1alpha1.HTTPHeader{{Name: "Authorization", ValueSecretRef: &v1alpha1.SecretKeyReference{Name: "devices", Key: "header"}}},
+		change(ctx, o, withSources(v1.LoginSource{Name: "devices", HTTP: &v1.HTTPSource{
+			RabbitMQ: &v1.RabbitMQService{UserURL: service.URL},
+			Headers:  []v1.HTTPHeader{{Name: "Authorization", ValueSecretRef: &v1.SecretKeyReference{Name: "devices", Key: "header"}}},
 		}}))
 		for _, value := range []string{"Bearer first", "Bearer second"} {
 			write(ctx, o.Namespace, "devices", map[string][]byte{"header": []byte(value + "\n")})
@@ -222,10 +222,10 @@ var _ = Describe("Login sources", func() {
 		b := newBench(api)
 		o, p := b.serving(ctx)
 		before := template(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.LoginSources = []v1alpha1.LoginSource{{Name: "company", Token: &v1alpha1.TokenSource{Issuer: provider.URL, AllowHTTP: true, Audiences: []string{"mq"}}}}
-			s.Configuration = &v1alpha1.Configuration{PageLogin: &v1alpha1.PageLogin{
-				Source: "company", ClientID: "page", ClientSecretRef: &v1alpha1.SecretKeyReference{Name: "page", Key: "secret"},
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.LoginSources = []v1.LoginSource{{Name: "company", Token: &v1.TokenSource{Issuer: provider.URL, AllowHTTP: true, Audiences: []string{"mq"}}}}
+			s.Configuration = &v1.Configuration{PageLogin: &v1.PageLogin{
+				Source: "company", ClientID: "page", ClientSecretRef: &v1.SecretKeyReference{Name: "page", Key: "secret"},
 			}}
 		})
 		Expect(note(b.settle(ctx, o), condition.LoginSourcesReady)).To(because(metav1.ConditionFalse, condition.SecretNotFound))
@@ -250,10 +250,10 @@ var _ = Describe("Login sources", func() {
 
 	It("warn of restricted namespaces that can take the names of their users", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), withSources(v1alpha1.LoginSource{Name: "company", Token: &v1alpha1.TokenSource{Issuer: "https://" + closedport.Address(), AnyAudience: true}}))
+		o := newBroker(ctx, newNamespace(ctx), withSources(v1.LoginSource{Name: "company", Token: &v1.TokenSource{Issuer: "https://" + closedport.Address(), AnyAudience: true}}))
 		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(BeZero())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.AllowedNamespaces = &v1alpha1.AllowedNamespaces{Restricted: []v1alpha1.RestrictedNamespaces{{Names: []string{"shop"}, VirtualHosts: []string{"shop"}}}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.AllowedNamespaces = &v1.AllowedNamespaces{Restricted: []v1.RestrictedNamespaces{{Names: []string{"shop"}, VirtualHosts: []string{"shop"}}}}
 		})
 		warns := because(metav1.ConditionFalse, condition.UserNamesShared)
 		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(And(warns, HaveField("Message", ContainSubstring(`"company"`))))
@@ -266,8 +266,8 @@ var _ = Describe("Login sources", func() {
 		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(BeZero())
 
 		By("adding a directory, whose clients send their names without the prefix")
-		directory := &v1alpha1.LDAPSource{Servers: []string{"ldap://" + closedport.Address()}, UserDN: "cn=%u"}
-		change(ctx, o, withSources(company, v1alpha1.LoginSource{Name: "directory", UserPrefix: "corp-", LDAP: directory}))
+		directory := &v1.LDAPSource{Servers: []string{"ldap://" + closedport.Address()}, UserDN: "cn=%u"}
+		change(ctx, o, withSources(company, v1.LoginSource{Name: "directory", UserPrefix: "corp-", LDAP: directory}))
 		Expect(note(b.settle(ctx, o), condition.NamespacesRestricted)).To(And(warns, HaveField("Message", ContainSubstring(`"directory"`))))
 	})
 
@@ -280,7 +280,7 @@ var _ = Describe("Login sources", func() {
 		spec.Containers[0].VolumeMounts = slices.DeleteFunc(spec.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == "login-files" })
 		Expect(api.Update(ctx, set)).To(Succeed())
 		ready(ctx, set)
-		change(ctx, o, withSources(v1alpha1.LoginSource{Name: "open", Anonymous: &v1alpha1.PlainSource{}}))
+		change(ctx, o, withSources(v1.LoginSource{Name: "open", Anonymous: &v1.PlainSource{}}))
 		Expect(template(ctx, b.settle(ctx, o))).To(Equal(set.Spec.Template))
 
 		keys, _ := newSigned("mq")

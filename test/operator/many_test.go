@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // silence is the transport to pods on a lost node.
@@ -59,7 +59,7 @@ var _ = Describe("An operator with many brokers", func() {
 		op := startOperatorWith(n, &pods{}, time.Minute, nil)
 		running, _ := op.serving(ctx, n)
 		for i := range 100 {
-			Expect(api.Create(ctx, &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: fmt.Sprint(wave, i)}})).To(Succeed())
+			Expect(api.Create(ctx, &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: fmt.Sprint(wave, i)}})).To(Succeed())
 		}
 		Eventually(op.backlog.Load).Should(BeNumerically(">", 0))
 		Expect(api.Patch(ctx, running, merge(`{"spec": {"priorityClassName": "high"}}`))).To(Succeed())
@@ -72,9 +72,9 @@ var _ = Describe("An operator with many brokers", func() {
 		n, lost := newNamespace(ctx), &silence{end: make(chan struct{})}
 		startOperatorWith(n, &pods{}, time.Minute, func(http.RoundTripper) http.RoundTripper { return lost })
 		DeferCleanup(func() { close(lost.end) })
-		all := make([]*v1alpha1.MessageBroker, brokers)
+		all := make([]*v1.MessageBroker, brokers)
 		for i := range all {
-			all[i] = &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: fmt.Sprint("broker", i)}}
+			all[i] = &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: fmt.Sprint("broker", i)}}
 			Expect(api.Create(ctx, all[i])).To(Succeed())
 		}
 		for i, o := range all {
@@ -86,7 +86,7 @@ var _ = Describe("An operator with many brokers", func() {
 				Expect(api.Patch(ctx, o, merge(`{"spec": {"replicas": 3}}`))).To(Succeed())
 			}
 		}
-		delay := func(ctx context.Context, o *v1alpha1.MessageBroker) time.Duration {
+		delay := func(ctx context.Context, o *v1.MessageBroker) time.Duration {
 			GinkgoHelper()
 			began := time.Now()
 			Expect(api.Patch(ctx, o, merge(`{"spec": {"priorityClassName": "high"}}`))).To(Succeed())

@@ -30,7 +30,7 @@ import (
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -120,11 +120,11 @@ func (e exposed) anyHas(within parser.Node, label string) bool {
 }
 
 // makeLargeBacklog gives a broker a backlog that its metrics report.
-func (o *operator) makeLargeBacklog(ctx context.Context, b *v1alpha1.MessageBroker) {
+func (o *operator) makeLargeBacklog(ctx context.Context, b *v1.MessageBroker) {
 	GinkgoHelper()
 	const limit = 10_000
-	change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) {
-		s.Configuration = &v1alpha1.Configuration{Limits: &v1alpha1.Limits{BacklogBytes: new(int64(limit))}}
+	change(ctx, b, func(s *v1.MessageBrokerSpec) {
+		s.Configuration = &v1.Configuration{Limits: &v1.Limits{BacklogBytes: new(int64(limit))}}
 	})
 	admin := o.admin(ctx, b)
 	permission, err := object.New(object.KindPermission, "/", "admin", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
@@ -223,25 +223,25 @@ var _ = Describe("Monitoring", func() {
 		for _, u := range all {
 			serverSideApply(ctx, u)
 		}
-		b := &v1alpha1.MessageBroker{}
+		b := &v1.MessageBroker{}
 		b.Namespace, b.Name = n, "messages"
 		p := o.serve(ctx, b)
 		Eventually(allReady(ctx, all)).Should(BeEmpty())
 
-		l := &v1alpha1.Link{Spec: v1alpha1.LinkSpec{ // the metrics of links exist only while there is one
-			BrokerRef: v1alpha1.BrokerReference{Name: b.Name}, User: "default", Paused: true, Source: v1alpha1.LinkEnd{Queue: "a"}, Target: v1alpha1.LinkEnd{Queue: "b"},
+		l := &v1.Link{Spec: v1.LinkSpec{ // the metrics of links exist only while there is one
+			BrokerRef: v1.BrokerReference{Name: b.Name}, User: "default", Paused: true, Source: v1.LinkEnd{Queue: "a"}, Target: v1.LinkEnd{Queue: "b"},
 		}}
 		l.Namespace, l.Name = n, "measured"
 		Expect(api.Create(ctx, l)).To(Succeed())
 		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"))
-		r := &v1alpha1.Rule{Spec: v1alpha1.RuleSpec{BrokerRef: l.Spec.BrokerRef, User: "default", SQL: `SELECT * FROM "unused"`}}
+		r := &v1.Rule{Spec: v1.RuleSpec{BrokerRef: l.Spec.BrokerRef, User: "default", SQL: `SELECT * FROM "unused"`}}
 		r.Namespace, r.Name = n, "measured"
 		Expect(api.Create(ctx, r)).To(Succeed())
 		Eventually(func() string { return reread(ctx, r).Status.State }).Should(Equal("running"))
 
 		o.makeLargeBacklog(ctx, b)
 
-		change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) { s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", S3: store} })
+		change(ctx, b, func(s *v1.MessageBrokerSpec) { s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: store} })
 		Eventually(func() metav1.Condition { return note(reread(ctx, b), condition.BackupSucceeded) }).Should(because(metav1.ConditionFalse, condition.SecretNotFound))
 
 		there := exposed{}

@@ -15,19 +15,19 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
-func serviceNamed(ctx context.Context, o *v1alpha1.MessageBroker, name string) *corev1.Service {
+func serviceNamed(ctx context.Context, o *v1.MessageBroker, name string) *corev1.Service {
 	GinkgoHelper()
 	return reread(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: name}})
 }
 
 var _ = Describe("On a platform, a MessageBroker", func() {
 	It("declares the peer port and the protocols of its ports", func(ctx SpecContext) {
-		o := newBench(api).settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = new(int32(3)) }))
+		o := newBench(api).settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(3)) }))
 		ports := serviceNamed(ctx, o, "broker-nodes").Spec.Ports
 		Expect(ports).To(ContainElement(And(HaveField("Name", "peer"), HaveField("TargetPort.IntVal", BeEquivalentTo(resource.PortPeer)))))
 		Expect(ports).To(HaveEach(HaveField("AppProtocol", HaveValue(BeElementOf("tcp", "https")))))
@@ -37,7 +37,7 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 	It("has its own certificate for the cluster's domain and its load balancer", func(ctx SpecContext) {
 		b := newBench(api)
 		b.ClusterDomain = "plant.example"
-		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Service.Type = corev1.ServiceTypeLoadBalancer }))
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Service.Type = corev1.ServiceTypeLoadBalancer }))
 		outside := serviceNamed(ctx, o, "broker-external")
 		outside.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "2001:db8::1"}, {Hostname: "lb.example"}}
 		Expect(api.Status().Update(ctx, outside)).To(Succeed())
@@ -50,8 +50,8 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 		installCertManager(ctx)
 		b := newBench(api)
 		b.ClusterDomain = "plant.example"
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Replicas, s.TLS = new(int32(3)), &v1alpha1.TLS{IssuerRef: &v1alpha1.IssuerReference{Name: "internal"}}
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Replicas, s.TLS = new(int32(3)), &v1.TLS{IssuerRef: &v1.IssuerReference{Name: "internal"}}
 		})
 		request := resource.Foreign(o, resource.CertificateKind, o.Name)
 		Eventually(func() error { b.settle(ctx, o); return api.Get(ctx, client.ObjectKeyFromObject(o), request) }).Should(Succeed())
@@ -61,10 +61,10 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 
 	It("requires a node for each pod beside the user's own affinity, and changes the timing of probes", func(ctx SpecContext) {
 		own := corev1.PodAffinityTerm{TopologyKey: "rack", LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "database"}}}
-		o := newBench(api).settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Replicas, s.AntiAffinity = new(int32(3)), v1alpha1.AntiAffinityRequired
+		o := newBench(api).settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Replicas, s.AntiAffinity = new(int32(3)), v1.AntiAffinityRequired
 			s.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{own}}}
-			s.Probes = &v1alpha1.Probes{Liveness: &v1alpha1.ProbeTiming{TimeoutSeconds: 9}}
+			s.Probes = &v1.Probes{Liveness: &v1.ProbeTiming{TimeoutSeconds: 9}}
 		}))
 		spec := template(ctx, o).Spec
 		Expect(spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution).To(ConsistOf(own, HaveField("TopologyKey", corev1.LabelHostname)))
@@ -74,8 +74,8 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 	It("deletes its budget on request", func(ctx SpecContext) {
 		b := newBench(api)
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.PodDisruptionBudget = &v1alpha1.PodDisruptionBudget{Enabled: new(false)}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.PodDisruptionBudget = &v1.PodDisruptionBudget{Enabled: new(false)}
 		})
 		b.settle(ctx, o)
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), &policyv1.PodDisruptionBudget{})).To(MatchError(apierrors.IsNotFound, "not found"))
@@ -96,22 +96,22 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 		b.pods.start(ctx, o)
 		Expect(readiness(b.settle(ctx, o))).To(And(because(metav1.ConditionFalse, condition.BudgetRefused), HaveField("Message", ContainSubstring("podDisruptionBudget.enabled"))))
 		Expect(apimeta.IsStatusConditionTrue(o.Status.Conditions, condition.Stalled)).To(BeTrue())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.PodDisruptionBudget = &v1alpha1.PodDisruptionBudget{Enabled: new(false)}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.PodDisruptionBudget = &v1.PodDisruptionBudget{Enabled: new(false)}
 		})
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 	}, NodeTimeout(time.Minute))
 
 	It("moves all Services to two IP families and back, and reports another primary family", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Service.Type, s.AdminService = corev1.ServiceTypeLoadBalancer, &v1alpha1.AdminService{}
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Service.Type, s.AdminService = corev1.ServiceTypeLoadBalancer, &v1.AdminService{}
 		}))
 		b.pods.start(ctx, o)
 		names := []string{"broker", "broker-nodes", "broker-external", "broker-admin"}
 		set := func(policy *corev1.IPFamilyPolicy, families ...corev1.IPFamily) (got [][]corev1.IPFamily) {
 			GinkgoHelper()
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Service.IPFamilyPolicy, s.Service.IPFamilies = policy, families })
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.IPFamilyPolicy, s.Service.IPFamilies = policy, families })
 			b.settle(ctx, b.settle(ctx, o))
 			for _, name := range names {
 				got = append(got, serviceNamed(ctx, o, name).Spec.IPFamilies)
@@ -133,9 +133,9 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 	}, NodeTimeout(time.Minute))
 
 	It("backs up with its cloud identity", func(ctx SpecContext) {
-		bucket := v1alpha1.S3{Bucket: "backups"}
-		o := newBench(api).settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Backup, s.Restore = &v1alpha1.Backup{Schedule: "0 3 * * *", Verify: true, S3: bucket}, &v1alpha1.Restore{S3: bucket}
+		bucket := v1.S3{Bucket: "backups"}
+		o := newBench(api).settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Backup, s.Restore = &v1.Backup{Schedule: "0 3 * * *", Verify: true, S3: bucket}, &v1.Restore{S3: bucket}
 		}))
 		Expect(note(o, condition.BackupSucceeded)).To(because(metav1.ConditionUnknown, condition.Scheduled))
 		Expect(template(ctx, o).Spec.InitContainers[0].Env).NotTo(ContainElement(HaveField("Name", "AWS_ACCESS_KEY_ID")))
@@ -143,7 +143,7 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 
 	It("shows the warning of a backup", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Backup = &v1alpha1.Backup{Schedule: "0 3 * * *", S3: store} })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: store} })
 		write(ctx, o.Namespace, "store", storeKeys)
 		b.settle(ctx, o)
 		end(ctx, o, "broker-backup", "first", b.now, true, `{"name":"first","warning":"there is no quorum"}`)

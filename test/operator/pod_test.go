@@ -20,7 +20,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	brokerconfig "github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -43,7 +43,7 @@ type pods struct {
 	address map[client.ObjectKey]string
 }
 
-func (p *pods) url(b *v1alpha1.MessageBroker) string {
+func (p *pods) url(b *v1.MessageBroker) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if a, ok := p.address[client.ObjectKeyFromObject(b)]; ok {
@@ -52,7 +52,7 @@ func (p *pods) url(b *v1alpha1.MessageBroker) string {
 	return "https://" + closedport.Address()
 }
 
-func (p *pods) set(b *v1alpha1.MessageBroker, address string) {
+func (p *pods) set(b *v1.MessageBroker, address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.address == nil {
@@ -62,12 +62,12 @@ func (p *pods) set(b *v1alpha1.MessageBroker, address string) {
 }
 
 // start runs the pod of a broker and says so in the StatefulSet's status. It ends with the test.
-func (p *pods) start(ctx context.Context, b *v1alpha1.MessageBroker) *pod {
+func (p *pods) start(ctx context.Context, b *v1.MessageBroker) *pod {
 	GinkgoHelper()
 	return p.startIn(ctx, b, GinkgoT().TempDir())
 }
 
-func (p *pods) startIn(ctx context.Context, b *v1alpha1.MessageBroker, root string) *pod {
+func (p *pods) startIn(ctx context.Context, b *v1.MessageBroker, root string) *pod {
 	GinkgoHelper()
 	set := &appsv1.StatefulSet{}
 	Expect(api.Get(ctx, client.ObjectKeyFromObject(b), set)).To(Succeed())
@@ -239,7 +239,7 @@ func (p *pod) local(c brokerconfig.Config) brokerconfig.Config {
 }
 
 // sync brings changed volumes to the pod that runs, as a kubelet does.
-func (p *pod) sync(ctx context.Context, b *v1alpha1.MessageBroker) {
+func (p *pod) sync(ctx context.Context, b *v1.MessageBroker) {
 	GinkgoHelper()
 	set := &appsv1.StatefulSet{}
 	Expect(api.Get(ctx, client.ObjectKeyFromObject(b), set)).To(Succeed())
@@ -247,7 +247,7 @@ func (p *pod) sync(ctx context.Context, b *v1alpha1.MessageBroker) {
 }
 
 // restart runs the present template of the pod.
-func (p *pods) restart(ctx context.Context, b *v1alpha1.MessageBroker, running *pod) *pod {
+func (p *pods) restart(ctx context.Context, b *v1.MessageBroker, running *pod) *pod {
 	GinkgoHelper()
 	running.stop()
 	return p.startIn(ctx, b, running.root)

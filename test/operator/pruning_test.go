@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // application is one of Argo CD's, which test/gitops syncs with Argo CD's own engine.
@@ -122,7 +122,7 @@ var _ = Describe("Argo CD's engine", Label("long"), func() {
 		Expect(first.with("Synced")).To(Equal(named(tree)))
 
 		By("letting the operator make everything")
-		b := &v1alpha1.MessageBroker{}
+		b := &v1.MessageBroker{}
 		b.Namespace, b.Name = n, name
 		o := startOperator(n, &pods{}, time.Minute)
 		o.serve(ctx, b)
@@ -144,7 +144,7 @@ var _ = Describe("Argo CD's engine", Label("long"), func() {
 		Expect(again.OutOfSync).To(BeEmpty())
 		Expect(again.with("Pruned")).To(BeEmpty())
 		Expect(again.with("PruneSkipped")).To(Equal(kept))
-		sensors := &v1alpha1.TopicPolicy{}
+		sensors := &v1.TopicPolicy{}
 		sensors.Namespace, sensors.Name = n, "sensors"
 		tree = without(tree, "TopicPolicy/sensors")
 		Expect(app.sync(ctx, tree).with("Pruned")).To(Equal([]string{"TopicPolicy/sensors"}))

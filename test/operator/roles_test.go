@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // userRoles makes the roles of config/rbac/user_roles.yaml.
@@ -63,8 +63,8 @@ var _ = Describe("People with the role edit or view in a namespace", func() {
 		Eventually(func() error { return viewer.Get(ctx, client.ObjectKeyFromObject(q), q) }).Should(Succeed())
 		Expect(apierrors.IsForbidden(unprivileged.Get(ctx, client.ObjectKeyFromObject(q), q))).To(BeTrue())
 		Expect(apierrors.IsForbidden(viewer.Delete(ctx, q))).To(BeTrue())
-		Expect(editor.List(ctx, &v1alpha1.MessageBrokerList{}, client.InNamespace(n))).To(Succeed())
-		b := &v1alpha1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "b"}}
+		Expect(editor.List(ctx, &v1.MessageBrokerList{}, client.InNamespace(n))).To(Succeed())
+		b := &v1.MessageBroker{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "b"}}
 		Expect(apierrors.IsForbidden(editor.Create(ctx, b))).To(BeTrue(), "a user who may write brokers may mount any Secret")
 		Expect(editor.Delete(ctx, q)).To(Succeed())
 	}, NodeTimeout(time.Minute))

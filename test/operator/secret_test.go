@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/broker"
@@ -27,7 +27,7 @@ import (
 // brokerSecrets are the Secrets that the operator makes for a broker.
 var brokerSecrets = []string{"broker-ca", "broker-tls", "broker-admin", "broker-default-user"}
 
-func secretOf(ctx context.Context, o *v1alpha1.MessageBroker, name string) *corev1.Secret {
+func secretOf(ctx context.Context, o *v1.MessageBroker, name string) *corev1.Secret {
 	GinkgoHelper()
 	s := &corev1.Secret{}
 	s.Namespace, s.Name = o.Namespace, name
@@ -35,7 +35,7 @@ func secretOf(ctx context.Context, o *v1alpha1.MessageBroker, name string) *core
 }
 
 // owners are how many owners each Secret of a broker has.
-func owners(ctx context.Context, o *v1alpha1.MessageBroker) (n []int) {
+func owners(ctx context.Context, o *v1.MessageBroker) (n []int) {
 	GinkgoHelper()
 	for _, name := range brokerSecrets {
 		n = append(n, len(secretOf(ctx, o, name).OwnerReferences))
@@ -44,7 +44,7 @@ func owners(ctx context.Context, o *v1alpha1.MessageBroker) (n []int) {
 }
 
 // changeUser creates, adopts or deletes a user through the admin API; an empty password deletes it.
-func (b *bench) changeUser(ctx context.Context, o *v1alpha1.MessageBroker, owner, name, password string) {
+func (b *bench) changeUser(ctx context.Context, o *v1.MessageBroker, owner, name, password string) {
 	GinkgoHelper()
 	admin, err := b.Connections.To(ctx, o)
 	Expect(err).NotTo(HaveOccurred())
@@ -61,22 +61,22 @@ func (b *bench) changeUser(ctx context.Context, o *v1alpha1.MessageBroker, owner
 
 var _ = Describe("The Secrets of a MessageBroker", func() {
 	It("go or stay with the volume as the policy says last, whether or not the operator has seen that", func(ctx SpecContext) {
-		const deletes, retains = v1alpha1.DeletionDelete, v1alpha1.DeletionRetain
+		const deletes, retains = v1.DeletionDelete, v1.DeletionRetain
 		b := newBench(api)
 		for _, t := range []struct {
-			policies []v1alpha1.DeletionPolicy // the operator sees all but the last one
+			policies []v1.DeletionPolicy // the operator sees all but the last one
 			goes     int
 		}{
-			{[]v1alpha1.DeletionPolicy{deletes, deletes}, 1},
-			{[]v1alpha1.DeletionPolicy{deletes, retains}, 0},
-			{[]v1alpha1.DeletionPolicy{retains, deletes, retains, deletes}, 1},
-			{[]v1alpha1.DeletionPolicy{retains, deletes, retains, retains}, 0},
+			{[]v1.DeletionPolicy{deletes, deletes}, 1},
+			{[]v1.DeletionPolicy{deletes, retains}, 0},
+			{[]v1.DeletionPolicy{retains, deletes, retains, deletes}, 1},
+			{[]v1.DeletionPolicy{retains, deletes, retains, retains}, 0},
 		} {
-			o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = t.policies[0] })
+			o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = t.policies[0] })
 			b.settle(ctx, o)
 			claim := bind(ctx, o, "any")
 			for i, p := range t.policies[1:] {
-				change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = p })
+				change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = p })
 				if i < len(t.policies)-2 {
 					b.settle(ctx, o)
 				}
@@ -99,7 +99,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 		b, n := newBench(api), newNamespace(ctx)
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "broker-tls"}}
 		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: n, Name: "data-broker-0"}}
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete })
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
 		claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 		claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: o.Spec.Storage.Size}
 		Expect(api.Create(ctx, secret)).To(Succeed())
@@ -150,8 +150,8 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 	It("have URLs in which a password stays a password", func(ctx SpecContext) {
 		b, n := newBench(api), newNamespace(ctx)
 		write(ctx, n, "mine", map[string][]byte{"password": []byte("a@b:c/d")})
-		o := b.settle(ctx, newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Credentials = &v1alpha1.Credentials{DefaultUser: &v1alpha1.PasswordReference{Name: "mine", Key: "password"}}
+		o := b.settle(ctx, newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.Credentials = &v1.Credentials{DefaultUser: &v1.PasswordReference{Name: "mine", Key: "password"}}
 		}))
 		Expect(string(secretOf(ctx, o, "broker-default-user").Data["amqp_url"])).To(HavePrefix("amqp://default:a%40b%3Ac%2Fd@broker."))
 	}, NodeTimeout(time.Minute))
@@ -159,7 +159,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 	It("stay, as the volume does, with a pod that continues without its MessageBroker", func(ctx SpecContext) {
 		b := newBench(api)
 		for _, collected := range []bool{false, true} { // whether the garbage collector was first
-			o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete })
+			o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
 			b.settle(ctx, o)
 			claim := bind(ctx, o, "any")
 			set := &appsv1.StatefulSet{}
@@ -180,10 +180,10 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 	}, NodeTimeout(time.Minute))
 
 	It("have an owner where the operator may not add finalizers, so that they go with the volume", func(ctx SpecContext) {
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
 		b := newBench(interceptor.NewClient(api, interceptor.Funcs{
 			Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, options ...client.PatchOption) error {
-				if _, is := o.(*v1alpha1.MessageBroker); is {
+				if _, is := o.(*v1.MessageBroker); is {
 					return apierrors.NewForbidden(schema.GroupResource{}, o.GetName(), nil)
 				}
 				return c.Patch(ctx, o, p, options...)
@@ -205,7 +205,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 			s := secretOf(ctx, o, name)
 			Expect(api.Delete(ctx, s)).To(Succeed())
 			s.ObjectMeta = metav1.ObjectMeta{Namespace: s.Namespace, Name: name, Labels: s.Labels, OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: v1alpha1.GroupVersion.String(), Kind: "MessageBroker", Name: o.Name, UID: "former", Controller: new(true),
+				APIVersion: v1.GroupVersion.String(), Kind: "MessageBroker", Name: o.Name, UID: "former", Controller: new(true),
 			}}}
 			s.Data["mine"] = []byte("stays")
 			s.Data[resource.KeyClientCA] = []byte("goes")
@@ -225,15 +225,15 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(bindingCA(ctx, n)).NotTo(BeEmpty())
 		write(ctx, n, "public", pairData(newCompany().issue("mqtt.example.com"), nil))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{SecretRef: &v1alpha1.LocalReference{Name: "public"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "public"}}
 		})
 		b.settle(ctx, o)
 		Expect(note(o, condition.CertificateReady)).To(because(metav1.ConditionTrue, condition.InUse))
 		for _, name := range brokerSecrets[1:] {
 			Expect(secretOf(ctx, o, name).Data).NotTo(HaveKey(resource.KeyCA), name)
 		}
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.TLS = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = nil })
 		b.settle(ctx, o)
 		Expect(bindingCA(ctx, n)).NotTo(BeEmpty())
 	}, NodeTimeout(time.Minute))
@@ -291,8 +291,8 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 
 	It("have passwords from Secrets of the user, and follow them", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1alpha1.MessageBrokerSpec) {
-			s.Credentials = &v1alpha1.Credentials{Admin: &v1alpha1.PasswordReference{Name: "vault"}, DefaultUser: &v1alpha1.PasswordReference{Name: "vault", Key: "clients"}}
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Credentials = &v1.Credentials{Admin: &v1.PasswordReference{Name: "vault"}, DefaultUser: &v1.PasswordReference{Name: "vault", Key: "clients"}}
 		})
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.SecretNotFound))
 		write(ctx, o.Namespace, "vault", map[string][]byte{"password": []byte("first-admin\n"), "clients": []byte("first")})
@@ -319,8 +319,8 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 		b := newBench(api)
 		o, _ := b.serving(ctx)
 		write(ctx, o.Namespace, "vault", map[string][]byte{"password": []byte("next-admin")})
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Credentials = &v1alpha1.Credentials{Admin: &v1alpha1.PasswordReference{Name: "vault"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Credentials = &v1.Credentials{Admin: &v1.PasswordReference{Name: "vault"}}
 		})
 		stale := staleCache(secretOf(ctx, o, "broker-admin"))
 		b.Client, b.Connections.Reader = stale, stale
@@ -358,8 +358,8 @@ var _ = Describe("Argo CD with label tracking", func() {
 		installCertManager(ctx)
 		b := newBench(api)
 		n := newNamespace(ctx)
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{IssuerRef: &v1alpha1.IssuerReference{Name: "public", Kind: "ClusterIssuer"}}
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{IssuerRef: &v1.IssuerReference{Name: "public", Kind: "ClusterIssuer"}}
 		})
 		b.settle(ctx, o)
 		claim := bind(ctx, o, "any")

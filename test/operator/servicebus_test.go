@@ -9,7 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -38,8 +38,8 @@ var _ = It("Service Bus: a User gets a key once the pods can store it, replaces 
 	By("waiting for the listener")
 	patch(`{"accessKey": {}}`)
 	Eventually(ctx, userCondition).WithArguments(u).Should(waits("add serviceBus"))
-	change(ctx, b, func(s *v1alpha1.MessageBrokerSpec) {
-		s.ServiceBus, s.Listeners = &v1alpha1.ServiceBus{}, []string{"amqp", "amqps"}
+	change(ctx, b, func(s *v1.MessageBrokerSpec) {
+		s.ServiceBus, s.Listeners = &v1.ServiceBus{}, []string{"amqp", "amqps"}
 	})
 	Eventually(ctx, userCondition).WithArguments(u).Should(waits("not all pods"))
 	Eventually(ctx, template).WithArguments(b).Should(HaveField("Spec.Volumes", ContainElement(HaveField("Name", "encryption"))))

@@ -15,11 +15,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
-func setOf(ctx context.Context, o *v1alpha1.MessageBroker) *appsv1.StatefulSet {
+func setOf(ctx context.Context, o *v1.MessageBroker) *appsv1.StatefulSet {
 	GinkgoHelper()
 	return reread(ctx, &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}})
 }
@@ -33,7 +33,7 @@ func (b *bench) emitted() (events []string) {
 }
 
 // crash makes the pod of a broker unready, as the kubelet and the StatefulSet's controller would.
-func crash(ctx context.Context, o *v1alpha1.MessageBroker) {
+func crash(ctx context.Context, o *v1.MessageBroker) {
 	GinkgoHelper()
 	p, set := reread(ctx, firstPod(o)), setOf(ctx, o)
 	p.Status = corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{
@@ -54,16 +54,16 @@ func report(ctx context.Context, about client.Object, at time.Time, reason, mess
 }
 
 var _ = Describe("The status of a MessageBroker", func() {
-	available := func(o *v1alpha1.MessageBroker) metav1.Condition { return note(o, condition.ClientsServed) }
+	available := func(o *v1.MessageBroker) metav1.Condition { return note(o, condition.ClientsServed) }
 
 	It("says whether clients are served, and warns of outages only", func(ctx SpecContext) {
 		b := newBench(api)
 		o, _ := b.serving(ctx)
 		Expect(available(o)).To(because(metav1.ConditionTrue, condition.Available))
-		Expect(o.Status).To(And(HaveField("Mode", v1alpha1.ModeCluster), HaveField("MemberCount", int32(1))))
+		Expect(o.Status).To(And(HaveField("Mode", v1.ModeCluster), HaveField("MemberCount", int32(1))))
 
 		By("restarting the pod on purpose")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.PriorityClassName = "high" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" })
 		Expect(available(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		observed(ctx, setOf(ctx, o), 1)
 		for range 2 { // the pod ends, and is missing
@@ -74,7 +74,7 @@ var _ = Describe("The status of a MessageBroker", func() {
 		Expect(b.emitted()).To(HaveEach(HavePrefix("Normal")))
 
 		By("losing the pod while the spec is invalid")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Listeners = []string{"ws"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = []string{"ws"} })
 		Expect(available(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		crash(ctx, o)
 		Expect(available(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.BrokerUnavailable))
@@ -82,12 +82,12 @@ var _ = Describe("The status of a MessageBroker", func() {
 		Expect(b.emitted()).To(ContainElement("Warning BrokerUnavailable pod broker-0: container broker waits: CrashLoopBackOff"))
 
 		By("hibernating and pausing")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Listeners, s.Replicas = nil, new(int32(0)) })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners, s.Replicas = nil, new(int32(0)) })
 		b.settle(ctx, o)
 		ended(ctx, setOf(ctx, o))
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Hibernated))
 		Expect(available(o)).To(because(metav1.ConditionFalse, condition.Hibernated))
-		o.Annotations = map[string]string{v1alpha1.AnnotationPaused: "true"}
+		o.Annotations = map[string]string{v1.AnnotationPaused: "true"}
 		Expect(api.Update(ctx, o)).To(Succeed())
 		Expect(available(b.settle(ctx, o))).To(HaveField("Status", metav1.ConditionUnknown))
 	}, NodeTimeout(time.Minute))
@@ -108,7 +108,7 @@ var _ = Describe("The status of a MessageBroker", func() {
 		later.settle(ctx, o)
 		Expect(later.emitted()).To(ConsistOf(MatchRegexp("^Warning ProgressDeadlineExceeded no progress since .*CrashLoopBackOff$")))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.ProgressDeadline = "1d" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.ProgressDeadline = "1d" })
 		later.settle(ctx, o)
 		later.now = later.now.Add(23 * time.Hour)
 		Expect(note(later.settle(ctx, o), condition.Stalled)).To(BeZero())
@@ -120,7 +120,7 @@ var _ = Describe("The status of a MessageBroker", func() {
 		b := newBench(api)
 		n := newNamespace(ctx)
 		write(ctx, n, "store", storeKeys)
-		o := b.settle(ctx, newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) { s.Restore = &v1alpha1.Restore{S3: store} }))
+		o := b.settle(ctx, newBroker(ctx, n, func(s *v1.MessageBrokerSpec) { s.Restore = &v1.Restore{S3: store} }))
 		rolled(ctx, o)
 		b.Logs = func(context.Context, client.ObjectKey, string) (string, error) { return b.now.String(), nil }
 		for failures := range int32(2) {
@@ -143,7 +143,7 @@ var _ = Describe("The status of a MessageBroker", func() {
 		bind(ctx, o, o.Namespace)
 		b.pods.start(ctx, o)
 		b.settle(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
 		Eventually(func() *metav1.Time { return setOf(ctx, b.settle(ctx, o)).DeletionTimestamp }).ShouldNot(BeNil()) // admission learns of the class
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
 		orphaned(ctx, o)
@@ -159,7 +159,7 @@ var _ = Describe("The status of a MessageBroker", func() {
 		b.Client = interceptor.NewClient(api, interceptor.Funcs{Apply: func(context.Context, client.WithWatch, runtime.ApplyConfiguration, ...client.ApplyOption) error {
 			return apierrors.NewConflict(appsv1.Resource("statefulsets"), o.Name, errInjected)
 		}})
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.PriorityClassName = "high" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" })
 		Expect(b.reconcile(ctx, o)).Error().To(HaveOccurred())
 		Expect(readiness(reread(ctx, o))).To(And(HaveField("Reason", condition.Available), HaveField("ObservedGeneration", o.Generation-1)))
 	}, NodeTimeout(time.Minute))

@@ -24,7 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -64,7 +64,7 @@ var _ = BeforeSuite(func() {
 	config.QPS = -1
 	kubeconfig = env.KubeConfig
 	Expect(clientgoscheme.AddToScheme(scheme)).To(Succeed())
-	Expect(v1alpha1.AddToScheme(scheme)).To(Succeed())
+	Expect(v1.AddToScheme(scheme)).To(Succeed())
 	api, err = client.NewWithWatch(config, client.Options{Scheme: scheme})
 	Expect(err).NotTo(HaveOccurred())
 	grant(context.Background())
@@ -100,9 +100,9 @@ func newNamespace(ctx context.Context) string {
 }
 
 // newBroker makes a MessageBroker.
-func newBroker(ctx context.Context, namespace string, change func(*v1alpha1.MessageBrokerSpec)) *v1alpha1.MessageBroker {
+func newBroker(ctx context.Context, namespace string, change func(*v1.MessageBrokerSpec)) *v1.MessageBroker {
 	GinkgoHelper()
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	b.Namespace, b.Name = namespace, "broker"
 	if change != nil {
 		change(&b.Spec)

@@ -24,7 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -88,14 +88,14 @@ func pairData(p certificate.Pair, ca []byte) map[string][]byte {
 }
 
 // note is a condition; empty if there is none.
-func note(b *v1alpha1.MessageBroker, kind string) metav1.Condition {
+func note(b *v1.MessageBroker, kind string) metav1.Condition {
 	if c := apimeta.FindStatusCondition(b.Status.Conditions, kind); c != nil {
 		return *c
 	}
 	return metav1.Condition{}
 }
 
-func change(ctx context.Context, b *v1alpha1.MessageBroker, edit func(*v1alpha1.MessageBrokerSpec)) {
+func change(ctx context.Context, b *v1.MessageBroker, edit func(*v1.MessageBrokerSpec)) {
 	GinkgoHelper()
 	Expect(retry.RetryOnConflict(retry.DefaultRetry, func() error { // a running operator may write the status meanwhile
 		reread(ctx, b)
@@ -123,8 +123,8 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(o.Status.CertificateSerial).To(Equal(own))
 		Expect(note(o, condition.CertificateReady)).To(Equal(metav1.Condition{}))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{SecretRef: &v1alpha1.LocalReference{Name: "certificate"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "certificate"}}
 		})
 		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.SecretNotFound))
@@ -164,7 +164,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(o.Status.CertificateSerial).To(Equal(serialOfPair(second)))
 
 		By("taking the broker's own authority again")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.TLS = &v1alpha1.TLS{DNSNames: []string{"mqtt.example.com"}} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = &v1.TLS{DNSNames: []string{"mqtt.example.com"}} })
 		b.settle(ctx, o)
 		Expect(note(o, condition.CertificateReady)).To(Equal(metav1.Condition{}))
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
@@ -182,8 +182,8 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		n := newNamespace(ctx)
 		outside := us.issue("mqtt.example.com")
 		write(ctx, n, "public", pairData(outside, us.ca.Certificate))
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{Listeners: []v1alpha1.ListenerCertificate{{Listener: "mqtts", SecretRef: &v1alpha1.LocalReference{Name: "public"}}}}
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{Listeners: []v1.ListenerCertificate{{Listener: "mqtts", SecretRef: &v1.LocalReference{Name: "public"}}}}
 		})
 		b := newBench(api)
 		b.settle(ctx, o)
@@ -193,8 +193,8 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(serial(p.listen["amqps"])).To(Equal(o.Status.CertificateSerial))
 
 		By("the other way round, with an admin API that users' certificates are not for")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{SecretRef: &v1alpha1.LocalReference{Name: "public"}, Listeners: []v1alpha1.ListenerCertificate{{Listener: "https"}, {Listener: "amqps"}}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "public"}, Listeners: []v1.ListenerCertificate{{Listener: "https"}, {Listener: "amqps"}}}
 		})
 		b.settle(ctx, o)
 		p = b.pods.restart(ctx, o, p)
@@ -203,8 +203,8 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(serial(p.listen["amqps"])).NotTo(Equal(serialOfPair(outside)))
 
 		By("keeping the certificate in use when the Secret goes")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{Listeners: []v1alpha1.ListenerCertificate{{Listener: "https", SecretRef: &v1alpha1.LocalReference{Name: "public"}}}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{Listeners: []v1.ListenerCertificate{{Listener: "https", SecretRef: &v1.LocalReference{Name: "public"}}}}
 		})
 		b.settle(ctx, o)
 		p = b.pods.restart(ctx, o, p)
@@ -218,9 +218,9 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		b := newBench(api)
 		n := newNamespace(ctx)
 		old, next := newCompany(), newCompany()
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{ClientAuthentication: &v1alpha1.ClientAuthentication{
-				Mode: v1alpha1.ClientsMustAuthenticate, CASecretRef: v1alpha1.CAReference{Name: "devices"}, UserFrom: "CommonName",
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{ClientAuthentication: &v1.ClientAuthentication{
+				Mode: v1.ClientsMustAuthenticate, CASecretRef: v1.CAReference{Name: "devices"}, UserFrom: "CommonName",
 			}}
 		})
 		b.settle(ctx, o)
@@ -253,8 +253,8 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 	It("comes from an issuer of cert-manager, whose silence holds up nothing", func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		b := newBench(api)
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{IssuerRef: &v1alpha1.IssuerReference{Name: "public", Kind: "ClusterIssuer"}, DNSNames: []string{"mqtt.example.com"}}
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{IssuerRef: &v1.IssuerReference{Name: "public", Kind: "ClusterIssuer"}, DNSNames: []string{"mqtt.example.com"}}
 		})
 		b.settle(ctx, o)
 		p := b.pods.start(ctx, o)
@@ -284,7 +284,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Eventually(func() string { return serial(p.listen["mqtts"]) }).Should(Equal(serialOfPair(issued)))
 
 		By("reporting that the issuer has not signed the current request")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.TLS.DNSNames = []string{"mqtt.example.com", "*.example.org"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS.DNSNames = []string{"mqtt.example.com", "*.example.org"} })
 		b.settle(ctx, o)
 		Expect(note(o, condition.CertificateReady)).To(because(metav1.ConditionFalse, condition.IssuerPending))
 		Expect(note(o, condition.CertificateReady).Message).To(ContainSubstring("; the present one is not for *.example.org: look at"))
@@ -300,7 +300,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(note(o, condition.CertificateReady).Message).To(ContainSubstring(`; the present one is of ClusterIssuer "former"`))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.TLS = nil })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = nil })
 		b.settle(ctx, o)
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(asked), asked)).To(MatchError(ContainSubstring("not found")))
 	}, NodeTimeout(2*time.Minute))
@@ -311,8 +311,8 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		first, second := us.issue("a"), us.issue("a")
 		write(ctx, n, "certificate", pairData(first, nil))
 		op := startOperator(n, &pods{}, time.Minute)
-		o := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{SecretRef: &v1alpha1.LocalReference{Name: "certificate"}}
+		o := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "certificate"}}
 		})
 		p := op.serve(ctx, o)
 		Expect(serial(p.listen["mqtts"])).To(Equal(serialOfPair(first)))

@@ -31,7 +31,7 @@ import (
 	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/broker"
@@ -113,13 +113,13 @@ func startOperatorWith(namespace string, p *pods, releaseAfter time.Duration, wr
 }
 
 // serving makes a MessageBroker and its pod and waits until it is Ready.
-func (o *operator) serving(ctx context.Context, namespace string) (*v1alpha1.MessageBroker, *pod) {
+func (o *operator) serving(ctx context.Context, namespace string) (*v1.MessageBroker, *pod) {
 	GinkgoHelper()
 	b := newBroker(ctx, namespace, nil)
 	return b, o.serve(ctx, b)
 }
 
-func (o *operator) serve(ctx context.Context, b *v1alpha1.MessageBroker) *pod {
+func (o *operator) serve(ctx context.Context, b *v1.MessageBroker) *pod {
 	GinkgoHelper()
 	set := &appsv1.StatefulSet{}
 	Eventually(func() error { return api.Get(ctx, client.ObjectKeyFromObject(b), set) }).Should(Succeed(), func() string {
@@ -198,14 +198,14 @@ func gone(ctx context.Context, objects []*unstructured.Unstructured) func() []st
 	}
 }
 
-func newQueue(namespace, name string) *v1alpha1.Queue {
-	q := &v1alpha1.Queue{}
+func newQueue(namespace, name string) *v1.Queue {
+	q := &v1.Queue{}
 	q.Namespace, q.Name = namespace, name
 	q.Spec.BrokerRef.Name = "broker"
 	return q
 }
 
-func queueCondition(ctx context.Context, q *v1alpha1.Queue) metav1.Condition {
+func queueCondition(ctx context.Context, q *v1.Queue) metav1.Condition {
 	GinkgoHelper()
 	c := apimeta.FindStatusCondition(reread(ctx, q).Status.Conditions, condition.Ready)
 	if c == nil {
@@ -215,7 +215,7 @@ func queueCondition(ctx context.Context, q *v1alpha1.Queue) metav1.Condition {
 }
 
 // admin is a client of the broker's admin API as its administrator.
-func (o *operator) admin(ctx context.Context, b *v1alpha1.MessageBroker) *adminapi.Client {
+func (o *operator) admin(ctx context.Context, b *v1.MessageBroker) *adminapi.Client {
 	GinkgoHelper()
 	c, err := o.connections.To(ctx, b)
 	Expect(err).NotTo(HaveOccurred())
@@ -227,18 +227,18 @@ var _ = Describe("The operator", func() {
 		n := newNamespace(ctx)
 		all, running := samples(n), &pods{}
 		o := startOperator(n, running, time.Minute)
-		var b *v1alpha1.MessageBroker
+		var b *v1.MessageBroker
 		for _, u := range all {
 			Expect(api.Create(ctx, u)).To(Succeed())
 		}
-		b = &v1alpha1.MessageBroker{}
+		b = &v1.MessageBroker{}
 		b.Namespace, b.Name = n, "broker"
 		o.serve(ctx, b)
 		Eventually(allReady(ctx, all)).Should(BeEmpty())
-		l := &v1alpha1.Link{}
+		l := &v1.Link{}
 		l.Namespace, l.Name = n, "retry"
 		Eventually(func() string { return reread(ctx, l).Status.State }).Should(Equal("paused"), "the state of a link follows its Ready")
-		r := &v1alpha1.Rule{}
+		r := &v1.Rule{}
 		r.Namespace, r.Name = n, "hot"
 		Eventually(func() string { return reread(ctx, r).Status.State }).Should(Equal("disabled"), "the state of a rule follows its Ready")
 		// The first reading may come before a node has taken the link or the rule. The next one follows within 30 seconds.
@@ -251,7 +251,7 @@ var _ = Describe("The operator", func() {
 		late := newQueue(n, "late")
 		Expect(api.Create(ctx, late)).To(Succeed())
 		Eventually(func() metav1.Condition { return queueCondition(ctx, late) }).Should(HaveField("Status", metav1.ConditionTrue))
-		Expect(again.writes.calls()).To(HaveEach(Or(HaveSuffix("*v1alpha1.Queue late"), Equal("patch status *v1alpha1.MessageBroker broker"))),
+		Expect(again.writes.calls()).To(HaveEach(Or(HaveSuffix("*v1.Queue late"), Equal("patch status *v1.MessageBroker broker"))),
 			"only the new queue is written to, and how many there are")
 	}, NodeTimeout(2*time.Minute))
 
@@ -279,7 +279,7 @@ var _ = Describe("The operator", func() {
 		n := newNamespace(ctx)
 		o := startOperator(n, &pods{}, time.Minute)
 		b, _ := o.serving(ctx, n)
-		host := &v1alpha1.VirtualHost{}
+		host := &v1.VirtualHost{}
 		host.Namespace, host.Name = n, "staging"
 		host.Spec.BrokerRef.Name = "broker"
 		q := newQueue(n, "orders")
@@ -306,7 +306,7 @@ var _ = Describe("The operator", func() {
 		n := newNamespace(ctx)
 		o := startOperator(n, &pods{}, time.Minute)
 		o.serving(ctx, n)
-		u := &v1alpha1.User{}
+		u := &v1.User{}
 		u.Namespace, u.Name = n, "shop"
 		u.Spec.BrokerRef.Name = "broker"
 		Expect(api.Create(ctx, u)).To(Succeed())
@@ -324,7 +324,7 @@ var _ = Describe("The operator", func() {
 	It("lets a broker go that takes its volume along, with the rights that its role gives", func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		startOperator(n, &pods{}, time.Minute)
-		b := newBroker(ctx, n, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1alpha1.DeletionDelete })
+		b := newBroker(ctx, n, func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
 		Eventually(func() error { return api.Get(ctx, client.ObjectKeyFromObject(b), &appsv1.StatefulSet{}) }).Should(Succeed())
 		claim := bind(ctx, b, "any")
 
@@ -352,7 +352,7 @@ var _ = Describe("The operator", func() {
 			for _, u := range all {
 				Expect(api.Create(ctx, u)).To(Succeed())
 			}
-			b := &v1alpha1.MessageBroker{}
+			b := &v1.MessageBroker{}
 			b.Namespace, b.Name = n, "broker"
 			o.serve(ctx, b)
 			Eventually(allReady(ctx, all)).Should(BeEmpty())

@@ -21,19 +21,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	brokerconfig "github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
-func imageOf(ctx context.Context, o *v1alpha1.MessageBroker) string {
+func imageOf(ctx context.Context, o *v1.MessageBroker) string {
 	GinkgoHelper()
 	return brokerOf(template(ctx, o).Spec).Image
 }
 
 // rolled marks the pod of the present template as ready.
-func rolled(ctx context.Context, o *v1alpha1.MessageBroker) {
+func rolled(ctx context.Context, o *v1.MessageBroker) {
 	GinkgoHelper()
 	set := &appsv1.StatefulSet{}
 	Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
@@ -41,7 +41,7 @@ func rolled(ctx context.Context, o *v1alpha1.MessageBroker) {
 }
 
 // brokerWithout returns the address of an admin API that lists every key of the configuration but one, as an older version does.
-func brokerWithout(ctx context.Context, o *v1alpha1.MessageBroker, key string) string {
+func brokerWithout(ctx context.Context, o *v1.MessageBroker, key string) string {
 	GinkgoHelper()
 	var state adminapi.ConfigState
 	for _, k := range brokerconfig.Keys() {
@@ -63,7 +63,7 @@ func brokerWithout(ctx context.Context, o *v1alpha1.MessageBroker, key string) s
 
 // Only one broker of a cluster is upgraded at a time, so an upgrade that a spec leaves unfinished would block later specs.
 var _ = AfterEach(func(ctx SpecContext) {
-	var all v1alpha1.MessageBrokerList
+	var all v1.MessageBrokerList
 	Expect(api.List(ctx, &all)).To(Succeed())
 	for i := range all.Items {
 		if o := &all.Items[i]; note(o, condition.UpgradeAvailable).Reason == condition.Upgrading {
@@ -75,7 +75,7 @@ var _ = AfterEach(func(ctx SpecContext) {
 var _ = Describe("An operator with another image for brokers", func() {
 	It("restarts none that does not follow it, and the others one after the other", func(ctx SpecContext) {
 		b := newBench(api)
-		start := func(edit func(*v1alpha1.MessageBrokerSpec)) *v1alpha1.MessageBroker {
+		start := func(edit func(*v1.MessageBrokerSpec)) *v1.MessageBroker {
 			GinkgoHelper()
 			o := newBroker(ctx, newNamespace(ctx), edit)
 			b.settle(ctx, o)
@@ -83,13 +83,13 @@ var _ = Describe("An operator with another image for brokers", func() {
 			Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 			return o
 		}
-		follow := func(s *v1alpha1.MessageBrokerSpec) { s.Upgrades = v1alpha1.UpgradesAutomatic }
-		named := start(func(s *v1alpha1.MessageBrokerSpec) { s.Image = "broker:mine" })
+		follow := func(s *v1.MessageBrokerSpec) { s.Upgrades = v1.UpgradesAutomatic }
+		named := start(func(s *v1.MessageBrokerSpec) { s.Image = "broker:mine" })
 		stays, first, second := start(nil), start(follow), start(follow)
 
 		b = newBenchOn(api, b.pods)
 		b.Image = "broker:next"
-		for _, o := range []*v1alpha1.MessageBroker{named, stays, first, second} {
+		for _, o := range []*v1.MessageBroker{named, stays, first, second} {
 			b.settle(ctx, o)
 		}
 		Expect(imageOf(ctx, named)).To(Equal("broker:mine"))
@@ -116,12 +116,12 @@ var _ = Describe("An operator with another image for brokers", func() {
 		Expect(note(second, condition.UpgradeAvailable)).To(Equal(metav1.Condition{}))
 
 		By("upgrading one whose owner names the image")
-		change(ctx, stays, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "broker:next" })
+		change(ctx, stays, func(s *v1.MessageBrokerSpec) { s.Image = "broker:next" })
 		b.settle(ctx, stays)
 		Expect(imageOf(ctx, stays)).To(Equal("broker:next"))
 		rolled(ctx, stays)
 		b.settle(ctx, stays)
-		change(ctx, stays, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "" })
+		change(ctx, stays, func(s *v1.MessageBrokerSpec) { s.Image = "" })
 		b.settle(ctx, stays)
 		Expect(imageOf(ctx, stays)).To(Equal("broker:next"))
 		Expect(note(stays, condition.UpgradeAvailable)).To(Equal(metav1.Condition{}))
@@ -132,7 +132,7 @@ var _ = Describe("An operator with another image for brokers", func() {
 		o, _ := b.serving(ctx)
 		b.Client = staleCache(reread(ctx, &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}}))
 		b.Image = "broker:next"
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Upgrades = v1alpha1.UpgradesAutomatic })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Upgrades = v1.UpgradesAutomatic })
 		Expect(imageOf(ctx, b.settle(ctx, o))).To(Equal("broker:next"))
 		Expect(o.Status.Image).To(Equal("broker:test"))
 		Expect(note(o, condition.UpgradeAvailable)).To(because(metav1.ConditionTrue, condition.Upgrading))
@@ -151,17 +151,17 @@ var _ = Describe("An operator with another image for brokers", func() {
 		b.Image = "broker:next"
 		b.settle(ctx, fresh)
 		Expect(imageOf(ctx, fresh)).To(Equal("broker:next"), "the operator was installed with a wrong one")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "broker:typo" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:typo" })
 		b.settle(ctx, o)
 		Expect(imageOf(ctx, o)).To(Equal("broker:typo"))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "" })
 		b.settle(ctx, o)
 		Expect(imageOf(ctx, o)).To(Equal("broker:test"), "as before the change")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "broker:other" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:other" })
 		b.settle(ctx, o)
 		rolled(ctx, o)
 		b.settle(ctx, o)
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "" })
 		b.settle(ctx, o)
 		Expect(imageOf(ctx, o)).To(Equal("broker:other"), "an older version might not read its data")
 		Expect(note(o, condition.UpgradeAvailable)).To(because(metav1.ConditionTrue, condition.OwnerDecides))
@@ -185,12 +185,12 @@ var _ = Describe("An operator with another image for brokers", func() {
 
 		b = newBenchOn(api, b.pods)
 		b.Image = "broker:next"
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.InheritedMetadata = &v1alpha1.InheritedMetadata{Labels: map[string]string{"team": "plant"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "plant"}}
 		})
 		b.settle(ctx, o)
 		Expect(template(ctx, o)).To(Equal(before))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
 		b.settle(ctx, o)
 		orphaned(ctx, o)
 		failing := newBenchOn(interceptor.NewClient(api, interceptor.Funcs{
@@ -217,7 +217,7 @@ var _ = Describe("An operator with another image for brokers", func() {
 
 		By("keeping the image also of one that has no pod")
 		Expect(api.Delete(ctx, firstPod(o), client.GracePeriodSeconds(0))).To(Succeed())
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
 		b.settle(ctx, o)
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 		Expect(api.Delete(ctx, set)).To(Succeed())
@@ -259,14 +259,14 @@ var _ = Describe("An operator with another image for brokers", func() {
 		b.pods.set(o, brokerWithout(ctx, o, "auth.defaultPasswords"))
 		b = newBenchOn(api, b.pods)
 		file := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}}
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.Configuration = &v1alpha1.Configuration{DefaultPasswords: "always"}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Configuration = &v1.Configuration{DefaultPasswords: "always"}
 		})
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
 		Expect(readiness(o).Message).To(HavePrefix("image broker:test does not support the configuration keys auth.defaultPasswords: upgrade"))
 		Expect(reread(ctx, file).Data).NotTo(ContainElement(ContainSubstring("defaultPasswords")))
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Image = "broker:next" })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:next" })
 		Expect(imageOf(ctx, b.settle(ctx, o))).To(Equal("broker:next"))
 		Expect(reread(ctx, file).Data).To(ContainElement(ContainSubstring("defaultPasswords")))
 	}, NodeTimeout(time.Minute))

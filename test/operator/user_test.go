@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/brokertest"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -49,25 +49,25 @@ func login(address, clientID, user, password string) byte {
 }
 
 // permitted makes a user with every permission in "/".
-func permitted(ctx context.Context, namespace, name string, edit func(*v1alpha1.UserSpec)) *v1alpha1.User {
+func permitted(ctx context.Context, namespace, name string, edit func(*v1.UserSpec)) *v1.User {
 	GinkgoHelper()
-	u := &v1alpha1.User{}
+	u := &v1.User{}
 	u.Namespace, u.Name = namespace, name
 	u.Spec.BrokerRef.Name = "broker"
 	if edit != nil {
 		edit(&u.Spec)
 	}
 	Expect(api.Create(ctx, u)).To(Succeed())
-	p := &v1alpha1.Permission{}
+	p := &v1.Permission{}
 	p.Namespace, p.Name = namespace, name
 	p.Spec.BrokerRef.Name = "broker"
-	p.Spec.UserRef = &v1alpha1.LocalReference{Name: name}
+	p.Spec.UserRef = &v1.LocalReference{Name: name}
 	p.Spec.Configure, p.Spec.Write, p.Spec.Read = ".*", ".*", ".*"
 	Expect(api.Create(ctx, p)).To(Succeed())
 	return u
 }
 
-func userCondition(ctx context.Context, u *v1alpha1.User) metav1.Condition {
+func userCondition(ctx context.Context, u *v1.User) metav1.Condition {
 	GinkgoHelper()
 	if c := apimeta.FindStatusCondition(reread(ctx, u).Status.Conditions, condition.Ready); c != nil {
 		return *c
@@ -75,21 +75,21 @@ func userCondition(ctx context.Context, u *v1alpha1.User) metav1.Condition {
 	return metav1.Condition{}
 }
 
-func settled(ctx context.Context, u *v1alpha1.User) {
+func settled(ctx context.Context, u *v1.User) {
 	GinkgoHelper()
 	Eventually(func() metav1.Condition { return userCondition(ctx, u) }).
 		Should(And(because(metav1.ConditionTrue, condition.Synced), HaveField("ObservedGeneration", u.Generation)))
 }
 
 // credentials are the content of a user's binding.
-func credentials(ctx context.Context, u *v1alpha1.User) *corev1.Secret {
+func credentials(ctx context.Context, u *v1.User) *corev1.Secret {
 	GinkgoHelper()
 	s := &corev1.Secret{}
 	Expect(api.Get(ctx, client.ObjectKey{Namespace: u.Namespace, Name: u.Name + "-user-credentials"}, s)).To(Succeed())
 	return s
 }
 
-func bindingPassword(ctx context.Context, u *v1alpha1.User) func() string {
+func bindingPassword(ctx context.Context, u *v1.User) func() string {
 	return func() string { return string(credentials(ctx, u).Data["password"]) }
 }
 
@@ -99,8 +99,8 @@ var _ = Describe("The password of a User", func() {
 		op := startOperator(n, &pods{}, time.Minute)
 		_, p := op.serving(ctx, n)
 		mqtt := p.listen["mqtt"]
-		u := permitted(ctx, n, "shop", func(s *v1alpha1.UserSpec) {
-			s.PasswordSecretRef = &v1alpha1.PasswordReference{Name: "password", Key: "pw"}
+		u := permitted(ctx, n, "shop", func(s *v1.UserSpec) {
+			s.PasswordSecretRef = &v1.PasswordReference{Name: "password", Key: "pw"}
 		})
 		Eventually(func() metav1.Condition { return userCondition(ctx, u) }).Should(because(metav1.ConditionFalse, condition.SecretNotFound))
 		Expect(userCondition(ctx, u).Message).To(Equal(`Secret "password" does not exist in namespace "` + n + `"`))
@@ -145,7 +145,7 @@ var _ = Describe("The password of a User", func() {
 		n := newNamespace(ctx)
 		op := startOperator(n, &pods{}, time.Minute)
 		o, p := op.serving(ctx, n)
-		u := permitted(ctx, n, "shop", func(s *v1alpha1.UserSpec) { s.ClientIDs = []string{"%u-*"} })
+		u := permitted(ctx, n, "shop", func(s *v1.UserSpec) { s.ClientIDs = []string{"%u-*"} })
 		settled(ctx, u)
 		first := bindingPassword(ctx, u)()
 		Eventually(func() byte { return login(p.listen["mqtt"], "shop-1", "shop", first) }).Should(Equal(accepted))
@@ -164,8 +164,8 @@ var _ = Describe("The password of a User", func() {
 		By("following the authority")
 		us := newCompany()
 		write(ctx, n, "certificate", pairData(us.issue("a"), us.ca.Certificate))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
-			s.TLS = &v1alpha1.TLS{SecretRef: &v1alpha1.LocalReference{Name: "certificate"}}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "certificate"}}
 		})
 		Eventually(func() []byte { return credentials(ctx, u).Data["ca.crt"] }).Should(Equal(us.ca.Certificate))
 		Expect(bindingPassword(ctx, u)()).To(Equal(second))
@@ -186,8 +186,8 @@ var _ = Describe("The password of a User", func() {
 		n := newNamespace(ctx)
 		op := startOperator(n, &pods{}, time.Minute)
 		_, p := op.serving(ctx, n)
-		u := permitted(ctx, n, "shop", func(s *v1alpha1.UserSpec) {
-			s.PasswordHashSecretRef = &v1alpha1.HashReference{Name: "hash"}
+		u := permitted(ctx, n, "shop", func(s *v1.UserSpec) {
+			s.PasswordHashSecretRef = &v1.HashReference{Name: "hash"}
 		})
 		write(ctx, n, "hash", map[string][]byte{"passwordHash": []byte("plain")})
 		Eventually(func() metav1.Condition { return userCondition(ctx, u) }).Should(

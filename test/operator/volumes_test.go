@@ -13,12 +13,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
 // bind makes the claim of a broker's pod as the StatefulSet controller and a provisioner would.
-func bind(ctx context.Context, b *v1alpha1.MessageBroker, class string) *corev1.PersistentVolumeClaim {
+func bind(ctx context.Context, b *v1.MessageBroker, class string) *corev1.PersistentVolumeClaim {
 	GinkgoHelper()
 	set := &appsv1.StatefulSet{}
 	Expect(api.Get(ctx, client.ObjectKeyFromObject(b), set)).To(Succeed())
@@ -52,7 +52,7 @@ func storageClass(ctx context.Context, name string, expands bool) {
 }
 
 // orphaned lets a StatefulSet go that was deleted without its pods, as the garbage collector would.
-func orphaned(ctx context.Context, b *v1alpha1.MessageBroker) {
+func orphaned(ctx context.Context, b *v1.MessageBroker) {
 	GinkgoHelper()
 	set := &appsv1.StatefulSet{}
 	Expect(api.Get(ctx, client.ObjectKeyFromObject(b), set)).To(Succeed())
@@ -81,7 +81,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 		template := set.Spec.Template.DeepCopy()
 
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
 		b.settle(ctx, o)
 		Expect(requested(reread(ctx, claim))).To(Equal("20Gi"))
 		Expect(note(o, condition.StorageExpanding)).To(because(metav1.ConditionTrue, condition.Expanding))
@@ -108,7 +108,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		b := newBench(api)
 		o, _ := b.serving(ctx)
 		other, _ := b.serving(ctx)
-		follow := func(s *v1alpha1.MessageBrokerSpec) { s.Upgrades = v1alpha1.UpgradesAutomatic }
+		follow := func(s *v1.MessageBrokerSpec) { s.Upgrades = v1.UpgradesAutomatic }
 		change(ctx, o, follow)
 		change(ctx, other, follow)
 		set := reread(ctx, &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: o.Name}})
@@ -125,10 +125,10 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.ClaimDeleted))
 		Expect(b.events.Events).To(Receive(MatchRegexp(`^Warning ClaimDeleted .*make a backup.*PersistentVolume pv-1 to Retain.*delete pod broker-0`)))
 		Expect(imageOf(ctx, b.settle(ctx, other))).To(Equal("broker:next"), "other upgrades do not wait")
-		for _, edit := range []func(*v1alpha1.MessageBrokerSpec){
-			func(s *v1alpha1.MessageBrokerSpec) { s.PriorityClassName = "high" },
-			func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("5Gi") },
-			func(s *v1alpha1.MessageBrokerSpec) { s.Replicas = new(int32(0)) },
+		for _, edit := range []func(*v1.MessageBrokerSpec){
+			func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" },
+			func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("5Gi") },
+			func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) },
 		} {
 			change(ctx, o, edit)
 			Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.ClaimDeleted))
@@ -136,7 +136,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		}
 
 		By("applying the changes when the claim is gone")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("10Gi") })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("10Gi") })
 		reread(ctx, claim).Finalizers = nil
 		Expect(api.Update(ctx, claim)).To(Succeed())
 		Expect(note(b.settle(ctx, o), condition.StorageReady)).To(Equal(metav1.Condition{}))
@@ -150,7 +150,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		b.settle(ctx, o)
 		b.pods.start(ctx, o)
 		claim := bind(ctx, o, "fixed")
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) {
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.Storage.Size = apiresource.MustParse("20Gi")
 			s.PriorityClassName = "high"
 		})
@@ -187,7 +187,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 			reread(ctx, claim).Spec.Resources.Requests[corev1.ResourceStorage] = apiresource.MustParse("20Gi")
 			return api.Update(ctx, claim, client.DryRunAll)
 		}).Should(MatchError(ContainSubstring("15Gi")))
-		change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
 		Expect(note(b.settle(ctx, o), condition.StorageExpanding).Message).To(And(ContainSubstring(remedy), Not(ContainSubstring("allowVolumeExpansion"))))
 	},
 		Entry("a ResourceQuota", func(ctx context.Context, m metav1.ObjectMeta) {
@@ -207,9 +207,9 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		storageClass(ctx, "never", false)
 		storageClass(ctx, "slow", true)
 		b := newBench(api)
-		size := func(o *v1alpha1.MessageBroker, text string) {
+		size := func(o *v1.MessageBroker, text string) {
 			GinkgoHelper()
-			change(ctx, o, func(s *v1alpha1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse(text) })
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse(text) })
 			b.settle(ctx, o)
 			set := &appsv1.StatefulSet{}
 			Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
@@ -221,7 +221,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 			ready(ctx, set)
 			b.settle(ctx, o)
 		}
-		start := func(class string) (*v1alpha1.MessageBroker, *corev1.PersistentVolumeClaim) {
+		start := func(class string) (*v1.MessageBroker, *corev1.PersistentVolumeClaim) {
 			GinkgoHelper()
 			o := newBroker(ctx, newNamespace(ctx), nil)
 			b.settle(ctx, o)

@@ -1,5 +1,5 @@
 # The user as which KEDA's RabbitMQ scaler reads the queue orders.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: keda
@@ -8,7 +8,7 @@ spec:
   tags: [management] # only for HTTP
 ---
 # Over AMQP, a user without a permission for a queue sees it as empty.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: keda

@@ -1,5 +1,5 @@
 # The pods of the service account checkout log in with a projected token for the audience shop.NAMESPACE.svc.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: MessageBroker
 metadata:
   name: shop
@@ -13,7 +13,7 @@ metadata:
   name: checkout
 ---
 # A User is optional. It gives the service account limits, and a binding with the broker's address and authority.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: checkout
@@ -22,7 +22,7 @@ spec:
   serviceAccountName: checkout
   limits: {maxConnections: 100}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Role
 metadata:
   name: orders

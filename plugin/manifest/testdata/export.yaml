@@ -1,4 +1,4 @@
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: VirtualHost
 metadata:
   name: tenant-a
@@ -20,7 +20,7 @@ spec:
   topicMapping: rabbitmq
   tracing: true
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: user-94423a2d4e
@@ -32,7 +32,7 @@ spec:
   displayName: Pump
   name: ___
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: app
@@ -54,7 +54,7 @@ spec:
   tags:
   - monitoring
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: app
@@ -73,7 +73,7 @@ spec:
     name: app
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: tenant-a-app
@@ -90,7 +90,7 @@ spec:
   vhost: Tenant A
   write: .*
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Role
 metadata:
   name: devices
@@ -112,7 +112,7 @@ spec:
   vhost: /
   write: ^dev
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Role
 metadata:
   name: group-pumps
@@ -135,7 +135,7 @@ spec:
     unsubscribe: true
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: TopicPolicy
 metadata:
   name: plant
@@ -169,7 +169,7 @@ spec:
   - app
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Policy
 metadata:
   name: all
@@ -182,7 +182,7 @@ spec:
   pattern: ^b
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Policy
 metadata:
   name: dead
@@ -197,7 +197,7 @@ spec:
   priority: 2
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: OperatorPolicy
 metadata:
   name: any
@@ -210,7 +210,7 @@ spec:
   pattern: ^c
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: OperatorPolicy
 metadata:
   name: cap
@@ -224,7 +224,7 @@ spec:
   priority: 1
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Exchange
 metadata:
   name: events-d37803c9e0
@@ -236,7 +236,7 @@ spec:
   type: fanout
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Exchange
 metadata:
   name: events-d503ae792c
@@ -251,7 +251,7 @@ spec:
   type: x-consistent-hash
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Exchange
 metadata:
   name: events
@@ -262,7 +262,7 @@ spec:
   type: topic
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: grouped
@@ -274,7 +274,7 @@ spec:
     rebalance: false
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: orders
@@ -302,7 +302,7 @@ spec:
   singleActiveConsumer: true
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: sensor.data-1
@@ -317,7 +317,7 @@ spec:
   name: sensor.data_1
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: states
@@ -327,7 +327,7 @@ spec:
   lastValueKey: id
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: tenant-a-orders
@@ -337,7 +337,7 @@ spec:
   name: orders
   vhost: Tenant A
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: events-events
@@ -352,7 +352,7 @@ spec:
   source: events
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: events-orders-order.all
@@ -365,7 +365,7 @@ spec:
   source: events
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: events-orders-order.any
@@ -378,7 +378,7 @@ spec:
   source: events
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: once
@@ -398,7 +398,7 @@ spec:
   user: admin
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: bridge
@@ -434,7 +434,7 @@ spec:
     name: app
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: upstream
@@ -453,7 +453,7 @@ spec:
     name: app
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Rule
 metadata:
   name: drain
@@ -466,7 +466,7 @@ spec:
   user: admin
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Rule
 metadata:
   name: hot

@@ -1,4 +1,4 @@
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: declared
@@ -14,7 +14,7 @@ spec:
   user: app
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: hook
@@ -54,7 +54,7 @@ spec:
   user: app
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: orphan
@@ -70,7 +70,7 @@ spec:
   user: app
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Rule
 metadata:
   name: ruled

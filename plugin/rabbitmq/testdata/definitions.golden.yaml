@@ -1,4 +1,4 @@
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: VirtualHost
 metadata:
   name: default
@@ -9,7 +9,7 @@ spec:
   name: /
   topicMapping: rabbitmq
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: VirtualHost
 metadata:
   name: tenants
@@ -20,7 +20,7 @@ spec:
   maxQueues: 50
   topicMapping: rabbitmq
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: alice
@@ -33,7 +33,7 @@ spec:
   - management
   - policymaker
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: old
@@ -44,7 +44,7 @@ spec:
   - administrator
   - impersonator
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: older
@@ -52,7 +52,7 @@ spec:
   brokerRef:
     name: broker
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: alice
@@ -70,7 +70,7 @@ spec:
   vhost: tenants
   write: .*
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Policy
 metadata:
   name: lim
@@ -85,7 +85,7 @@ spec:
   priority: 3
   vhost: tenants
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: OperatorPolicy
 metadata:
   name: cap
@@ -98,7 +98,7 @@ spec:
   pattern: .*
   vhost: tenants
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Exchange
 metadata:
   name: dlx
@@ -108,7 +108,7 @@ spec:
   type: fanout
   vhost: tenants
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: orders
@@ -120,7 +120,7 @@ spec:
   deliveryLimit: 5
   vhost: tenants
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: plain
@@ -131,7 +131,7 @@ spec:
   durable: false
   vhost: tenants
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: dlx-plain

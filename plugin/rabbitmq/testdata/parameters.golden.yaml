@@ -1,4 +1,4 @@
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: turnstone-links
@@ -6,7 +6,7 @@ spec:
   brokerRef:
     name: b
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: turnstone-links
@@ -20,7 +20,7 @@ spec:
   vhost: /
   write: .*
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: away

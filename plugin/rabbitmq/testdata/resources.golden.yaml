@@ -1,4 +1,4 @@
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: VirtualHost
 metadata:
   labels:
@@ -16,7 +16,7 @@ spec:
   topicMapping: rabbitmq
   tracing: true
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: orders
@@ -32,7 +32,7 @@ spec:
   maxLength: 1000
   vhost: tenants/a
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: plain
@@ -46,7 +46,7 @@ spec:
   name: Plain_Queue
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Exchange
 metadata:
   name: events
@@ -58,7 +58,7 @@ spec:
   type: topic
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Exchange
 metadata:
   name: later
@@ -71,7 +71,7 @@ spec:
   type: x-delayed-message
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: orders
@@ -87,7 +87,7 @@ spec:
   source: events
   vhost: tenants/a
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: app
@@ -104,7 +104,7 @@ spec:
   - management
   - impersonator
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: other
@@ -113,7 +113,7 @@ spec:
   brokerRef:
     name: rabbit
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: app
@@ -132,7 +132,7 @@ spec:
   vhost: tenants/a
   write: .*
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Policy
 metadata:
   name: lim
@@ -148,7 +148,7 @@ spec:
   priority: 2
   vhost: tenants/a
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: OperatorPolicy
 metadata:
   name: cap
@@ -162,7 +162,7 @@ spec:
   pattern: .*
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: locked
@@ -173,7 +173,7 @@ spec:
   limits:
     noConnections: true
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: VirtualHost
 metadata:
   name: closed
@@ -185,7 +185,7 @@ spec:
   noQueues: true
   topicMapping: rabbitmq
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: away
@@ -213,7 +213,7 @@ spec:
     name: rabbit-links
   vhost: /
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: rabbit-links
@@ -223,7 +223,7 @@ spec:
     name: rabbit
   name: turnstone-links
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: rabbit-links-8a5edab2
@@ -238,7 +238,7 @@ spec:
   vhost: /
   write: .*
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: rabbit-links-e9da86d3
@@ -253,7 +253,7 @@ spec:
   vhost: tenant
   write: .*
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Link
 metadata:
   name: near

@@ -20,7 +20,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
@@ -38,7 +38,7 @@ func (p *broker) end() {
 
 // declare makes a MessageBroker.
 func (b *bench) declare(ctx context.Context, namespace string) error {
-	mb := &v1alpha1.MessageBroker{}
+	mb := &v1.MessageBroker{}
 	mb.Namespace, mb.Name = namespace, "broker"
 	return b.api.Create(ctx, mb)
 }

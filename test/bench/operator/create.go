@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -20,22 +20,22 @@ func place(o client.Object, namespace, name string) {
 	o.SetName(name)
 }
 
-var toBroker = v1alpha1.BrokerReference{Name: "broker"}
+var toBroker = v1.BrokerReference{Name: "broker"}
 
-func newQueue(namespace, name string) *v1alpha1.Queue {
-	q := &v1alpha1.Queue{Spec: v1alpha1.QueueSpec{BrokerRef: toBroker}}
+func newQueue(namespace, name string) *v1.Queue {
+	q := &v1.Queue{Spec: v1.QueueSpec{BrokerRef: toBroker}}
 	place(q, namespace, name)
 	return q
 }
 
-func newExchange(namespace, name string) *v1alpha1.Exchange {
-	x := &v1alpha1.Exchange{Spec: v1alpha1.ExchangeSpec{BrokerRef: toBroker, Type: "topic"}}
+func newExchange(namespace, name string) *v1.Exchange {
+	x := &v1.Exchange{Spec: v1.ExchangeSpec{BrokerRef: toBroker, Type: "topic"}}
 	place(x, namespace, name)
 	return x
 }
 
-func newBinding(namespace, name, source, destination, key string) *v1alpha1.Binding {
-	b := &v1alpha1.Binding{Spec: v1alpha1.BindingSpec{BrokerRef: toBroker, Source: source, Destination: destination, RoutingKey: key}}
+func newBinding(namespace, name, source, destination, key string) *v1.Binding {
+	b := &v1.Binding{Spec: v1.BindingSpec{BrokerRef: toBroker, Source: source, Destination: destination, RoutingKey: key}}
 	place(b, namespace, name)
 	return b
 }

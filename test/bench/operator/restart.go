@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -186,7 +186,7 @@ func (b *bench) startOver(ctx context.Context, p *broker, ns string, o options) 
 // changed changes an object and looks when the broker has it so.
 func (b *bench) changed(ctx context.Context, p *broker, ns string) error {
 	limit := int64(10)
-	tp := &v1alpha1.TopicPolicy{Spec: v1alpha1.TopicPolicySpec{BrokerRef: toBroker, Filter: "plant/#", MaxPayloadBytes: &limit}}
+	tp := &v1.TopicPolicy{Spec: v1.TopicPolicySpec{BrokerRef: toBroker, Filter: "plant/#", MaxPayloadBytes: &limit}}
 	place(tp, ns, "policy")
 	if err := b.api.Create(ctx, tp); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // eyes watch the statuses of objects, by kind, namespace and name.
@@ -40,7 +40,7 @@ type line struct {
 // watch begins to watch kinds, in plural, in all namespaces. It ends with ctx.
 func (e *eyes) watch(ctx context.Context, config *rest.Config, plurals ...string) error {
 	c := rest.CopyConfig(config)
-	c.GroupVersion, c.APIPath, c.NegotiatedSerializer = &v1alpha1.GroupVersion, "/apis", scheme.Codecs.WithoutConversion()
+	c.GroupVersion, c.APIPath, c.NegotiatedSerializer = &v1.GroupVersion, "/apis", scheme.Codecs.WithoutConversion()
 	api, err := rest.RESTClientFor(c)
 	if err != nil {
 		return err

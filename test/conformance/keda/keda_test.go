@@ -16,7 +16,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
@@ -70,7 +70,7 @@ type plant struct {
 }
 
 func newPlant(t *testing.T) *plant {
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	b.Namespace, b.Name = "default", "broker"
 	ca := process.Must(certificate.NewAuthority(b.Name, time.Now()))
 	pair := process.Must(ca.Issue([]string{"broker.default.svc"}, time.Now()))
@@ -80,8 +80,8 @@ func newPlant(t *testing.T) *plant {
 	p := &plant{Cluster: process.StartCluster(t, []string{"amqp", "amqps", "https"}, "--tls-cert", cert, "--tls-key", key, "--user", "admin:secret"), t: t}
 
 	const password = "password-of-keda"
-	user := read[v1alpha1.User](t, "access.yaml", "User", yaml.DisallowUnknownFields)
-	permission := read[v1alpha1.Permission](t, "access.yaml", "Permission", yaml.DisallowUnknownFields)
+	user := read[v1.User](t, "access.yaml", "User", yaml.DisallowUnknownFields)
+	permission := read[v1.Permission](t, "access.yaml", "Permission", yaml.DisallowUnknownFields)
 	login, rights := convert[object.UserSpec](user.Spec), convert[object.PermissionSpec](permission.Spec)
 	login.Password = password
 	for _, o := range []object.Object{

@@ -5,7 +5,7 @@ metadata:
   name: fenced
   labels: {pod-security.kubernetes.io/enforce: restricted}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: MessageBroker
 metadata: {name: main, namespace: fenced}
 spec:

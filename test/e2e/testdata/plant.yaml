@@ -5,7 +5,7 @@ metadata:
   name: plant
   labels: {pod-security.kubernetes.io/enforce: restricted}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: MessageBroker
 metadata:
   name: main
@@ -23,14 +23,14 @@ spec:
           matchExpressions:
           - {key: kubernetes.io/hostname, operator: In, values: [$NODE]}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: events
 spec:
   brokerRef: {name: main}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: events
@@ -40,7 +40,7 @@ spec:
   destination: events
   routingKey: plant.#
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: sensors
@@ -49,7 +49,7 @@ spec:
   passwordSecretRef: {name: sensors}
   rotationOverlap: 30s
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: sensors

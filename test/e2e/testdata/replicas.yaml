@@ -5,21 +5,21 @@ metadata:
   name: replicas
   labels: {pod-security.kubernetes.io/enforce: restricted}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: MessageBroker
 metadata:
   name: main
 spec:
   storage: {size: 1Gi, deletionPolicy: Delete}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: events
 spec:
   brokerRef: {name: main}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: events

@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -51,7 +51,7 @@ const smallSegments = `"configuration": {"additional": {"storage": {"segmentByte
 
 func TestKeyThatMustBeEqualIsRefusedUntilHibernation(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{%s}`, smallSegments)
 	c.awaitReason(condition.InvalidConfiguration, "storage.segmentBytes must be equal on all members")
 	c.delete(c.pod(1))
@@ -71,7 +71,7 @@ func TestKeyThatMustBeEqualIsRefusedUntilHibernation(t *testing.T) {
 
 func TestSinglePodGetsAKeyThatMustBeEqualBeforeItGrows(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 1, v1alpha1.DeletionRetain)
+	c := serving(t, 1, v1.DeletionRetain)
 	c.change(`{"replicas": 3, %s}`, smallSegments)
 	c.expectIntact()
 	c.Expect(c.startedPods()[:2]).To(Equal([]string{"broker-0", "broker-0"}))
@@ -79,7 +79,7 @@ func TestSinglePodGetsAKeyThatMustBeEqualBeforeItGrows(t *testing.T) {
 
 func TestSinglePodIsRestartedAfterScaling(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.scale(1)
 	c.awaitReady()
 	c.change(`{"image": %q}`, brokenImage)
@@ -90,7 +90,7 @@ func TestSinglePodIsRestartedAfterScaling(t *testing.T) {
 
 func TestBegunRestartContinuesBesideAnInvalidField(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"image": "broker:2"}`)
 	c.awaitReason(condition.Rolling, "")
 	c.change(`{"podTemplate": {"spec": {"hostPID": true}}}`)
@@ -103,7 +103,7 @@ func TestBegunRestartContinuesBesideAnInvalidField(t *testing.T) {
 
 func TestFailingTemplateIsTakenBackWhenItCostsTheQuorum(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"image": %q}`, brokenImage)
 	c.awaitReason(condition.Rolling, "pod broker-2: container broker waits: ImagePullBackOff")
 	c.delete(c.pod(1))
@@ -126,7 +126,7 @@ func TestTemplateThatHasServedIsNotTakenBack(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.ahead = time.Minute
-	c.start(specOf(3, v1alpha1.DeletionRetain))
+	c.start(specOf(3, v1.DeletionRetain))
 	c.change(`{"image": "broker:2", %s}`, c.closedWindow())
 	c.awaitCondition(condition.RestartPending, metav1.ConditionTrue, condition.OutsideWindow)
 	for _, ordinal := range []int{2, 1} {
@@ -161,7 +161,7 @@ func TestMoveIsUndone(t *testing.T) {
 	for class, former := range map[string]string{missingClass: "null", unusableClass: `"` + storageClass + `"`} {
 		t.Run(class, func(t *testing.T) {
 			t.Parallel()
-			c := serving(t, 3, v1alpha1.DeletionRetain)
+			c := serving(t, 3, v1.DeletionRetain)
 			c.change(`{"storage": {"storageClassName": %q}}`, class)
 			c.Eventually(c.claims).Should(ContainElement(classIs(class)))
 			c.awaitReason(condition.Rolling, "pod broker-2: ")
@@ -175,7 +175,7 @@ func TestMoveIsUndone(t *testing.T) {
 
 func TestGrowthWithAnotherClass(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 1, v1alpha1.DeletionRetain)
+	c := serving(t, 1, v1.DeletionRetain)
 	c.change(`{"replicas": 3, "storage": {"storageClassName": "fast"}}`)
 	c.expectIntact()
 	c.Expect(c.claims()).To(HaveEach(classIs("fast")))
@@ -184,11 +184,11 @@ func TestGrowthWithAnotherClass(t *testing.T) {
 
 func TestOutagesAreWarningsAndStall(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"image": "broker:2"}`)
 	c.awaitReady()
 	c.Expect(c.warnings()).To(BeEmpty())
-	c.Expect(c.broker().Status).To(And(HaveField("Mode", v1alpha1.ModeCluster), HaveField("MemberCount", int32(3))))
+	c.Expect(c.broker().Status).To(And(HaveField("Mode", v1.ModeCluster), HaveField("MemberCount", int32(3))))
 
 	c.change(`{"progressDeadline": "2s"}`)
 	c.halt(1)
@@ -204,7 +204,7 @@ func TestOutagesAreWarningsAndStall(t *testing.T) {
 
 func TestChangesKeepTheirReasonToTheEnd(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	began := time.Now()
 	c.change(`{"image": "broker:2"}`)
 	c.awaitReady()
@@ -218,7 +218,7 @@ func TestChangesKeepTheirReasonToTheEnd(t *testing.T) {
 
 func TestShrinkingWaitsForAPodThatStays(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 5, v1alpha1.DeletionRetain)
+	c := serving(t, 5, v1.DeletionRetain)
 	c.halt(0)
 	c.awaitReason(condition.Degraded, "pod broker-0")
 	c.scale(3)
@@ -230,7 +230,7 @@ func TestShrinkingWaitsForAPodThatStays(t *testing.T) {
 
 func TestMembersWithoutACPURequestAreReported(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"resources": {"limits": {"memory": "1Gi"}}}`)
 	c.awaitCondition(condition.CPURequested, metav1.ConditionFalse, condition.NoRequest)
 	c.Eventually(c.warnings).Should(ContainElement(condition.NoRequest))
@@ -241,7 +241,7 @@ func TestMembersWithoutACPURequestAreReported(t *testing.T) {
 
 func TestSecondBudgetIsReported(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	second := named(c, &policyv1.PodDisruptionBudget{}, "team")
 	second.Spec.Selector = &metav1.LabelSelector{MatchLabels: resource.Selector(c.key.Name)}
 	c.Expect(api.Create(t.Context(), second)).To(Succeed())
@@ -254,7 +254,7 @@ func TestSecondBudgetIsReported(t *testing.T) {
 
 func TestEachMissingPodIsExplained(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	one := corev1.ResourceList{corev1.ResourcePods: apiresource.MustParse("1")}
 	quota := named(c, &corev1.ResourceQuota{Spec: corev1.ResourceQuotaSpec{Hard: one}}, "pods")
 	c.Expect(api.Create(t.Context(), quota)).To(Succeed())
@@ -271,7 +271,7 @@ func classIs(name string) types.GomegaMatcher {
 
 func TestVolumesMoveToAnotherClass(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"storage": {"storageClassName": %q}}`, missingClass)
 	c.awaitReason(condition.Rolling, `data-broker-2 has no volume of storage class "standrad"`)
 	c.Expect(c.claims()).To(ConsistOf(classIs(storageClass), classIs(storageClass), classIs(missingClass)))
@@ -285,7 +285,7 @@ func TestVolumesMoveToAnotherClass(t *testing.T) {
 
 func TestSingleVolumeMovesThroughThreeReplicas(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 1, v1alpha1.DeletionDelete)
+	c := serving(t, 1, v1.DeletionDelete)
 	c.change(`{"storage": {"storageClassName": "fast"}}`)
 	c.awaitReason(condition.OtherClass, "set spec.replicas to 3")
 	for _, replicas := range []int{3, 1} {
@@ -297,7 +297,7 @@ func TestSingleVolumeMovesThroughThreeReplicas(t *testing.T) {
 
 func TestDeletedClaimOfASinglePodIsRescuedByScaling(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 1, v1alpha1.DeletionRetain)
+	c := serving(t, 1, v1.DeletionRetain)
 	before := len(c.callsSince(0, ""))
 	c.delete(c.claim(0))
 	c.awaitReason(condition.ClaimDeleted, "set spec.replicas to 3")

@@ -21,7 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
@@ -65,7 +65,7 @@ func newCluster(t *testing.T) *cluster {
 	c.Expect(api.Create(t.Context(), namespace)).To(Succeed())
 	c.key = client.ObjectKey{Namespace: namespace.Name, Name: "broker"}
 	c.kubelet = &kubelet{key: c.key, dir: t.TempDir(), network: newNetwork(), logOf: func(pod string) io.Writer { return podLog{c, pod} }}
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		records.Store(c.host(i)+".", c.kubelet.address(i))
 	}
 	var rounds sync.WaitGroup
@@ -83,14 +83,14 @@ func newCluster(t *testing.T) *cluster {
 }
 
 // serving returns a Ready broker with keptMessage.
-func serving(t *testing.T, replicas int32, policy v1alpha1.DeletionPolicy) *cluster {
+func serving(t *testing.T, replicas int32, policy v1.DeletionPolicy) *cluster {
 	t.Helper()
 	c := newCluster(t)
 	c.start(specOf(replicas, policy))
 	return c
 }
 
-func specOf(replicas int32, policy v1alpha1.DeletionPolicy) map[string]any {
+func specOf(replicas int32, policy v1.DeletionPolicy) map[string]any {
 	return map[string]any{"replicas": replicas, "storage": map[string]any{"deletionPolicy": policy}}
 }
 
@@ -183,9 +183,9 @@ func get[T client.Object](c *cluster, o T) T {
 	return o
 }
 
-func (c *cluster) broker() *v1alpha1.MessageBroker {
+func (c *cluster) broker() *v1.MessageBroker {
 	c.t.Helper()
-	return get(c, named(c, &v1alpha1.MessageBroker{}, c.key.Name))
+	return get(c, named(c, &v1.MessageBroker{}, c.key.Name))
 }
 
 func (c *cluster) pod(ordinal int) *corev1.Pod {
@@ -197,7 +197,7 @@ func (c *cluster) claim(ordinal int) *corev1.PersistentVolumeClaim {
 }
 
 func (c *cluster) host(ordinal int) string {
-	return resource.PodHost(named(c, &v1alpha1.MessageBroker{}, c.key.Name), c.pod(ordinal).Name)
+	return resource.PodHost(named(c, &v1.MessageBroker{}, c.key.Name), c.pod(ordinal).Name)
 }
 
 func (c *cluster) snapshot() *snapshot {
@@ -212,7 +212,7 @@ func (c *cluster) claims() []corev1.PersistentVolumeClaim { return c.snapshot().
 func (c *cluster) create(spec any) {
 	c.t.Helper()
 	c.logf("create %+v", spec)
-	b := named(c, &v1alpha1.MessageBroker{}, c.key.Name)
+	b := named(c, &v1.MessageBroker{}, c.key.Name)
 	b.Spec.Storage.Size.Set(1 << 30)
 	text, err := json.Marshal(spec)
 	c.Expect(err).NotTo(HaveOccurred())
@@ -225,7 +225,7 @@ func (c *cluster) change(format string, args ...any) {
 	c.t.Helper()
 	patch := `{"spec": ` + fmt.Sprintf(format, args...) + `}`
 	c.logf("change %s", patch)
-	b := named(c, &v1alpha1.MessageBroker{}, c.key.Name)
+	b := named(c, &v1.MessageBroker{}, c.key.Name)
 	c.Expect(api.Patch(c.t.Context(), b, client.RawPatch(types.MergePatchType, []byte(patch)))).To(Succeed())
 }
 
@@ -239,17 +239,17 @@ func (c *cluster) delete(o client.Object) {
 }
 
 // deleteBroker deletes the MessageBroker, but does not wait for its objects. It returns the spec.
-func (c *cluster) deleteBroker() v1alpha1.MessageBrokerSpec {
+func (c *cluster) deleteBroker() v1.MessageBrokerSpec {
 	c.t.Helper()
 	b := c.broker()
 	c.delete(b)
-	c.Eventually(func() bool { return apierrors.IsNotFound(api.Get(c.t.Context(), c.key, &v1alpha1.MessageBroker{})) }).Should(BeTrue())
+	c.Eventually(func() bool { return apierrors.IsNotFound(api.Get(c.t.Context(), c.key, &v1.MessageBroker{})) }).Should(BeTrue())
 	return b.Spec
 }
 
 // readiness returns the condition Ready as the cache has it; the zero value if there is none.
 func (c *cluster) readiness() metav1.Condition {
-	b := &v1alpha1.MessageBroker{}
+	b := &v1.MessageBroker{}
 	if cached.Get(c.t.Context(), c.key, b) != nil {
 		return metav1.Condition{}
 	}
@@ -273,7 +273,7 @@ func (c *cluster) awaitReady() {
 	c.Eventually(func() error { return c.checkReady(b) }).Should(Succeed())
 }
 
-func (c *cluster) checkReady(b *v1alpha1.MessageBroker) error {
+func (c *cluster) checkReady(b *v1.MessageBroker) error {
 	if r := c.readiness(); r.Status != metav1.ConditionTrue || r.ObservedGeneration != b.Generation {
 		return fmt.Errorf("generation %d is not ready: %+v", b.Generation, r)
 	}
@@ -289,7 +289,7 @@ func (c *cluster) checkReady(b *v1alpha1.MessageBroker) error {
 	return nil
 }
 
-func (c *cluster) checkMember(b *v1alpha1.MessageBroker, p *corev1.Pod) error {
+func (c *cluster) checkMember(b *v1.MessageBroker, p *corev1.Pod) error {
 	if image := p.Spec.Containers[0].Image; !serves(p) || b.Spec.Image != "" && image != b.Spec.Image {
 		return fmt.Errorf("does not serve with the wanted image: it has %s", image)
 	}

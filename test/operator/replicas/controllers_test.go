@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -94,7 +94,7 @@ func (s *snapshot) runStatefulSet(ctx context.Context) error {
 		stored.Data.Raw = fmt.Appendf(nil, `{"spec": {"template": %s}}`, text)
 		errs = append(errs, api.Create(ctx, stored))
 	}
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		errs = append(errs, s.runReplica(ctx, i, revision))
 	}
 	return errors.Join(append(errs, s.reportStatefulSet(ctx, revision))...)
@@ -256,7 +256,7 @@ func (s *snapshot) collectGarbage(ctx context.Context) error {
 
 func lostOwner(ctx context.Context, from client.Reader, o client.Object) bool {
 	return slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
-		owner, collected := map[string]client.Object{"MessageBroker": &v1alpha1.MessageBroker{}, "StatefulSet": &appsv1.StatefulSet{}}[r.Kind]
+		owner, collected := map[string]client.Object{"MessageBroker": &v1.MessageBroker{}, "StatefulSet": &appsv1.StatefulSet{}}[r.Kind]
 		if !collected {
 			return false
 		}

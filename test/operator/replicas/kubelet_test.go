@@ -22,7 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	brokerconfig "github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/server"
@@ -44,10 +44,10 @@ type kubelet struct {
 	logOf   func(pod string) io.Writer
 
 	mu         sync.Mutex
-	containers [v1alpha1.MaxReplicas]*container
-	halted     [v1alpha1.MaxReplicas]bool // the container does not run, as between two crashes
-	slow       bool                       // deleted pods keep running
-	started    []string                   // names of pods, once for each that has run
+	containers [v1.MaxReplicas]*container
+	halted     [v1.MaxReplicas]bool // the container does not run, as between two crashes
+	slow       bool                 // deleted pods keep running
+	started    []string             // names of pods, once for each that has run
 }
 
 // A container is the process of a pod.

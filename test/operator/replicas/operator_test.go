@@ -28,7 +28,7 @@ import (
 	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/broker"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
@@ -172,7 +172,7 @@ func (c *cluster) deleteClaim(next http.RoundTripper, r *http.Request, pod strin
 // whyClaimStays returns why the claim of a pod must not be deleted; empty if it may. The claim of a member stays, unless it has no data
 // yet. A claim of another storage class may go while no other claim does.
 func (c *cluster) whyClaimStays(pod string) string {
-	b, claim := &v1alpha1.MessageBroker{}, named(c, &corev1.PersistentVolumeClaim{}, "data-"+pod)
+	b, claim := &v1.MessageBroker{}, named(c, &corev1.PersistentVolumeClaim{}, "data-"+pod)
 	if errors.Join(api.Get(c.t.Context(), c.key, b), api.Get(c.t.Context(), client.ObjectKeyFromObject(claim), claim)) != nil {
 		return ""
 	}
@@ -186,7 +186,7 @@ func (c *cluster) whyClaimStays(pod string) string {
 		}
 		return ""
 	}
-	for i := range v1alpha1.MaxReplicas {
+	for i := range v1.MaxReplicas {
 		view, err := c.viewOf(i)
 		current := slices.ContainsFunc(view.Members, func(m adminapi.Member) bool { return m.Name == view.Node && m.Lease })
 		if err == nil && current && slices.ContainsFunc(view.Members, func(m adminapi.Member) bool { return m.Name == pod && m.Number != 0 }) {
@@ -262,5 +262,5 @@ func (c *cluster) runRetries(ctx context.Context) {
 
 func (c *cluster) requestReconcile(ctx context.Context) error {
 	patch := `{"metadata": {"annotations": {"example.com/reconcile": "` + time.Now().Format(time.RFC3339Nano) + `"}}}`
-	return api.Patch(ctx, named(c, &v1alpha1.MessageBroker{}, c.key.Name), client.RawPatch(types.MergePatchType, []byte(patch)))
+	return api.Patch(ctx, named(c, &v1.MessageBroker{}, c.key.Name), client.RawPatch(types.MergePatchType, []byte(patch)))
 }

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // enforcePolicy limits the operator to its own objects in the namespace.
@@ -41,7 +41,7 @@ func (c *cluster) enforcePolicy() {
 
 func TestPodsRestartAndClaimsAreDeletedUnderTheAdmissionPolicy(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionDelete)
+	c := serving(t, 3, v1.DeletionDelete)
 	c.enforcePolicy()
 	c.change(`{"probes": {"liveness": {"timeoutSeconds": 9}}}`)
 	c.Eventually(c.startedPods).Should(HaveLen(6))

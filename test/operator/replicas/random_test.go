@@ -13,7 +13,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -52,7 +52,7 @@ func TestRandomSequences(t *testing.T) {
 func pick[T any](s *sequence, of ...T) T { return of[s.random.IntN(len(of))] }
 
 func (s *sequence) run() {
-	s.start(specOf(pick[int32](s, 1, 3, 3), pick(s, v1alpha1.DeletionRetain, v1alpha1.DeletionDelete)))
+	s.start(specOf(pick[int32](s, 1, 3, 3), pick(s, v1.DeletionRetain, v1.DeletionDelete)))
 	for range sequenceSteps {
 		s.faults.arm(s.random.Uint64())
 		pick(s, s.rescale, s.rescale, s.rescale, s.upgrade, s.upgrade, s.deletePod, s.deleteObject, s.deleteObject, s.deleteClaim,
@@ -133,7 +133,7 @@ func (s *sequence) deleteClaim() {
 // recreate deletes the MessageBroker with its data retained, and creates it again at once.
 func (s *sequence) recreate() {
 	policy := s.broker().Spec.Storage.DeletionPolicy
-	s.change(`{"storage": {"deletionPolicy": %q}}`, v1alpha1.DeletionRetain)
+	s.change(`{"storage": {"deletionPolicy": %q}}`, v1.DeletionRetain)
 	spec := s.deleteBroker()
 	spec.Storage.DeletionPolicy = policy
 	if spec.Configuration != nil { // without its ConfigMap, the broker has no former configuration

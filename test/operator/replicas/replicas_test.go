@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/api/v1alpha1"
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -23,7 +23,7 @@ import (
 
 func TestScalingRestartsNoPod(t *testing.T) {
 	t.Parallel()
-	for policy, claimsAtEnd := range map[v1alpha1.DeletionPolicy]int{v1alpha1.DeletionRetain: 5, v1alpha1.DeletionDelete: 1} {
+	for policy, claimsAtEnd := range map[v1.DeletionPolicy]int{v1.DeletionRetain: 5, v1.DeletionDelete: 1} {
 		t.Run(string(policy), func(t *testing.T) {
 			t.Parallel()
 			c := serving(t, 1, policy)
@@ -43,7 +43,7 @@ func TestScalingRestartsNoPod(t *testing.T) {
 
 func TestHibernation(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionDelete)
+	c := serving(t, 3, v1.DeletionDelete)
 	for _, replicas := range []int{3, 1} { // one pod alone would have no quorum
 		c.scale(0)
 		c.awaitReason(condition.Hibernated, "")
@@ -56,12 +56,12 @@ func TestHibernation(t *testing.T) {
 
 func TestBrokerIsCreatedAgainOnRetainedVolumes(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.deleteBroker()
 	c.Eventually(func() []corev1.Pod { return c.snapshot().pods }).Should(BeEmpty())
 	c.delete(c.claim(0)) // the others show that there is a cluster
 	c.Eventually(c.claims).Should(HaveLen(2))
-	c.create(specOf(1, v1alpha1.DeletionRetain))
+	c.create(specOf(1, v1.DeletionRetain))
 	c.expectIntact()
 }
 
@@ -70,7 +70,7 @@ func TestBrokerIsCreatedAgainWhileItsVolumesAreDeleted(t *testing.T) {
 	for _, replicas := range []int32{1, 3} {
 		t.Run(fmt.Sprint(replicas), func(t *testing.T) {
 			t.Parallel()
-			c := serving(t, replicas, v1alpha1.DeletionDelete)
+			c := serving(t, replicas, v1.DeletionDelete)
 			c.kubelet.locked(func() { c.kubelet.slow = true })
 			c.create(c.deleteBroker())
 			c.Eventually(c.broker).Should(HaveField("Status.Conditions", ContainElement(HaveField("Reason", condition.ClaimDeleted))))
@@ -83,7 +83,7 @@ func TestBrokerIsCreatedAgainWhileItsVolumesAreDeleted(t *testing.T) {
 
 func TestRollingChange(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"image": "broker:2"}`)
 	c.awaitReason(condition.Rolling, "of 3 pods have the current template")
 	c.Eventually(func() error {
@@ -98,7 +98,7 @@ func TestRollingChange(t *testing.T) {
 
 func TestFailingTemplateStopsAtTheFirstPod(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"image": %q}`, brokenImage)
 	c.awaitReason(condition.Rolling, "pod broker-2: container broker waits: ImagePullBackOff")
 	c.expectMessage()
@@ -118,7 +118,7 @@ func TestFailingTemplateStopsAtTheFirstPod(t *testing.T) {
 
 func TestTemplateThatFailsInAllPodsIsReverted(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.scale(0)
 	c.awaitReady()
 	c.change(`{"replicas": 3, "image": %q}`, brokenImage)
@@ -135,7 +135,7 @@ func TestLostVolumeIsReplaced(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := serving(t, 3, v1alpha1.DeletionRetain)
+			c := serving(t, 3, v1.DeletionRetain)
 			for _, ordinal := range []int{0, 2} {
 				lose(c, ordinal)
 				c.expectIntact()
@@ -148,7 +148,7 @@ func TestLostVolumeIsReplaced(t *testing.T) {
 
 func TestLastPodGetsANewVolumeBeforeTheOthersLeave(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionDelete)
+	c := serving(t, 3, v1.DeletionDelete)
 	c.delete(c.claim(0))
 	c.scale(1)
 	c.expectIntact()
@@ -159,7 +159,7 @@ func TestLostQuorumIsRecoveredByForce(t *testing.T) {
 	for survivor, lost := range map[int][]int{0: {1, 2}, 2: {0, 1}} {
 		t.Run(fmt.Sprint(survivor), func(t *testing.T) {
 			t.Parallel()
-			c := serving(t, 3, v1alpha1.DeletionDelete)
+			c := serving(t, 3, v1.DeletionDelete)
 			c.mustCall(survivor, func(ctx context.Context, admin *adminapi.Client) error { // it has the message afterwards
 				_, err := admin.Get(ctx, adminapi.GetRequest{Queue: keptQueue})
 				return err
@@ -215,7 +215,7 @@ func TestHibernatedBrokerWithAnOlderImageGetsNoPeerListener(t *testing.T) {
 
 func TestLiveChangesRestartNoPod(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionRetain)
+	c := serving(t, 3, v1.DeletionRetain)
 	c.change(`{"configuration": {"limits": {"connections": 77}}}`)
 	c.awaitReady()
 	for i := range 3 {
@@ -241,7 +241,7 @@ func (c *cluster) callsSince(n int, text string) []string {
 // The status follows the leaderships and the usage, so it is steady only when those are.
 func TestSteadyClusterCausesNoWrites(t *testing.T) {
 	t.Parallel()
-	c := serving(t, 3, v1alpha1.DeletionDelete)
+	c := serving(t, 3, v1.DeletionDelete)
 	c.Eventually(func() []string {
 		c.stopOperator()
 		before := len(c.callsSince(0, ""))
@@ -257,14 +257,14 @@ func TestSteadyClusterCausesNoWrites(t *testing.T) {
 	c.Expect(c.startedPods()).To(HaveLen(3))
 }
 
-func (c *cluster) awaitSynced(o v1alpha1.Topology) {
+func (c *cluster) awaitSynced(o v1.Topology) {
 	c.t.Helper()
 	c.Eventually(func() bool { return condition.IsReady(get(c, o).Common().Conditions) }).Should(BeTrue())
 }
 
-func (c *cluster) declareQueue(name string) *v1alpha1.Queue {
+func (c *cluster) declareQueue(name string) *v1.Queue {
 	c.t.Helper()
-	q := named(c, &v1alpha1.Queue{}, name)
+	q := named(c, &v1.Queue{}, name)
 	q.Spec.BrokerRef.Name = c.key.Name
 	c.Expect(api.Create(c.t.Context(), q)).To(Succeed())
 	c.awaitSynced(q)
@@ -275,8 +275,8 @@ func TestTopologyThroughFailovers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.withTopology = true
-	c.start(specOf(1, v1alpha1.DeletionRetain))
-	u := named(c, &v1alpha1.User{}, "app")
+	c.start(specOf(1, v1.DeletionRetain))
+	u := named(c, &v1.User{}, "app")
 	u.Spec.BrokerRef.Name = c.key.Name
 	c.Expect(api.Create(t.Context(), u)).To(Succeed())
 	c.awaitSynced(u)

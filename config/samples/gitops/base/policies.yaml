@@ -1,4 +1,4 @@
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Policy
 metadata:
   name: orders
@@ -10,7 +10,7 @@ spec:
   definition:
     delivery-limit: 20
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: OperatorPolicy
 metadata:
   name: cap
@@ -20,7 +20,7 @@ spec:
   definition:
     max-length: 1000000
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: TopicPolicy
 metadata:
   name: sensors

@@ -1,4 +1,4 @@
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Exchange
 metadata:
   name: orders
@@ -7,7 +7,7 @@ spec:
   vhost: shop
   type: topic
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: orders
@@ -18,7 +18,7 @@ spec:
     exchange: ""
     routingKey: orders-dead
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: orders-dead
@@ -26,7 +26,7 @@ spec:
   brokerRef: {name: messages}
   vhost: shop
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: orders
@@ -38,14 +38,14 @@ spec:
   routingKey: order.#
 ---
 # Queues the sensors' MQTT messages for the AMQP service that stores them.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Queue
 metadata:
   name: measurements
 spec:
   brokerRef: {name: messages}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Binding
 metadata:
   name: measurements

@@ -1,12 +1,12 @@
 # The service that takes orders: its password is generated and stored in the Secret orders-user-credentials.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: orders
 spec:
   brokerRef: {name: messages}
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: orders
@@ -19,7 +19,7 @@ spec:
   read: ^orders(-dead)?$
 ---
 # Sensors publish over MQTT, each below its own client id, and read their commands there.
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: User
 metadata:
   name: sensors
@@ -30,7 +30,7 @@ spec:
     client: {messagesPerSecond: 10}
     onExcess: drop
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Permission
 metadata:
   name: sensors
@@ -45,7 +45,7 @@ spec:
   - filter: commands/%c/#
     subscribe: true
 ---
-apiVersion: messaging.turnstone.dev/v1alpha1
+apiVersion: messaging.turnstone.dev/v1
 kind: Role
 metadata:
   name: devices
