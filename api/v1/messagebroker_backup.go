@@ -81,11 +81,13 @@ type S3 struct {
 
 // BackupStatus is the result of the latest backups.
 type BackupStatus struct {
-	// LastSuccess is when the newest backup was made, LastName its name and LastBytes its size.
+	// LastSuccess is when the newest backup was made.
 	// +optional
 	LastSuccess *metav1.Time `json:"lastSuccess,omitempty"`
+	// LastName is the newest backup's name.
 	// +optional
 	LastName string `json:"lastName,omitempty"`
+	// LastBytes is the newest backup's size.
 	// +optional
 	LastBytes int64 `json:"lastBytes,omitempty"`
 	// LastWarning is what is wrong with the newest backup, for example that it was made without a quorum.

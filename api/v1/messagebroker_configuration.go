@@ -183,14 +183,17 @@ type MQTTConfiguration struct {
 
 // AMQPConfiguration is proposed to AMQP clients when they connect.
 type AMQPConfiguration struct {
+	// HeartbeatSeconds is the time between heartbeats; 0 proposes none.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	HeartbeatSeconds *int `json:"heartbeatSeconds,omitempty"`
+	// FrameMaxBytes is the size of the largest frame.
 	// +kubebuilder:validation:Minimum=4096
 	// +kubebuilder:validation:Maximum=16777216
 	// +optional
 	FrameMaxBytes *int `json:"frameMaxBytes,omitempty"`
+	// ChannelMax is the highest channel number of a connection.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional

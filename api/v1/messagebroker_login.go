@@ -40,12 +40,20 @@ type LoginSource struct {
 	// InternalUsers only verifies who a client is; the rights are those of the User with that name.
 	InternalUsers bool `json:"internalUsers,omitempty"`
 	// MaxLoginSeconds ends a login before its credential expires.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	MaxLoginSeconds int32 `json:"maxLoginSeconds,omitempty"`
 	// CacheSeconds is how long a server's answer is used; unset, 60.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	CacheSeconds int32 `json:"cacheSeconds,omitempty"`
 	// OutageSeconds is how long rights and keys outlast their server; unset, an hour and a day.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	OutageSeconds *int32 `json:"outageSeconds,omitempty"`
 	// TimeoutMillis is how long a server may take; unset, 4000.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	TimeoutMillis int32 `json:"timeoutMillis,omitempty"`
 }
 
@@ -156,8 +164,11 @@ type HTTPSource struct {
 
 // HTTPHeader is a header of requests.
 type HTTPHeader struct {
-	Name           string              `json:"name"`
-	Value          string              `json:"value,omitempty"`
+	// Name of the header.
+	Name string `json:"name"`
+	// Value of the header.
+	Value string `json:"value,omitempty"`
+	// ValueSecretRef has a value that is secret.
 	ValueSecretRef *SecretKeyReference `json:"valueSecretRef,omitempty"`
 }
 

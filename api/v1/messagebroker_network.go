@@ -86,54 +86,67 @@ type NetworkPolicy struct {
 
 // NodePorts are ports of the cluster's nodes. The valid range is a setting of the cluster.
 type NodePorts struct {
+	// MQTT is the port for MQTT.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	MQTT int32 `json:"mqtt,omitempty"`
+	// MQTTS is the port for MQTT with TLS.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	MQTTS int32 `json:"mqtts,omitempty"`
+	// AMQP is the port for AMQP.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	AMQP int32 `json:"amqp,omitempty"`
+	// AMQPS is the port for AMQP with TLS.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	AMQPS int32 `json:"amqps,omitempty"`
+	// Admin is the port for the admin API.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Admin int32 `json:"admin,omitempty"`
+	// WS is the port for WebSocket.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	WS int32 `json:"ws,omitempty"`
+	// WSS is the port for WebSocket with TLS.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	WSS int32 `json:"wss,omitempty"`
+	// STOMP is the port for STOMP.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	STOMP int32 `json:"stomp,omitempty"`
+	// STOMPS is the port for STOMP with TLS.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	STOMPS int32 `json:"stomps,omitempty"`
+	// STOMPWS is the port for STOMP over WebSocket.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	STOMPWS int32 `json:"stompws,omitempty"`
+	// STOMPWSS is the port for STOMP over WebSocket with TLS.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	STOMPWSS int32 `json:"stompwss,omitempty"`
+	// OpenWire is the port for OpenWire.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	OpenWire int32 `json:"openwire,omitempty"`
+	// OpenWires is the port for OpenWire with TLS.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
@@ -215,6 +228,7 @@ type Gateway struct {
 // ListenerRoute passes traffic from Gateways through to a listener.
 // +kubebuilder:validation:XValidation:rule="!has(self.hostnames) || self.listener in ['mqtts', 'amqps', 'stomps', 'openwires', 'iots']",message="hostnames require TLS: only mqtts, amqps, stomps, openwires and iots have them"
 type ListenerRoute struct {
+	// Listener that gets the traffic; iots is the listener of fleets.
 	// +kubebuilder:validation:Enum=mqtt;mqtts;amqp;amqps;stomp;stomps;openwire;openwires;iots
 	Listener string `json:"listener"`
 	// ParentRefs are the Gateways to attach to.
@@ -235,6 +249,7 @@ type ListenerRoute struct {
 
 // GatewayReference names a Gateway.
 type GatewayReference struct {
+	// Name of the Gateway.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name"`

@@ -14,10 +14,12 @@ type Resources struct {
 
 // InheritedMetadata are labels and annotations.
 type InheritedMetadata struct {
+	// Labels of every object.
 	// +kubebuilder:validation:MaxProperties=64
 	// +kubebuilder:validation:XValidation:rule="!('app.kubernetes.io/name' in self || 'app.kubernetes.io/instance' in self || 'app.kubernetes.io/managed-by' in self)",message="app.kubernetes.io/name, instance and managed-by are the operator's"
 	// +optional
 	Labels map[string]string `json:"labels,omitempty"`
+	// Annotations of every object.
 	// +kubebuilder:validation:MaxProperties=64
 	// +optional
 	Annotations map[string]string `json:"annotations,omitempty"`

@@ -15,9 +15,14 @@ type MessageBrokerStatus struct {
 	// +listMapKey=type
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
-	// Replicas is the number of pods, ReadyReplicas the number of ready ones.
+	// Replicas is the number of pods.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	// +optional
 	Replicas int32 `json:"replicas,omitempty"`
+	// ReadyReplicas is the number of ready pods.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	// +optional
 	ReadyReplicas int32 `json:"readyReplicas,omitempty"`
 	// Pods is READY/WANTED.
@@ -27,6 +32,8 @@ type MessageBrokerStatus struct {
 	// +optional
 	Mode Mode `json:"mode,omitempty"`
 	// MemberCount is the number of members that the cluster has now, also during hibernation.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	// +optional
 	MemberCount int32 `json:"memberCount,omitempty"`
 	// Members are the pods, if there are several.
@@ -76,6 +83,8 @@ type Progress struct {
 	// Time is when it began or last advanced.
 	Time metav1.Time `json:"time"`
 	// Remaining is the lowest number so far of pods that have yet to start, restart or end.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	Remaining int32 `json:"remaining"`
 }
 
@@ -90,13 +99,17 @@ const (
 
 // Member is a pod in the cluster of a broker.
 type Member struct {
+	// Name of the pod.
 	Name string `json:"name"`
+	// Node on which the pod runs.
 	// +optional
 	Node string `json:"node,omitempty"`
 	// State is waiting, copying, voter or leaving.
 	// +optional
 	State string `json:"state,omitempty"`
 	// Leads counts the raft groups that it leads.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	// +optional
 	Leads int32 `json:"leads,omitempty"`
 	// Obstacle says why it does not serve as a voter.
@@ -106,8 +119,9 @@ type Member struct {
 
 // ConfigurationStatus compares the broker's active and desired configuration.
 type ConfigurationStatus struct {
-	// Wanted and InForce identify the desired and active configuration; they are equal once it is applied.
+	// Wanted identifies the desired configuration.
 	Wanted string `json:"wanted"`
+	// InForce identifies the active configuration. It equals wanted once that is applied.
 	// +optional
 	InForce string `json:"inForce,omitempty"`
 	// Pending are the keys that differ.
@@ -124,38 +138,48 @@ type Usage struct {
 	Queues int64 `json:"queues"`
 	// Messages in queues, delivered and not settled ones included.
 	Messages int64 `json:"messages"`
-	// StorageUsed is the space used by the broker's data, StorageSize the volume's size.
+	// StorageUsed is the space used by the broker's data.
 	// +optional
 	StorageUsed *resource.Quantity `json:"storageUsed,omitempty"`
+	// StorageSize is the volume's size.
 	// +optional
 	StorageSize *resource.Quantity `json:"storageSize,omitempty"`
 }
 
 // Endpoints are URLs without credentials.
 type Endpoints struct {
-	MQTT  string `json:"mqtt"`
+	// MQTT is the URL without TLS.
+	MQTT string `json:"mqtt"`
+	// MQTTS is the URL with TLS.
 	MQTTS string `json:"mqtts"`
-	AMQP  string `json:"amqp"`
+	// AMQP is the URL without TLS, for AMQP 0-9-1 and 1.0.
+	AMQP string `json:"amqp"`
+	// AMQPS is the URL with TLS.
 	AMQPS string `json:"amqps"`
+	// Admin is the URL of the admin API.
 	Admin string `json:"admin"`
-	// WS and WSS are set when spec.webSocket is.
+	// WS is set when spec.webSocket is.
 	// +optional
 	WS string `json:"ws,omitempty"`
+	// WSS is ws with TLS.
 	// +optional
 	WSS string `json:"wss,omitempty"`
-	// STOMP and STOMPS are set when the broker has these listeners.
+	// STOMP is set when the broker has this listener.
 	// +optional
 	STOMP string `json:"stomp,omitempty"`
+	// STOMPS is stomp with TLS.
 	// +optional
 	STOMPS string `json:"stomps,omitempty"`
-	// STOMPWS and STOMPWSS, for STOMP over WebSocket, begin with ws:// and wss://.
+	// STOMPWS, for STOMP over WebSocket, begins with ws://.
 	// +optional
 	STOMPWS string `json:"stompws,omitempty"`
+	// STOMPWSS is stompws with TLS.
 	// +optional
 	STOMPWSS string `json:"stompwss,omitempty"`
-	// OpenWire and OpenWires begin with tcp:// and ssl://, as ActiveMQ's clients expect.
+	// OpenWire begins with tcp://, as ActiveMQ's clients expect.
 	// +optional
 	OpenWire string `json:"openwire,omitempty"`
+	// OpenWires is openwire with TLS, and begins with ssl://.
 	// +optional
 	OpenWires string `json:"openwires,omitempty"`
 	// ServiceBus is set once all pods follow spec.serviceBus.

@@ -39,6 +39,7 @@ type TLS struct {
 type Authority struct {
 	// Revision starts a rotation when it is raised. The condition AuthorityRotated shows the progress.
 	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	// +optional
 	Revision int32 `json:"revision,omitempty"`
 	// Overlap is how long the new authority is trusted before it signs, and how long the old authority is trusted afterwards;
@@ -59,6 +60,7 @@ type ListenerCertificate struct {
 
 // IssuerReference names an issuer of cert-manager.
 type IssuerReference struct {
+	// Name of the issuer.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name"`

@@ -15,6 +15,8 @@ type MessageBrokerSpec struct {
 	// Replicas is the number of pods: 1, 3 or 5, each with all data; or 0 to hibernate the broker, which keeps the data.
 	// +kubebuilder:default=1
 	// +kubebuilder:validation:XValidation:rule="self in [0, 1, 3, 5]",message="replicas must be 1, 3 or 5, or 0 to hibernate: a majority must agree, so 2 pods survive no more failures than 1, and 4 no more than 3"
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	// +optional
 	Replicas *int32 `json:"replicas,omitempty"`
 	// Standalone runs one pod without a peer listener, which keeps transient messages off the disk. Changing it restarts

@@ -742,10 +742,12 @@ spec:
                     description: AMQP holds the AMQP settings.
                     properties:
                       channelMax:
+                        description: ChannelMax is the highest channel number of a connection.
                         maximum: 65535
                         minimum: 1
                         type: integer
                       frameMaxBytes:
+                        description: FrameMaxBytes is the size of the largest frame.
                         maximum: 16777216
                         minimum: 4096
                         pattern: ^(\d{1,18}|\d{1,6}(\.\d{1,3})?([kMGT]|[KMGT]i))$
@@ -754,6 +756,7 @@ spec:
                         - message: must be whole bytes, written like 4096, 64Ki or 1Gi, at least 4096, at most 16777216
                           rule: type(self) == int || self.matches('^[0-9]+$|[ikMGT]$') && [quantity(self)].all(v, !v.isLessThan(quantity('4096')) && !v.isGreaterThan(quantity('16777216')))
                       heartbeatSeconds:
+                        description: HeartbeatSeconds is the time between heartbeats; 0 proposes none.
                         maximum: 65535
                         minimum: 0
                         pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
@@ -1354,11 +1357,13 @@ spec:
                   annotations:
                     additionalProperties:
                       type: string
+                    description: Annotations of every object.
                     maxProperties: 64
                     type: object
                   labels:
                     additionalProperties:
                       type: string
+                    description: Labels of every object.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -1385,6 +1390,8 @@ spec:
                     cacheSeconds:
                       description: CacheSeconds is how long a server's answer is used; unset, 60.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     certificate:
                       description: Certificate admits the clients that tls.clientAuthentication has verified.
@@ -1467,11 +1474,13 @@ spec:
                             description: HTTPHeader is a header of requests.
                             properties:
                               name:
+                                description: Name of the header.
                                 type: string
                               value:
+                                description: Value of the header.
                                 type: string
                               valueSecretRef:
-                                description: SecretKeyReference names a key of a Secret in the namespace.
+                                description: ValueSecretRef has a value that is secret.
                                 properties:
                                   key:
                                     description: Key in the Secret.
@@ -1609,6 +1618,8 @@ spec:
                     maxLoginSeconds:
                       description: MaxLoginSeconds ends a login before its credential expires.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     name:
                       description: Name in the log and in metrics. Renaming a source disconnects its users.
@@ -1617,6 +1628,8 @@ spec:
                     outageSeconds:
                       description: OutageSeconds is how long rights and keys outlast their server; unset, an hour and a day.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     require:
                       additionalProperties:
@@ -1641,6 +1654,8 @@ spec:
                     timeoutMillis:
                       description: TimeoutMillis is how long a server may take; unset, 4000.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     token:
                       description: Token admits the JSON Web Tokens of one issuer.
@@ -2163,6 +2178,8 @@ spec:
                 default: 1
                 description: 'Replicas is the number of pods: 1, 3 or 5, each with all data; or 0 to hibernate the broker, which keeps the data.'
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
                 x-kubernetes-validations:
                 - message: 'replicas must be 1, 3 or 5, or 0 to hibernate: a majority must agree, so 2 pods survive no more failures than 1, and 4 no more than 3'
@@ -2250,6 +2267,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     listener:
+                      description: Listener that gets the traffic; iots is the listener of fleets.
                       enum: [mqtt, mqtts, amqp, amqps, stomp, stomps, openwire, openwires, iots]
                       type: string
                     parentRefs:
@@ -2258,6 +2276,7 @@ spec:
                         description: GatewayReference names a Gateway.
                         properties:
                           name:
+                            description: Name of the Gateway.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -2331,66 +2350,79 @@ spec:
                     description: NodePorts are fixed ports of nodes; those that are unset are given by the cluster.
                     properties:
                       admin:
+                        description: Admin is the port for the admin API.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       amqp:
+                        description: AMQP is the port for AMQP.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       amqps:
+                        description: AMQPS is the port for AMQP with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       mqtt:
+                        description: MQTT is the port for MQTT.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       mqtts:
+                        description: MQTTS is the port for MQTT with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       openwire:
+                        description: OpenWire is the port for OpenWire.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       openwires:
+                        description: OpenWires is the port for OpenWire with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stomp:
+                        description: STOMP is the port for STOMP.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stomps:
+                        description: STOMPS is the port for STOMP with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stompws:
+                        description: STOMPWS is the port for STOMP over WebSocket.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stompwss:
+                        description: STOMPWSS is the port for STOMP over WebSocket with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       ws:
+                        description: WS is the port for WebSocket.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       wss:
+                        description: WSS is the port for WebSocket with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
@@ -2498,6 +2530,7 @@ spec:
                       revision:
                         description: Revision starts a rotation when it is raised. The condition AuthorityRotated shows the progress.
                         format: int32
+                        maximum: 2147483647
                         minimum: 0
                         type: integer
                     type: object
@@ -2573,6 +2606,7 @@ spec:
                         minLength: 1
                         type: string
                       name:
+                        description: Name of the issuer.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -2716,6 +2750,7 @@ spec:
                           description: GatewayReference names a Gateway.
                           properties:
                             name:
+                              description: Name of the Gateway.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -2803,6 +2838,7 @@ spec:
                 description: Backup is the result of the latest backups.
                 properties:
                   lastBytes:
+                    description: LastBytes is the newest backup's size.
                     format: int64
                     type: integer
                   lastFailure:
@@ -2810,9 +2846,10 @@ spec:
                     format: date-time
                     type: string
                   lastName:
+                    description: LastName is the newest backup's name.
                     type: string
                   lastSuccess:
-                    description: LastSuccess is when the newest backup was made, LastName its name and LastBytes its size.
+                    description: LastSuccess is when the newest backup was made.
                     format: date-time
                     type: string
                   lastVerification:
@@ -2876,6 +2913,7 @@ spec:
                 description: Configuration compares the wanted configuration with the one in force.
                 properties:
                   inForce:
+                    description: InForce identifies the active configuration. It equals wanted once that is applied.
                     type: string
                   pending:
                     description: Pending are the keys that differ.
@@ -2884,7 +2922,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   wanted:
-                    description: Wanted and InForce identify the desired and active configuration; they are equal once it is applied.
+                    description: Wanted identifies the desired configuration.
                     type: string
                 required: [wanted]
                 type: object
@@ -2892,10 +2930,13 @@ spec:
                 description: Endpoints are how clients in the cluster reach the broker.
                 properties:
                   admin:
+                    description: Admin is the URL of the admin API.
                     type: string
                   amqp:
+                    description: AMQP is the URL without TLS, for AMQP 0-9-1 and 1.0.
                     type: string
                   amqps:
+                    description: AMQPS is the URL with TLS.
                     type: string
                   devices:
                     description: Devices is set once all pods serve spec.fleets.
@@ -2907,31 +2948,37 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   mqtt:
+                    description: MQTT is the URL without TLS.
                     type: string
                   mqtts:
+                    description: MQTTS is the URL with TLS.
                     type: string
                   openwire:
-                    description: OpenWire and OpenWires begin with tcp:// and ssl://, as ActiveMQ's clients expect.
+                    description: OpenWire begins with tcp://, as ActiveMQ's clients expect.
                     type: string
                   openwires:
+                    description: OpenWires is openwire with TLS, and begins with ssl://.
                     type: string
                   serviceBus:
                     description: ServiceBus is set once all pods follow spec.serviceBus.
                     type: string
                   stomp:
-                    description: STOMP and STOMPS are set when the broker has these listeners.
+                    description: STOMP is set when the broker has this listener.
                     type: string
                   stomps:
+                    description: STOMPS is stomp with TLS.
                     type: string
                   stompws:
-                    description: STOMPWS and STOMPWSS, for STOMP over WebSocket, begin with ws:// and wss://.
+                    description: STOMPWS, for STOMP over WebSocket, begins with ws://.
                     type: string
                   stompwss:
+                    description: STOMPWSS is stompws with TLS.
                     type: string
                   ws:
-                    description: WS and WSS are set when spec.webSocket is.
+                    description: WS is set when spec.webSocket is.
                     type: string
                   wss:
+                    description: WSS is ws with TLS.
                     type: string
                 required: [admin, amqp, amqps, mqtt, mqtts]
                 type: object
@@ -2941,6 +2988,8 @@ spec:
               memberCount:
                 description: MemberCount is the number of members that the cluster has now, also during hibernation.
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
               members:
                 description: Members are the pods, if there are several.
@@ -2950,10 +2999,14 @@ spec:
                     leads:
                       description: Leads counts the raft groups that it leads.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     name:
+                      description: Name of the pod.
                       type: string
                     node:
+                      description: Node on which the pod runs.
                       type: string
                     obstacle:
                       description: Obstacle says why it does not serve as a voter.
@@ -2981,6 +3034,8 @@ spec:
                   remaining:
                     description: Remaining is the lowest number so far of pods that have yet to start, restart or end.
                     format: int32
+                    maximum: 2147483647
+                    minimum: 0
                     type: integer
                   time:
                     description: Time is when it began or last advanced.
@@ -2989,11 +3044,16 @@ spec:
                 required: [remaining, time]
                 type: object
               readyReplicas:
+                description: ReadyReplicas is the number of ready pods.
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
               replicas:
-                description: Replicas is the number of pods, ReadyReplicas the number of ready ones.
+                description: Replicas is the number of pods.
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
               selector:
                 description: Selector is the label selector of the pods.
@@ -3015,11 +3075,12 @@ spec:
                     type: integer
                   storageSize:
                     anyOf: [{type: integer}, {type: string}]
+                    description: StorageSize is the volume's size.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   storageUsed:
                     anyOf: [{type: integer}, {type: string}]
-                    description: StorageUsed is the space used by the broker's data, StorageSize the volume's size.
+                    description: StorageUsed is the space used by the broker's data.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                 required: [connections, messages, queues]
@@ -3762,10 +3823,12 @@ spec:
                     description: AMQP holds the AMQP settings.
                     properties:
                       channelMax:
+                        description: ChannelMax is the highest channel number of a connection.
                         maximum: 65535
                         minimum: 1
                         type: integer
                       frameMaxBytes:
+                        description: FrameMaxBytes is the size of the largest frame.
                         maximum: 16777216
                         minimum: 4096
                         pattern: ^(\d{1,18}|\d{1,6}(\.\d{1,3})?([kMGT]|[KMGT]i))$
@@ -3774,6 +3837,7 @@ spec:
                         - message: must be whole bytes, written like 4096, 64Ki or 1Gi, at least 4096, at most 16777216
                           rule: type(self) == int || self.matches('^[0-9]+$|[ikMGT]$') && [quantity(self)].all(v, !v.isLessThan(quantity('4096')) && !v.isGreaterThan(quantity('16777216')))
                       heartbeatSeconds:
+                        description: HeartbeatSeconds is the time between heartbeats; 0 proposes none.
                         maximum: 65535
                         minimum: 0
                         pattern: ^(\d{1,5}d)?(\d+h)?(\d+m)?(\d+s)?$
@@ -4374,11 +4438,13 @@ spec:
                   annotations:
                     additionalProperties:
                       type: string
+                    description: Annotations of every object.
                     maxProperties: 64
                     type: object
                   labels:
                     additionalProperties:
                       type: string
+                    description: Labels of every object.
                     maxProperties: 64
                     type: object
                     x-kubernetes-validations:
@@ -4405,6 +4471,8 @@ spec:
                     cacheSeconds:
                       description: CacheSeconds is how long a server's answer is used; unset, 60.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     certificate:
                       description: Certificate admits the clients that tls.clientAuthentication has verified.
@@ -4487,11 +4555,13 @@ spec:
                             description: HTTPHeader is a header of requests.
                             properties:
                               name:
+                                description: Name of the header.
                                 type: string
                               value:
+                                description: Value of the header.
                                 type: string
                               valueSecretRef:
-                                description: SecretKeyReference names a key of a Secret in the namespace.
+                                description: ValueSecretRef has a value that is secret.
                                 properties:
                                   key:
                                     description: Key in the Secret.
@@ -4629,6 +4699,8 @@ spec:
                     maxLoginSeconds:
                       description: MaxLoginSeconds ends a login before its credential expires.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     name:
                       description: Name in the log and in metrics. Renaming a source disconnects its users.
@@ -4637,6 +4709,8 @@ spec:
                     outageSeconds:
                       description: OutageSeconds is how long rights and keys outlast their server; unset, an hour and a day.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     require:
                       additionalProperties:
@@ -4661,6 +4735,8 @@ spec:
                     timeoutMillis:
                       description: TimeoutMillis is how long a server may take; unset, 4000.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     token:
                       description: Token admits the JSON Web Tokens of one issuer.
@@ -5183,6 +5259,8 @@ spec:
                 default: 1
                 description: 'Replicas is the number of pods: 1, 3 or 5, each with all data; or 0 to hibernate the broker, which keeps the data.'
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
                 x-kubernetes-validations:
                 - message: 'replicas must be 1, 3 or 5, or 0 to hibernate: a majority must agree, so 2 pods survive no more failures than 1, and 4 no more than 3'
@@ -5270,6 +5348,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     listener:
+                      description: Listener that gets the traffic; iots is the listener of fleets.
                       enum: [mqtt, mqtts, amqp, amqps, stomp, stomps, openwire, openwires, iots]
                       type: string
                     parentRefs:
@@ -5278,6 +5357,7 @@ spec:
                         description: GatewayReference names a Gateway.
                         properties:
                           name:
+                            description: Name of the Gateway.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -5351,66 +5431,79 @@ spec:
                     description: NodePorts are fixed ports of nodes; those that are unset are given by the cluster.
                     properties:
                       admin:
+                        description: Admin is the port for the admin API.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       amqp:
+                        description: AMQP is the port for AMQP.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       amqps:
+                        description: AMQPS is the port for AMQP with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       mqtt:
+                        description: MQTT is the port for MQTT.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       mqtts:
+                        description: MQTTS is the port for MQTT with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       openwire:
+                        description: OpenWire is the port for OpenWire.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       openwires:
+                        description: OpenWires is the port for OpenWire with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stomp:
+                        description: STOMP is the port for STOMP.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stomps:
+                        description: STOMPS is the port for STOMP with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stompws:
+                        description: STOMPWS is the port for STOMP over WebSocket.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       stompwss:
+                        description: STOMPWSS is the port for STOMP over WebSocket with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       ws:
+                        description: WS is the port for WebSocket.
                         format: int32
                         maximum: 65535
                         minimum: 1
                         type: integer
                       wss:
+                        description: WSS is the port for WebSocket with TLS.
                         format: int32
                         maximum: 65535
                         minimum: 1
@@ -5518,6 +5611,7 @@ spec:
                       revision:
                         description: Revision starts a rotation when it is raised. The condition AuthorityRotated shows the progress.
                         format: int32
+                        maximum: 2147483647
                         minimum: 0
                         type: integer
                     type: object
@@ -5593,6 +5687,7 @@ spec:
                         minLength: 1
                         type: string
                       name:
+                        description: Name of the issuer.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -5736,6 +5831,7 @@ spec:
                           description: GatewayReference names a Gateway.
                           properties:
                             name:
+                              description: Name of the Gateway.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -5823,6 +5919,7 @@ spec:
                 description: Backup is the result of the latest backups.
                 properties:
                   lastBytes:
+                    description: LastBytes is the newest backup's size.
                     format: int64
                     type: integer
                   lastFailure:
@@ -5830,9 +5927,10 @@ spec:
                     format: date-time
                     type: string
                   lastName:
+                    description: LastName is the newest backup's name.
                     type: string
                   lastSuccess:
-                    description: LastSuccess is when the newest backup was made, LastName its name and LastBytes its size.
+                    description: LastSuccess is when the newest backup was made.
                     format: date-time
                     type: string
                   lastVerification:
@@ -5896,6 +5994,7 @@ spec:
                 description: Configuration compares the wanted configuration with the one in force.
                 properties:
                   inForce:
+                    description: InForce identifies the active configuration. It equals wanted once that is applied.
                     type: string
                   pending:
                     description: Pending are the keys that differ.
@@ -5904,7 +6003,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   wanted:
-                    description: Wanted and InForce identify the desired and active configuration; they are equal once it is applied.
+                    description: Wanted identifies the desired configuration.
                     type: string
                 required: [wanted]
                 type: object
@@ -5912,10 +6011,13 @@ spec:
                 description: Endpoints are how clients in the cluster reach the broker.
                 properties:
                   admin:
+                    description: Admin is the URL of the admin API.
                     type: string
                   amqp:
+                    description: AMQP is the URL without TLS, for AMQP 0-9-1 and 1.0.
                     type: string
                   amqps:
+                    description: AMQPS is the URL with TLS.
                     type: string
                   devices:
                     description: Devices is set once all pods serve spec.fleets.
@@ -5927,31 +6029,37 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   mqtt:
+                    description: MQTT is the URL without TLS.
                     type: string
                   mqtts:
+                    description: MQTTS is the URL with TLS.
                     type: string
                   openwire:
-                    description: OpenWire and OpenWires begin with tcp:// and ssl://, as ActiveMQ's clients expect.
+                    description: OpenWire begins with tcp://, as ActiveMQ's clients expect.
                     type: string
                   openwires:
+                    description: OpenWires is openwire with TLS, and begins with ssl://.
                     type: string
                   serviceBus:
                     description: ServiceBus is set once all pods follow spec.serviceBus.
                     type: string
                   stomp:
-                    description: STOMP and STOMPS are set when the broker has these listeners.
+                    description: STOMP is set when the broker has this listener.
                     type: string
                   stomps:
+                    description: STOMPS is stomp with TLS.
                     type: string
                   stompws:
-                    description: STOMPWS and STOMPWSS, for STOMP over WebSocket, begin with ws:// and wss://.
+                    description: STOMPWS, for STOMP over WebSocket, begins with ws://.
                     type: string
                   stompwss:
+                    description: STOMPWSS is stompws with TLS.
                     type: string
                   ws:
-                    description: WS and WSS are set when spec.webSocket is.
+                    description: WS is set when spec.webSocket is.
                     type: string
                   wss:
+                    description: WSS is ws with TLS.
                     type: string
                 required: [admin, amqp, amqps, mqtt, mqtts]
                 type: object
@@ -5961,6 +6069,8 @@ spec:
               memberCount:
                 description: MemberCount is the number of members that the cluster has now, also during hibernation.
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
               members:
                 description: Members are the pods, if there are several.
@@ -5970,10 +6080,14 @@ spec:
                     leads:
                       description: Leads counts the raft groups that it leads.
                       format: int32
+                      maximum: 2147483647
+                      minimum: 0
                       type: integer
                     name:
+                      description: Name of the pod.
                       type: string
                     node:
+                      description: Node on which the pod runs.
                       type: string
                     obstacle:
                       description: Obstacle says why it does not serve as a voter.
@@ -6001,6 +6115,8 @@ spec:
                   remaining:
                     description: Remaining is the lowest number so far of pods that have yet to start, restart or end.
                     format: int32
+                    maximum: 2147483647
+                    minimum: 0
                     type: integer
                   time:
                     description: Time is when it began or last advanced.
@@ -6009,11 +6125,16 @@ spec:
                 required: [remaining, time]
                 type: object
               readyReplicas:
+                description: ReadyReplicas is the number of ready pods.
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
               replicas:
-                description: Replicas is the number of pods, ReadyReplicas the number of ready ones.
+                description: Replicas is the number of pods.
                 format: int32
+                maximum: 2147483647
+                minimum: 0
                 type: integer
               selector:
                 description: Selector is the label selector of the pods.
@@ -6035,11 +6156,12 @@ spec:
                     type: integer
                   storageSize:
                     anyOf: [{type: integer}, {type: string}]
+                    description: StorageSize is the volume's size.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                   storageUsed:
                     anyOf: [{type: integer}, {type: string}]
-                    description: StorageUsed is the space used by the broker's data, StorageSize the volume's size.
+                    description: StorageUsed is the space used by the broker's data.
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                 required: [connections, messages, queues]
