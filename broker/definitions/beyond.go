@@ -62,17 +62,10 @@ func Beyond(file []byte) ([]client.Skipped, error) {
 	for _, p := range r.Parameters {
 		p.beyond(say)
 	}
-	for _, o := range r.Roles {
-		say(fmt.Sprintf("role %q in %q", o.Name, o.VirtualHost), "users have only the rights of their permissions: write one for each")
-	}
-	for _, p := range r.TopicPolicies {
-		say(fmt.Sprintf("topic policy %q in %q", p.Name, p.VirtualHost), "nothing limits these topics")
-	}
-	for _, l := range r.Links {
-		say(fmt.Sprintf("link %q in %q", l.Name, l.VirtualHost), "no shovel or upstream has its settings, so it moves no messages there")
-	}
-	for _, o := range r.Rules {
-		say(fmt.Sprintf("rule %q in %q", o.Name, o.VirtualHost), "nothing handles its messages there")
+	for _, s := range ownSections {
+		for _, o := range r.Own[s.name] {
+			say(fmt.Sprintf("%s %q in %q", s.noun, o.Name, o.VirtualHost), "%s", s.lack)
+		}
 	}
 	for _, x := range r.Exchanges {
 		if plugin, ok := plugins[x.Type]; ok {

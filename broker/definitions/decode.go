@@ -47,7 +47,7 @@ var yamlSection = regexp.MustCompile(`(?m)^\x{feff}?(users|vhosts|\w*permissions
 // read reads a file.
 func read(file []byte) (*reader, error) {
 	text, err := textfile.JSON(file)
-	r := &reader{text: text}
+	r := &reader{text: text, document: document{Own: make(map[string][]ownObject)}}
 	switch {
 	case err == nil:
 	case !yamlSection.Match(file):
@@ -94,14 +94,6 @@ func (r *reader) section(name string, value json.RawMessage) error {
 		return items(r, name, value, &r.GlobalParameters)
 	case "policies":
 		return items(r, name, value, &r.Policies)
-	case "turnstone_roles":
-		return items(r, name, value, &r.Roles)
-	case "turnstone_topic_policies":
-		return items(r, name, value, &r.TopicPolicies)
-	case "turnstone_links":
-		return items(r, name, value, &r.Links)
-	case "turnstone_rules":
-		return items(r, name, value, &r.Rules)
 	case "queues":
 		return items(r, name, value, &r.Queues)
 	case "exchanges":
@@ -109,7 +101,13 @@ func (r *reader) section(name string, value json.RawMessage) error {
 	case "bindings":
 		return items(r, name, value, &r.Bindings)
 	}
-	return r.head(name, value)
+	if !slices.ContainsFunc(ownSections, func(s ownSection) bool { return s.name == name }) {
+		return r.head(name, value)
+	}
+	own := r.Own[name]
+	err := items(r, name, value, &own)
+	r.Own[name] = own
+	return err
 }
 
 // descriptive are fields beside the sections without any settings.
@@ -227,7 +225,7 @@ func saysNothing(value json.RawMessage) bool {
 // fieldsOf returns the names that the fields of a struct have in JSON.
 func fieldsOf(t reflect.Type) (names []string) {
 	for _, f := range reflect.VisibleFields(t) {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
 			names = append(names, name)
 		}
 	}

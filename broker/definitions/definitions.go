@@ -43,17 +43,11 @@ type document struct {
 	Parameters       []parameter       `json:"parameters,omitzero"`
 	GlobalParameters []parameter       `json:"global_parameters,omitzero"`
 	Policies         []policy          `json:"policies,omitzero"`
-	// Roles are this broker's own, as are TopicPolicies.
-	Roles []ownObject `json:"turnstone_roles,omitempty"`
-	// TopicPolicies are this broker's own; RabbitMQ passes them over.
-	TopicPolicies []ownObject `json:"turnstone_topic_policies,omitempty"`
-	Queues        []queue     `json:"queues,omitzero"`
-	Exchanges     []exchange  `json:"exchanges,omitzero"`
-	Bindings      []binding   `json:"bindings,omitzero"`
-	// Links are those that no parameter expresses; RabbitMQ passes them over.
-	Links []ownObject `json:"turnstone_links,omitempty"`
-	// Rules are passed over by RabbitMQ too.
-	Rules []ownObject `json:"turnstone_rules,omitempty"`
+	Queues           []queue           `json:"queues,omitzero"`
+	Exchanges        []exchange        `json:"exchanges,omitzero"`
+	Bindings         []binding         `json:"bindings,omitzero"`
+	// Own has the items of ownSections, by the names of the sections.
+	Own map[string][]ownObject `json:"-"`
 	// Events and Mapping are this broker's own, and of the virtual host if the file is of one.
 	Events  []object.EventKind  `json:"turnstone_events,omitempty"`
 	Mapping object.TopicMapping `json:"turnstone_topic_mapping,omitempty"`
@@ -156,13 +150,6 @@ type policy struct {
 	Definition  Pairs  `json:"definition"`
 	// Own are the keys that only this broker has; RabbitMQ passes them over there, and refuses the file with them in the definition.
 	Own Pairs `json:"turnstone_definition,omitempty"`
-}
-
-// An ownObject is a role, a topic policy, a link or a rule in its virtual host.
-type ownObject struct {
-	VirtualHost string          `json:"vhost,omitempty"`
-	Name        string          `json:"name"`
-	Spec        json.RawMessage `json:"spec"`
 }
 
 type queue struct {

@@ -18,7 +18,7 @@ const product = "Turnstone"
 // and so are the secrets of links: an export is for administrators.
 func Export(objects []object.Object, vhost, version string) ([]byte, error) {
 	// Programs that read the file decide by this version which fields to expect.
-	d := document{RabbitVersion: "3.13.0", RabbitMQVersion: "3.13.0", ProductName: product, ProductVersion: version}
+	d := document{RabbitVersion: "3.13.0", RabbitMQVersion: "3.13.0", ProductName: product, ProductVersion: version, Own: make(map[string][]ownObject)}
 	// rabbitmqadmin 4 requires these sections, also when they are empty.
 	d.Parameters, d.Policies, d.Queues, d.Exchanges, d.Bindings = []parameter{}, []policy{}, []queue{}, []exchange{}, []binding{}
 	if vhost == "" {
@@ -46,7 +46,7 @@ func Export(objects []object.Object, vhost, version string) ([]byte, error) {
 			q.Arguments[object.QueueType] = q.Type // RabbitMQ's import reads the argument alone
 		}
 	}
-	b, err := json.MarshalIndent(d, "", "  ")
+	b, err := d.encode()
 	if err != nil {
 		return nil, fmt.Errorf("encode definitions: %w", err)
 	}
@@ -85,12 +85,6 @@ func (d *document) put(o object.Object, one bool) error {
 		return put(o, func(s object.GlobalParameterSpec) {
 			d.GlobalParameters = append(d.GlobalParameters, parameter{Name: o.Name, Value: s.Value})
 		})
-	case object.KindRole:
-		d.Roles = append(d.Roles, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
-	case object.KindRule:
-		d.Rules = append(d.Rules, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
-	case object.KindTopicPolicy:
-		d.TopicPolicies = append(d.TopicPolicies, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
 	case object.KindPolicy:
 		return put(o, func(s object.PolicySpec) { d.Policies = append(d.Policies, policyOf(in, o.Name, s)) })
 	case object.KindOperatorPolicy:
@@ -111,6 +105,9 @@ func (d *document) put(o object.Object, one bool) error {
 				Source: s.Source, VirtualHost: in, Destination: s.Destination, DestinationType: string(s.DestinationType), RoutingKey: s.RoutingKey, Arguments: pairsOf(s.Arguments),
 			})
 		})
+	case object.KindLink: // see putLinks
+	default:
+		d.putOwn(in, o)
 	}
 	return nil
 }

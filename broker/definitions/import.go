@@ -126,12 +126,6 @@ func (i *importer) document(d *document) {
 	for n, p := range d.Policies {
 		i.policy(fmt.Sprintf("policies[%d] %q in %q", n, p.Name, i.in(p.VirtualHost)), object.KindPolicy, p)
 	}
-	for n, r := range d.Roles {
-		i.add(fmt.Sprintf("turnstone_roles[%d] %q in %q", n, r.Name, i.in(r.VirtualHost)), object.KindRole, i.in(r.VirtualHost), r.Name, r.Spec)
-	}
-	for n, p := range d.TopicPolicies {
-		i.add(fmt.Sprintf("turnstone_topic_policies[%d] %q in %q", n, p.Name, i.in(p.VirtualHost)), object.KindTopicPolicy, i.in(p.VirtualHost), p.Name, p.Spec)
-	}
 	for n, x := range d.Exchanges {
 		i.exchange(fmt.Sprintf("exchanges[%d] %q in %q", n, x.Name, i.in(x.VirtualHost)), x)
 	}
@@ -141,19 +135,13 @@ func (i *importer) document(d *document) {
 	for n, b := range d.Bindings {
 		i.binding(fmt.Sprintf("bindings[%d] of %q to %q in %q", n, b.Source, b.Destination, i.in(b.VirtualHost)), b)
 	}
-	i.links(d)
-	for n, r := range d.Rules {
-		i.add(fmt.Sprintf("turnstone_rules[%d] %q in %q", n, r.Name, i.in(r.VirtualHost)), object.KindRule, i.in(r.VirtualHost), r.Name, r.Spec)
-	}
+	i.ownSections(d)
+	i.upstreamSets(d)
 	i.reportSessions()
 }
 
-// links takes over the links that are no parameters, and then the sets of upstreams.
-func (i *importer) links(d *document) {
-	for n, l := range d.Links {
-		delete(i.out.links, linkKey(i.in(l.VirtualHost), l.Name)) // it replaces a parameter of its name
-		i.add(fmt.Sprintf("turnstone_links[%d] %q in %q", n, l.Name, i.in(l.VirtualHost)), object.KindLink, i.in(l.VirtualHost), l.Name, l.Spec)
-	}
+// upstreamSets follows the links.
+func (i *importer) upstreamSets(d *document) {
 	for n, p := range d.Parameters {
 		if p.Component == UpstreamSet {
 			i.upstreamSet(fmt.Sprintf("parameters[%d] %s %q in %q", n, p.Component, p.Name, i.in(p.VirtualHost)), p)

@@ -229,7 +229,7 @@ func (d *document) putLinks(objects []object.Object, vhost string) error {
 		}
 		value, exact := ParameterOf(o.VirtualHost, spec)
 		if !exact {
-			d.Links = append(d.Links, ownObject{VirtualHost: in, Name: o.Name, Spec: o.Spec})
+			d.putOwn(in, o)
 			continue
 		}
 		d.putParameter(ComponentOf(spec), in, o.Name, value)

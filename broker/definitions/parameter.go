@@ -179,10 +179,9 @@ func (d *document) deleteItems(in func(vhost string) bool) {
 	d.Bindings = slices.DeleteFunc(d.Bindings, func(b binding) bool { return in(b.VirtualHost) })
 	d.Policies = slices.DeleteFunc(d.Policies, func(p policy) bool { return in(p.VirtualHost) })
 	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameter) bool { return in(p.VirtualHost) })
-	d.Links = slices.DeleteFunc(d.Links, func(l ownObject) bool { return in(l.VirtualHost) })
-	d.Rules = slices.DeleteFunc(d.Rules, func(r ownObject) bool { return in(r.VirtualHost) })
-	d.Roles = slices.DeleteFunc(d.Roles, func(r ownObject) bool { return in(r.VirtualHost) })
-	d.TopicPolicies = slices.DeleteFunc(d.TopicPolicies, func(p ownObject) bool { return in(p.VirtualHost) })
+	for name, items := range d.Own {
+		d.Own[name] = slices.DeleteFunc(items, func(o ownObject) bool { return in(o.VirtualHost) })
+	}
 }
 
 // narrow leaves only the objects in the wanted virtual host, where a file has several. Those of a single one go into the

@@ -14,6 +14,10 @@ import (
 type Deletion string
 
 // The deletions of a Change. The zero value deletes nothing: the object is wanted.
+//
+// A queue is empty without messages and unused without consumers. An exchange is unused when nothing is bound from it, a virtual host and
+// a user without connections, a policy when it applies to no queue and no exchange. A virtual host is empty when its queues, its sessions
+// and its retained messages are none.
 const (
 	DeleteAlways    Deletion = "Always"
 	DeleteIfEmpty   Deletion = "IfEmpty"
@@ -21,22 +25,9 @@ const (
 	DeleteIfExpired Deletion = "IfExpired"
 )
 
-// deletions are those on a condition that a kind has. A queue is empty without messages and unused without consumers; an
-// exchange is unused when nothing is bound from it, a virtual host and a user without connections, a policy when it applies
-// to no queue and no exchange. A virtual host is empty when its queues, its sessions and its retained messages are none.
-var deletions = map[Kind][]Deletion{
-	KindVirtualHost:    {DeleteIfEmpty, DeleteIfUnused},
-	KindUser:           {DeleteIfUnused},
-	KindPolicy:         {DeleteIfUnused},
-	KindOperatorPolicy: {DeleteIfUnused},
-	KindExchange:       {DeleteIfUnused},
-	KindQueue:          {DeleteIfEmpty, DeleteIfUnused},
-	KindBan:            {DeleteIfExpired},
-}
-
 // Check returns an error if a kind does not have the deletion.
 func (d Deletion) Check(k Kind) error {
-	known := append([]Deletion{DeleteAlways}, deletions[k]...)
+	known := append([]Deletion{DeleteAlways}, k.row().deletions...)
 	if !slices.Contains(known, d) {
 		return fmt.Errorf("delete: %q is not for the kind %s, which has %v", d, k, known)
 	}

@@ -12,28 +12,10 @@ import (
 // Canonical returns the object's spec in the form that is compared: fields in the order of the spec type, unset ones gone,
 // passwords left out or hidden. Two specs that mean the same have the same canonical bytes. Unknown fields and kinds are errors.
 func (o Object) Canonical() ([]byte, error) {
-	if form := canonicalForms[o.Kind]; form != nil {
+	if form := o.Kind.row().canonical; form != nil {
 		return form(o)
 	}
 	return nil, fmt.Errorf("%s: kind %q does not exist; there are %v", o.Key, o.Kind, AllKinds)
-}
-
-var canonicalForms = map[Kind]func(Object) ([]byte, error){
-	KindVirtualHost:     canonical[VirtualHostSpec],
-	KindUser:            canonical[UserSpec],
-	KindPermission:      canonical[PermissionSpec],
-	KindRole:            canonical[RoleSpec],
-	KindTopicPolicy:     canonical[TopicPolicySpec],
-	KindPolicy:          canonical[PolicySpec],
-	KindOperatorPolicy:  canonical[PolicySpec],
-	KindExchange:        canonical[ExchangeSpec],
-	KindQueue:           canonical[QueueSpec],
-	KindBinding:         canonical[BindingSpec],
-	KindLink:            canonical[LinkSpec],
-	KindRule:            canonical[RuleSpec],
-	KindGlobalParameter: canonical[GlobalParameterSpec],
-	KindBan:             canonical[BanSpec],
-	KindTrace:           canonical[TraceSpec],
 }
 
 func canonical[T any](o Object) ([]byte, error) {

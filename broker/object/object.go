@@ -8,60 +8,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 )
-
-// Kind names one kind of object, spelled as in the JSON of the admin API and as the Kubernetes kind.
-type Kind string
-
-// The kinds, in the order in which they can be applied: an object depends only on kinds before its own.
-const (
-	KindVirtualHost    Kind = "VirtualHost"
-	KindUser           Kind = "User"
-	KindPermission     Kind = "Permission"
-	KindRole           Kind = "Role"
-	KindTopicPolicy    Kind = "TopicPolicy"
-	KindPolicy         Kind = "Policy"
-	KindOperatorPolicy Kind = "OperatorPolicy"
-	KindExchange       Kind = "Exchange"
-	KindQueue          Kind = "Queue"
-	KindBinding        Kind = "Binding"
-	KindLink           Kind = "Link"
-	KindRule           Kind = "Rule"
-
-	KindGlobalParameter Kind = "GlobalParameter"
-	KindBan             Kind = "Ban"
-	KindTrace           Kind = "Trace"
-)
-
-// Kinds lists the kinds that Kubernetes has too, in dependency order.
-var Kinds = []Kind{KindVirtualHost, KindUser, KindPermission, KindRole, KindTopicPolicy, KindPolicy, KindOperatorPolicy, KindExchange, KindQueue, KindBinding, KindLink, KindRule}
-
-// AllKinds lists every kind in dependency order.
-var AllKinds = slices.Concat(Kinds, []Kind{KindGlobalParameter, KindBan, KindTrace})
-
-// InVirtualHost reports whether the objects of a kind belong to a virtual host.
-func (k Kind) InVirtualHost() bool {
-	return k != KindVirtualHost && k != KindUser && k != KindGlobalParameter && k != KindBan
-}
-
-// HasSecrets reports whether the specs of a kind have secrets that HiddenSecret stands for.
-func (k Kind) HasSecrets() bool { return k == KindLink || k == KindRule }
-
-// IsPassing reports whether the objects of a kind concern the running broker for a while, and are no part of its declared state.
-func (k Kind) IsPassing() bool { return k == KindBan || k == KindTrace }
-
-// Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
-func (k Kind) Rank() int {
-	if i := slices.Index(AllKinds, k); i >= 0 {
-		return i
-	}
-	return len(AllKinds)
-}
 
 // Key identifies an object inside one broker. VirtualHost is empty for kinds that do not live in one (see Kind.InVirtualHost).
 // The name of a Permission is its user; the name of a Binding is BindingSpec.Name, and the name of a Ban is BanTarget.Name.

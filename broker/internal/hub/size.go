@@ -9,9 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/ruleplan"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/pattern"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -21,15 +19,7 @@ import (
 
 // The memory of the parts of objects, in bytes. TestObjectsCountAsMuchAsTheyHold compares them with the heap.
 const (
-	objectBytes = 512  // in the catalogue and its indexes
-	parentBytes = 512  // of an exchange or queue in the catalogue: the index of its bindings
 	queueBytes  = 1536 // in the virtual host and in its shard, without messages
-	// A rule that runs has goroutines, and the compiled form of its statement and templates.
-	ruleBytes      = 48 << 10
-	compiledFactor = 16
-	// A link that runs has goroutines, and the buffers of its target. The connection to its source counts as budget.Links.
-	linkBytes = 96 << 10
-
 	authorBytes = 64
 )
 
@@ -42,49 +32,11 @@ func storedSize(o *object.Object) int64 {
 	if o == nil {
 		return 0
 	}
-	size := int64(objectBytes + len(o.VirtualHost) + len(o.Name) + len(o.Owner) + len(o.Ref) + len(o.Spec))
+	size := catalog.StoredSize(o)
 	for _, author := range o.Authors {
 		size += int64(authorBytes + len(author) + auth.Identity(author).MemoryBytes())
 	}
-	var expressions []string
-	switch o.Kind {
-	case object.KindExchange, object.KindQueue:
-		return size + parentBytes
-	case object.KindGlobalParameter:
-		return size
-	case object.KindBinding:
-		return size + objectBytes/2 // it has two more parents
-	case object.KindPolicy, object.KindOperatorPolicy:
-		s := catalog.Stored[object.PolicySpec](o)
-		size, expressions = size+s.Definition.Size(), []string{s.Pattern}
-	case object.KindTopicPolicy:
-		s := catalog.Stored[object.TopicPolicySpec](o)
-		size, expressions = size+s.QueueArguments.Size(), []string{s.QueuePattern}
-	case object.KindTrace:
-		size += object.MaxTraceBytes
-	case object.KindRule:
-		size += ruleBytes + compiledFactor*int64(len(o.Spec))
-		if plan, err := ruleplan.Compile(o.Name, new(catalog.Stored[object.RuleSpec](o))); err == nil { // the catalogue refuses any other
-			size += int64(plan.PatternBytes)
-		}
-	case object.KindLink:
-		size += linkBytes
-	case object.KindRole:
-		s := catalog.Stored[object.RoleSpec](o)
-		expressions = []string{s.Configure, s.Write, s.Read}
-	case object.KindPermission:
-		s := catalog.Stored[object.PermissionSpec](o)
-		expressions = []string{s.Configure, s.Write, s.Read}
-		for _, t := range s.TopicPermissions {
-			expressions = append(expressions, t.Write, t.Read)
-		}
-	}
-	for _, e := range expressions {
-		if e != "" && e != ".*" { // they need no program in a permission
-			size += pattern.SizeOf(e)
-		}
-	}
-	return size + 2*int64(len(o.Spec)) // it is also kept decoded
+	return size
 }
 
 // runningSize returns the memory of a running exchange, queue or binding, whose name is its key; zero for other kinds.
@@ -139,7 +91,7 @@ func (v *VirtualHost) admit(kind object.Kind, name string, args object.Arguments
 
 // newSize returns the most memory that a client's declaration needs, so that the catalogue seldom refuses what admit has not.
 func newSize(kind object.Kind, name string, args object.Arguments) int64 {
-	return 2*runningSize(kind, name, args) + objectBytes + parentBytes
+	return 2*runningSize(kind, name, args) + catalog.ObjectBytes + catalog.ParentBytes
 }
 
 // admitBinding is admit for a binding, which is not refused if it exists.

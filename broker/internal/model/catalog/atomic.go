@@ -21,6 +21,7 @@ func (d *Draft) planAtomically(a Arrangement) ([]object.Result, error) {
 	trial := *d // its slices only grow
 	trial.changed, trial.lifetimes, trial.created = maps.Clone(d.changed), maps.Clone(d.lifetimes), maps.Clone(d.created)
 	trial.queues, trial.admins = maps.Clone(d.queues), maps.Clone(d.admins)
+	trial.added, trial.newPlaces = maps.Clone(d.added), maps.Clone(d.newPlaces)
 	results, err := trial.planEach(a)
 	if err != nil {
 		return nil, err
@@ -28,7 +29,7 @@ func (d *Draft) planAtomically(a Arrangement) ([]object.Result, error) {
 	if i := slices.IndexFunc(results, func(r object.Result) bool { return r.Reason != "" }); i >= 0 {
 		return a.refuseAll(results[i]), nil
 	}
-	if trial.users == 0 && d.users > 0 { // no revision could express that another user must remain
+	if trial.count(object.KindUser) == 0 && d.count(object.KindUser) > 0 { // no revision could express that another user must remain
 		last := a.Changes[slices.IndexFunc(a.Changes, func(c object.Change) bool { return c.Kind == object.KindUser })].Key
 		return a.refuseAll(refused(last, object.ReasonProtected, "a broker without users admits guest as an administrator: create another user first")), nil
 	}

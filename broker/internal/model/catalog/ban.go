@@ -42,16 +42,14 @@ func checkBan(s *object.BanSpec) error {
 	return nil
 }
 
-// admitBan returns why a valid ban cannot be stored now; nil for other kinds.
+// admitBan returns why a valid ban cannot be stored now.
 func (d *Draft) admitBan(o *object.Object) error {
-	if o.Kind != object.KindBan {
-		return nil
-	}
+	bans := d.count(object.KindBan)
 	switch s, before, now := Stored[object.BanSpec](o), d.get(o.Key), d.with.Now(); {
 	case s.Expired(now):
 		return fmt.Errorf("expires is in the past: choose a time after %s, or leave it out", now.UTC().Format(time.RFC3339))
-	case before == nil && (d.bans >= maxBans || s.Automatic && d.bans >= maxBans/2):
-		return fmt.Errorf("the broker has %d bans and takes no more of this kind: delete some, or ban a network or a user instead", d.bans)
+	case before == nil && (bans >= maxBans || s.Automatic && bans >= maxBans/2):
+		return fmt.Errorf("the broker has %d bans and takes no more of this kind: delete some, or ban a network or a user instead", bans)
 	}
 	return nil
 }

@@ -18,10 +18,10 @@ func TestRoomForBans(t *testing.T) {
 	}
 	const automatic, byHand = true, false
 	expect("", byHand, object.Refused)
-	d.bans = maxBans/2 - 1
+	d.added = map[object.Kind]int{object.KindBan: maxBans/2 - 1}
 	expect("a", automatic, object.Created)
 	expect("b", automatic, object.Refused)
-	d.bans = maxBans - 1
+	d.added = map[object.Kind]int{object.KindBan: maxBans - 1}
 	expect("b", byHand, object.Created)
 	expect("c", byHand, object.Refused)
 	expect("a", byHand, object.Updated)

@@ -168,19 +168,25 @@ func parents(o *object.Object) []object.Key {
 		return nil
 	}
 	up := []object.Key{{Kind: object.KindVirtualHost, Name: o.VirtualHost}}
-	switch o.Kind {
-	case object.KindPermission:
-		up = append(up, object.Key{Kind: object.KindUser, Name: o.Name})
-	case object.KindBinding:
-		b := Stored[object.BindingSpec](o)
-		if !BuiltIn(b.Source) {
-			up = append(up, object.Key{Kind: object.KindExchange, VirtualHost: o.VirtualHost, Name: b.Source})
-		}
-		if b.DestinationType == object.DestinationQueue {
-			up = append(up, object.Key{Kind: object.KindQueue, VirtualHost: o.VirtualHost, Name: b.Destination})
-		} else if !BuiltIn(b.Destination) {
-			up = append(up, object.Key{Kind: object.KindExchange, VirtualHost: o.VirtualHost, Name: b.Destination})
-		}
+	if more := kinds[o.Kind].parents; more != nil {
+		return more(up, o)
+	}
+	return up
+}
+
+func parentsOfPermission(up []object.Key, o *object.Object) []object.Key {
+	return append(up, object.Key{Kind: object.KindUser, Name: o.Name})
+}
+
+func parentsOfBinding(up []object.Key, o *object.Object) []object.Key {
+	b := Stored[object.BindingSpec](o)
+	if !BuiltIn(b.Source) {
+		up = append(up, object.Key{Kind: object.KindExchange, VirtualHost: o.VirtualHost, Name: b.Source})
+	}
+	if b.DestinationType == object.DestinationQueue {
+		up = append(up, object.Key{Kind: object.KindQueue, VirtualHost: o.VirtualHost, Name: b.Destination})
+	} else if !BuiltIn(b.Destination) {
+		up = append(up, object.Key{Kind: object.KindExchange, VirtualHost: o.VirtualHost, Name: b.Destination})
 	}
 	return up
 }

@@ -47,7 +47,7 @@ func checkKey(k object.Key, owner string) (object.Reason, error) {
 		return object.ReasonInvalid, fmt.Errorf("%s needs a vhost; the default one is \"/\"", k)
 	case !inHost && k.VirtualHost != "":
 		return object.ReasonInvalid, fmt.Errorf("a %s does not belong to a vhost: leave vhost empty", k.Kind)
-	case k.Kind == object.KindBinding, k.Kind == object.KindBan:
+	case kinds[k.Kind].name != nil:
 		return "", nil // its name is made of names in its spec, which are checked
 	case k.Kind == object.KindExchange && BuiltIn(k.Name):
 		return object.ReasonProtected, fmt.Errorf("%s is built in and cannot be declared", k)
@@ -88,52 +88,8 @@ func Check(o object.Object) (object.Object, error) {
 // check validates an object's spec and returns the object with the spec in its stored form.
 func check(o object.Object, strict Strictness) (object.Object, error) {
 	o.Owner, o.Revision, o.ID = "", 0, 0
-	var err error
-	switch o.Kind {
-	case object.KindVirtualHost:
-		err = checked(&o, checkVirtualHost)
-	case object.KindUser:
-		err = checked(&o, checkUser)
-	case object.KindPermission:
-		err = checked(&o, checkPermission)
-	case object.KindRole:
-		err = checked(&o, checkRole)
-	case object.KindTopicPolicy:
-		err = checked(&o, checkTopicPolicy)
-	case object.KindPolicy:
-		err = checked(&o, func(s *object.PolicySpec) error { return checkPolicy(s, false) })
-	case object.KindOperatorPolicy:
-		err = checked(&o, func(s *object.PolicySpec) error { return checkPolicy(s, true) })
-	case object.KindExchange:
-		err = checked(&o, func(s *object.ExchangeSpec) error { return CheckExchange(*s, strict) })
-	case object.KindQueue:
-		err = checked(&o, func(s *object.QueueSpec) error { return CheckQueue(*s, strict) })
-	case object.KindBinding:
-		err = checked(&o, checkBinding)
-	case object.KindLink:
-		err = checked(&o, checkLink)
-	case object.KindRule:
-		err = checked(&o, checkRule)
-	case object.KindTrace:
-		err = checked(&o, checkTrace)
-	case object.KindBan:
-		err = checked(&o, checkBan)
-	case object.KindGlobalParameter:
-		err = checked(&o, func(s *object.GlobalParameterSpec) error { return CheckGlobalParameter(o.Name, *s) })
-	}
+	err := kinds[o.Kind].check(&o, strict)
 	return o, err
-}
-
-func checked[T any](o *object.Object, look func(*T) error) error {
-	spec, err := object.Decode[T](*o)
-	if err != nil {
-		return err
-	}
-	if err := look(&spec); err != nil {
-		return err
-	}
-	o.Spec = encode(spec)
-	return nil
 }
 
 func encode(spec any) json.RawMessage {

@@ -110,10 +110,7 @@ func (d *Draft) cascade(k object.Key) {
 	if o.Kind == object.KindQueue && life == nil {
 		d.queues[o.VirtualHost]--
 	}
-	if n := d.countOf(o.Kind); n != nil {
-		*n--
-		countPlace(&d.newPlaces, k, -1)
-	}
+	d.add(k, -1)
 	if o.Kind == object.KindUser {
 		delete(d.admins, o.Name)
 	}

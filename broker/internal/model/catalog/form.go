@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"unicode/utf8"
@@ -51,11 +52,8 @@ func CheckTransient(kind object.Kind, name string, arguments object.Arguments) e
 }
 
 func checkSpec(kind object.Kind, spec []byte) error {
-	limit := maxSpec
-	switch kind {
-	case object.KindUser, object.KindPermission, object.KindRole, object.KindTopicPolicy:
-		limit = maxAccessSpec
-	case object.KindLink, object.KindRule:
+	limit := cmp.Or(kinds[kind].maxSpec, maxSpec)
+	if kind.HasSecrets() {
 		limit += sealedBytes(spec)
 	}
 	if len(spec) > limit {

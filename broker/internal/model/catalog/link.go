@@ -61,14 +61,8 @@ func checkLinkEnd(side string, e *object.LinkEnd) error {
 	return nil
 }
 
-// admitLink gives a valid link the stored secrets that it asks for, or returns why it cannot be stored now; nil for other kinds.
+// admitLink gives a valid link the stored secrets that it asks for, or returns why it cannot be stored now.
 func (d *Draft) admitLink(o *object.Object) error {
-	if o.Kind != object.KindLink {
-		return nil
-	}
-	if err := d.checkPlace(o.Key); err != nil {
-		return err
-	}
 	if err := RestoreSecrets(o, d.get(o.Key), d.sealer); err != nil {
 		return err
 	}
@@ -134,7 +128,7 @@ func (d *Draft) routes(vhost string, to *object.LinkEnd, queue string) bool {
 // pauseLinks pauses the links of a deleted user. A running link would act as the next user with the same name, and deleting the link
 // would delete its waiting messages.
 func (d *Draft) pauseLinks(user string) {
-	if d.links > 0 {
+	if d.count(object.KindLink) > 0 {
 		stopAllOf(d, object.KindLink, user, func(s *object.LinkSpec) (string, *bool) { return s.User, &s.Paused })
 	}
 }

@@ -22,12 +22,8 @@ func Arrange(changes []object.Change) Arrangement {
 	seen := make(map[object.Key]bool, len(changes))
 	for i, c := range changes {
 		err := CheckForm(c)
-		switch {
-		case err != nil:
-		case c.Kind == object.KindBinding:
-			c, err = nameBySpec[object.BindingSpec](c)
-		case c.Kind == object.KindBan:
-			c, err = nameBySpec[object.BanSpec](c)
+		if name := kinds[c.Kind].name; name != nil && err == nil {
+			c, err = name(c)
 		}
 		switch a.Changes[i] = c; {
 		case err != nil:

@@ -8,15 +8,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// placeLimits bound the objects of all virtual hosts together, as budget.HasPlace describes.
-var placeLimits = map[object.Kind]int{object.KindLink: 2000, object.KindRule: 2000, object.KindTrace: object.MaxTraces}
-
 // placesOf returns the key under which an object counts with the others of its kind and its virtual host.
 func placesOf(k object.Key) object.Key { return object.Key{Kind: k.Kind, VirtualHost: k.VirtualHost} }
 
 // countPlace adds to the count of an object's places, if its kind has a limit.
 func countPlace(counts *map[object.Key]int, k object.Key, n int) {
-	if placeLimits[k.Kind] == 0 {
+	if kinds[k.Kind].places == 0 {
 		return
 	}
 	if *counts == nil {
@@ -31,8 +28,8 @@ func countPlace(counts *map[object.Key]int, k object.Key, n int) {
 
 // checkPlace returns an error if an object is new, and its virtual host may have no more of its kind.
 func (d *Draft) checkPlace(k object.Key) error {
-	limit, taken, held := placeLimits[k.Kind], *d.countOf(k.Kind), d.places[placesOf(k)]+d.newPlaces[placesOf(k)]
-	if d.get(k) != nil || budget.HasPlace(limit, taken, held) {
+	limit, taken, held := kinds[k.Kind].places, d.count(k.Kind), d.places[placesOf(k)]+d.newPlaces[placesOf(k)]
+	if limit == 0 || d.get(k) != nil || budget.HasPlace(limit, taken, held) {
 		return nil
 	}
 	return fmt.Errorf("vhost %q has %d %ss, which is the maximum while the broker has %d or more: delete one",

@@ -41,13 +41,8 @@ type Draft struct {
 	queues    map[string]int                // count by virtual host
 	newPlaces map[object.Key]int            // what the draft adds to State.places
 	admins    map[string]struct{}
-	globals   int           // count of global parameters
-	bans      int           // count
-	links     int           // count
-	rules     int           // count
-	traces    int           // count
-	users     int           // count
-	allowed   feature.Level // see Allow
+	added     map[object.Kind]int // to State.Count; see count
+	allowed   feature.Level       // see Allow
 	steps     []step
 	revision  uint64
 	explain   bool // results have the differences, field by field
@@ -79,12 +74,6 @@ func (s *State) Draft(with Passwords) *Draft {
 		admit:     func(_, _ *object.Object, _ int64) (int64, error) { return 0, nil },
 		queues:    maps.Clone(s.queues),
 		admins:    maps.Clone(s.admins),
-		globals:   s.Count(object.KindGlobalParameter),
-		bans:      s.Count(object.KindBan),
-		links:     s.Count(object.KindLink),
-		rules:     s.Count(object.KindRule),
-		traces:    s.Count(object.KindTrace),
-		users:     s.Count(object.KindUser),
 		allowed:   feature.Supported,
 		revision:  s.revision,
 	}
@@ -199,7 +188,7 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 			return refused(o.Key, object.ReasonMissing, "%s refers to %s, which does not exist: create it first, or in the same request", o.Key, p), nil
 		}
 	}
-	if err := cmp.Or(d.checkWeight(&wanted), d.admitBan(&wanted), d.admitLink(&wanted), d.admitRule(&wanted), d.admitTrace(&wanted)); err != nil {
+	if err := d.checkInDraft(&wanted); err != nil {
 		return refused(o.Key, object.ReasonInvalid, "%v", err), nil
 	}
 	if err := cmp.Or(d.checkLevel(&wanted), d.seal(&wanted)); err != nil {
@@ -215,11 +204,16 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 	return d.update(before, wanted, c.Adopt)
 }
 
+// checkInDraft returns why a valid object cannot be stored beside the others.
+func (d *Draft) checkInDraft(o *object.Object) error {
+	if admit := kinds[o.Kind].admit; admit != nil {
+		return cmp.Or(d.checkPlace(o.Key), admit(d, o))
+	}
+	return d.checkPlace(o.Key)
+}
+
 // checkWeight checks that the key of a binding to a consistent-hash exchange is a weight.
 func (d *Draft) checkWeight(o *object.Object) error {
-	if o.Kind != object.KindBinding {
-		return nil
-	}
 	b := Stored[object.BindingSpec](o)
 	x := d.get(object.Key{Kind: object.KindExchange, VirtualHost: o.VirtualHost, Name: b.Source})
 	if x == nil || Stored[object.ExchangeSpec](x).Type != object.ExchangeConsistentHash {
@@ -258,7 +252,7 @@ func (d *Draft) create(o object.Object, up []object.Key) (object.Result, error) 
 
 // room reports whether a virtual host may have one more queue, or the broker one more global parameter.
 func (d *Draft) room(k object.Key) (object.Result, bool) {
-	if k.Kind == object.KindGlobalParameter && d.globals >= maxGlobalParameters {
+	if k.Kind == object.KindGlobalParameter && d.count(k.Kind) >= maxGlobalParameters {
 		return refused(k, object.ReasonInvalid, "the broker has %d global parameters, which is the maximum: delete one", maxGlobalParameters), false
 	}
 	if k.Kind != object.KindQueue {
@@ -404,9 +398,8 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	if d.get(o.Key) == nil && o.Kind == object.KindQueue && life == nil {
 		d.queues[o.VirtualHost]++
 	}
-	if n := d.countOf(o.Kind); n != nil && d.get(o.Key) == nil {
-		*n++
-		countPlace(&d.newPlaces, o.Key, 1)
+	if d.get(o.Key) == nil {
+		d.add(o.Key, 1)
 	}
 	if d.changed[o.Key] = &o; life != nil {
 		d.lifetimes[o.Key] = life
@@ -424,21 +417,14 @@ func (d *Draft) put(o object.Object, life *Lifetime) {
 	}
 }
 
-// countOf returns the number of objects of a kind with the draft's changes; nil if the draft does not count them.
-func (d *Draft) countOf(kind object.Kind) *int {
-	switch kind {
-	case object.KindUser:
-		return &d.users
-	case object.KindGlobalParameter:
-		return &d.globals
-	case object.KindBan:
-		return &d.bans
-	case object.KindLink:
-		return &d.links
-	case object.KindRule:
-		return &d.rules
-	case object.KindTrace:
-		return &d.traces
+// count returns the number of objects of a kind with the draft's changes.
+func (d *Draft) count(kind object.Kind) int { return d.Count(kind) + d.added[kind] }
+
+// add counts an object that the draft creates, or with -1 deletes.
+func (d *Draft) add(k object.Key, n int) {
+	if d.added == nil {
+		d.added = make(map[object.Kind]int)
 	}
-	return nil
+	d.added[k.Kind] += n
+	countPlace(&d.newPlaces, k, n)
 }

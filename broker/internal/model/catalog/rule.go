@@ -23,12 +23,6 @@ func checkRule(s *object.RuleSpec) error {
 
 // admitRule is admitLink for rules.
 func (d *Draft) admitRule(o *object.Object) error {
-	if o.Kind != object.KindRule {
-		return nil
-	}
-	if err := d.checkPlace(o.Key); err != nil {
-		return err
-	}
 	before := d.get(o.Key)
 	if most := longestName - len(object.RuleQueuePrefix); before == nil && len(o.Name) > most {
 		return fmt.Errorf("the name of a rule can have at most %d bytes", most)
@@ -48,7 +42,7 @@ func (d *Draft) isQueueOfRule(k object.Key) bool {
 
 // disableRules disables the rules of a deleted user, for the reasons of pauseLinks.
 func (d *Draft) disableRules(user string) {
-	if d.rules > 0 {
+	if d.count(object.KindRule) > 0 {
 		stopAllOf(d, object.KindRule, user, func(s *object.RuleSpec) (string, *bool) { return s.User, &s.Disabled })
 	}
 }

@@ -30,14 +30,11 @@ func checkTrace(s *object.TraceSpec) error {
 	return nil
 }
 
-// admitTrace returns why a valid trace cannot be stored now; nil for other kinds.
+// admitTrace returns why a valid trace cannot be stored now.
 func (d *Draft) admitTrace(o *object.Object) error {
 	const slack = 5 * time.Minute // the client's clock may be ahead
-	if o.Kind != object.KindTrace {
-		return nil
-	}
 	if Stored[object.TraceSpec](o).Until.Sub(d.with.Now()) > object.MaxTraceTime+slack {
 		return fmt.Errorf("until may be at most %.0f hours from now", object.MaxTraceTime.Hours())
 	}
-	return d.checkPlace(o.Key)
+	return nil
 }

@@ -1,0 +1,102 @@
+package object
+
+import "slices"
+
+// Kind names one kind of object, spelled as in the JSON of the admin API and as the Kubernetes kind.
+type Kind string
+
+// The kinds, in the order in which they can be applied: an object depends only on kinds before its own.
+const (
+	KindVirtualHost    Kind = "VirtualHost"
+	KindUser           Kind = "User"
+	KindPermission     Kind = "Permission"
+	KindRole           Kind = "Role"
+	KindTopicPolicy    Kind = "TopicPolicy"
+	KindPolicy         Kind = "Policy"
+	KindOperatorPolicy Kind = "OperatorPolicy"
+	KindExchange       Kind = "Exchange"
+	KindQueue          Kind = "Queue"
+	KindBinding        Kind = "Binding"
+	KindLink           Kind = "Link"
+	KindRule           Kind = "Rule"
+
+	KindGlobalParameter Kind = "GlobalParameter"
+	KindBan             Kind = "Ban"
+	KindTrace           Kind = "Trace"
+)
+
+// A kindRow has all that this package knows of a kind.
+type kindRow struct {
+	kind      Kind
+	canonical func(Object) ([]byte, error)
+	traits    trait
+	deletions []Deletion // beside DeleteAlways
+}
+
+type trait uint8
+
+const (
+	global     trait = 1 << iota // its objects belong to no virtual host
+	secret                       // see Kind.HasSecrets
+	passing                      // see Kind.IsPassing
+	brokerOnly                   // Kubernetes does not have it
+)
+
+// kindRows is in dependency order.
+var kindRows = []kindRow{
+	{KindVirtualHost, canonical[VirtualHostSpec], global, []Deletion{DeleteIfEmpty, DeleteIfUnused}},
+	{KindUser, canonical[UserSpec], global, []Deletion{DeleteIfUnused}},
+	{KindPermission, canonical[PermissionSpec], 0, nil},
+	{KindRole, canonical[RoleSpec], 0, nil},
+	{KindTopicPolicy, canonical[TopicPolicySpec], 0, nil},
+	{KindPolicy, canonical[PolicySpec], 0, []Deletion{DeleteIfUnused}},
+	{KindOperatorPolicy, canonical[PolicySpec], 0, []Deletion{DeleteIfUnused}},
+	{KindExchange, canonical[ExchangeSpec], 0, []Deletion{DeleteIfUnused}},
+	{KindQueue, canonical[QueueSpec], 0, []Deletion{DeleteIfEmpty, DeleteIfUnused}},
+	{KindBinding, canonical[BindingSpec], 0, nil},
+	{KindLink, canonical[LinkSpec], secret, nil},
+	{KindRule, canonical[RuleSpec], secret, nil},
+	{KindGlobalParameter, canonical[GlobalParameterSpec], global | brokerOnly, nil},
+	{KindBan, canonical[BanSpec], global | passing | brokerOnly, []Deletion{DeleteIfExpired}},
+	{KindTrace, canonical[TraceSpec], passing | brokerOnly, nil},
+}
+
+// Kinds lists the kinds that Kubernetes has too, in dependency order.
+var Kinds = kindsWithout(brokerOnly)
+
+// AllKinds lists every kind in dependency order.
+var AllKinds = kindsWithout(0)
+
+func kindsWithout(t trait) (kinds []Kind) {
+	for _, r := range kindRows {
+		if r.traits&t == 0 {
+			kinds = append(kinds, r.kind)
+		}
+	}
+	return slices.Clip(kinds)
+}
+
+// row returns the zero row for a kind that does not exist.
+func (k Kind) row() kindRow {
+	if i := k.Rank(); i < len(kindRows) {
+		return kindRows[i]
+	}
+	return kindRow{}
+}
+
+// InVirtualHost reports whether the objects of a kind belong to a virtual host.
+func (k Kind) InVirtualHost() bool { return k.row().traits&global == 0 }
+
+// HasSecrets reports whether the specs of a kind have secrets that HiddenSecret stands for.
+func (k Kind) HasSecrets() bool { return k.row().traits&secret != 0 }
+
+// IsPassing reports whether the objects of a kind concern the running broker for a while, and are no part of its declared state.
+func (k Kind) IsPassing() bool { return k.row().traits&passing != 0 }
+
+// Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
+func (k Kind) Rank() int {
+	if i := slices.Index(AllKinds, k); i >= 0 {
+		return i
+	}
+	return len(AllKinds)
+}
