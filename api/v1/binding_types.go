@@ -138,6 +138,9 @@ func (o *Binding) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *Binding) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *Binding) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *Binding) NameInBroker() string { return o.Name }
 

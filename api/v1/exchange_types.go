@@ -110,6 +110,9 @@ func (o *Exchange) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *Exchange) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *Exchange) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *Exchange) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

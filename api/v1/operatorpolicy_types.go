@@ -93,6 +93,9 @@ func (o *OperatorPolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *OperatorPolicy) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *OperatorPolicy) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *OperatorPolicy) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

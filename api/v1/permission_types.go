@@ -147,6 +147,9 @@ func (o *Permission) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *Permission) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *Permission) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *Permission) NameInBroker() string { return o.Spec.User }
 

@@ -96,6 +96,9 @@ func (o *Policy) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *Policy) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *Policy) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *Policy) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

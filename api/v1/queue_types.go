@@ -208,6 +208,9 @@ func (o *Queue) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *Queue) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *Queue) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *Queue) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

@@ -191,6 +191,9 @@ func (o *Role) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *Role) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *Role) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *Role) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

@@ -276,6 +276,9 @@ func (o *Rule) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *Rule) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *Rule) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *Rule) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

@@ -6,6 +6,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
@@ -15,6 +16,8 @@ import (
 
 // api is a client of a kube-apiserver that has the CRDs.
 var api client.Client
+
+var restConfig *rest.Config
 
 func TestAPI(t *testing.T) {
 	RegisterFailHandler(Fail)
@@ -31,6 +34,8 @@ var _ = BeforeSuite(func() {
 	config, err := env.Start()
 	DeferCleanup(env.Stop) // also when the start failed half-way
 	Expect(err).NotTo(HaveOccurred())
+	config.QPS = -1
+	restConfig = config
 	scheme := runtime.NewScheme()
 	Expect(v1.AddToScheme(scheme)).To(Succeed())
 	api, err = client.New(config, client.Options{Scheme: scheme})

@@ -197,6 +197,9 @@ func (o *TopicPolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *TopicPolicy) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *TopicPolicy) VirtualHost() string { return o.Spec.VHost }
+
 // NameInBroker implements Topology.
 func (o *TopicPolicy) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

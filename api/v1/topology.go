@@ -14,6 +14,8 @@ type Topology interface {
 	BrokerName() string
 	// Reference returns the reference to the object's broker.
 	Reference() BrokerReference
+	// VirtualHost returns the virtual host that the object is in, or represents; empty for objects of the whole broker.
+	VirtualHost() string
 	// NameInBroker returns the object's name there.
 	NameInBroker() string
 	// Deletion returns the action in the broker when the object is deleted.

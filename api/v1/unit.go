@@ -14,8 +14,8 @@ import (
 )
 
 // A manifest may have text such as 1Gi or 7d where the Go type has an integer or a metav1.Duration. The structs that enclose such
-// fields rewrite the text before they decode it. Whatever a CRD admits must decode, because one object that does not decode stops
-// the informer of its whole kind. hack/crd derives the schemas from UnitOf and Unit.Pattern.
+// fields rewrite the text before they decode it. Whatever a CRD admits must decode, because an object that does not is not
+// reconciled. hack/crd derives the schemas from UnitOf and Unit.Pattern.
 
 // A Unit is what an integer field counts.
 // +kubebuilder:object:generate=false

@@ -182,6 +182,9 @@ func (o *User) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *User) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *User) VirtualHost() string { return "" }
+
 // NameInBroker implements Topology.
 func (o *User) NameInBroker() string {
 	if o.Spec.ServiceAccountName != "" {

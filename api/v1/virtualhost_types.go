@@ -108,6 +108,9 @@ func (o *VirtualHost) BrokerName() string { return o.Spec.BrokerRef.Name }
 // Reference implements Topology.
 func (o *VirtualHost) Reference() BrokerReference { return o.Spec.BrokerRef }
 
+// VirtualHost implements Topology.
+func (o *VirtualHost) VirtualHost() string { return o.NameInBroker() }
+
 // NameInBroker implements Topology.
 func (o *VirtualHost) NameInBroker() string { return nameOr(o.Spec.Name, o) }
 

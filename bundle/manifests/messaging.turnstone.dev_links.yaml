@@ -150,6 +150,7 @@ spec:
               maxAttempts:
                 description: MaxAttempts is how often the target may refuse a message before deadLetterQueue or dropRefused applies; unset, no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               maxHops:
@@ -742,6 +743,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -778,6 +780,7 @@ spec:
               lastErrorTime:
                 description: LastErrorTime is when that error occurred. It is not updated while the same error keeps the link retrying.
                 format: date-time
+                pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               node:
                 description: Node is the member of the broker that runs the link.
@@ -846,6 +849,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: true
     subresources:
@@ -982,6 +988,7 @@ spec:
               maxAttempts:
                 description: MaxAttempts is how often the target may refuse a message before deadLetterQueue or dropRefused applies; unset, no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               maxHops:
@@ -1574,6 +1581,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -1610,6 +1618,7 @@ spec:
               lastErrorTime:
                 description: LastErrorTime is when that error occurred. It is not updated while the same error keeps the link retrying.
                 format: date-time
+                pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               node:
                 description: Node is the member of the broker that runs the link.
@@ -1678,6 +1687,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: false
     subresources:

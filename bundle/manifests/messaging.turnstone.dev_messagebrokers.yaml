@@ -193,6 +193,8 @@ spec:
                               x-kubernetes-map-type: atomic
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required: [preference, weight]
                           type: object
@@ -319,6 +321,8 @@ spec:
                               type: object
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required: [podAffinityTerm, weight]
                           type: object
@@ -473,6 +477,8 @@ spec:
                               type: object
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required: [podAffinityTerm, weight]
                           type: object
@@ -2190,7 +2196,7 @@ spec:
                   limits:
                     additionalProperties:
                       anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                       x-kubernetes-int-or-string: true
                     type: object
                     x-kubernetes-validations:
@@ -2200,7 +2206,7 @@ spec:
                   requests:
                     additionalProperties:
                       anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                       x-kubernetes-int-or-string: true
                     type: object
                     x-kubernetes-validations:
@@ -2503,7 +2509,7 @@ spec:
                     anyOf: [{type: integer}, {type: string}]
                     default: 10Gi
                     description: Size of the volume. It grows where the storage class allows it. A size that was not granted can be taken back; a volume that has grown stays as large when the size is set back.
-                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: 'storage.size must be at least 512Mi: the journal needs room for its segments'
@@ -2708,9 +2714,13 @@ spec:
                       x-kubernetes-list-type: atomic
                     maxSkew:
                       format: int32
+                      maximum: 2147483647
+                      minimum: -2147483648
                       type: integer
                     minDomains:
                       format: int32
+                      maximum: 2147483647
+                      minimum: -2147483648
                       type: integer
                     nodeAffinityPolicy:
                       type: string
@@ -2844,6 +2854,7 @@ spec:
                   lastFailure:
                     description: LastFailure is when a backup failed last.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   lastName:
                     description: LastName is the newest backup's name.
@@ -2851,10 +2862,12 @@ spec:
                   lastSuccess:
                     description: LastSuccess is when the newest backup was made.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   lastVerification:
                     description: LastVerification is when a backup was last verified by a restore.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   lastWarning:
                     description: LastWarning is what is wrong with the newest backup, for example that it was made without a quorum.
@@ -2873,6 +2886,7 @@ spec:
               certificateExpires:
                 description: CertificateExpires is the end of the server certificate's validity. It is renewed earlier.
                 format: date-time
+                pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               certificateSerial:
                 description: CertificateSerial is its serial number, in hexadecimal digits.
@@ -2883,6 +2897,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -3040,6 +3055,7 @@ spec:
                   time:
                     description: Time is when it began or last advanced.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                 required: [remaining, time]
                 type: object
@@ -3076,12 +3092,12 @@ spec:
                   storageSize:
                     anyOf: [{type: integer}, {type: string}]
                     description: StorageSize is the volume's size.
-                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                     x-kubernetes-int-or-string: true
                   storageUsed:
                     anyOf: [{type: integer}, {type: string}]
                     description: StorageUsed is the space used by the broker's data.
-                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                     x-kubernetes-int-or-string: true
                 required: [connections, messages, queues]
                 type: object
@@ -3274,6 +3290,8 @@ spec:
                               x-kubernetes-map-type: atomic
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required: [preference, weight]
                           type: object
@@ -3400,6 +3418,8 @@ spec:
                               type: object
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required: [podAffinityTerm, weight]
                           type: object
@@ -3554,6 +3574,8 @@ spec:
                               type: object
                             weight:
                               format: int32
+                              maximum: 2147483647
+                              minimum: -2147483648
                               type: integer
                           required: [podAffinityTerm, weight]
                           type: object
@@ -5271,7 +5293,7 @@ spec:
                   limits:
                     additionalProperties:
                       anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                       x-kubernetes-int-or-string: true
                     type: object
                     x-kubernetes-validations:
@@ -5281,7 +5303,7 @@ spec:
                   requests:
                     additionalProperties:
                       anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                       x-kubernetes-int-or-string: true
                     type: object
                     x-kubernetes-validations:
@@ -5584,7 +5606,7 @@ spec:
                     anyOf: [{type: integer}, {type: string}]
                     default: 10Gi
                     description: Size of the volume. It grows where the storage class allows it. A size that was not granted can be taken back; a volume that has grown stays as large when the size is set back.
-                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: 'storage.size must be at least 512Mi: the journal needs room for its segments'
@@ -5789,9 +5811,13 @@ spec:
                       x-kubernetes-list-type: atomic
                     maxSkew:
                       format: int32
+                      maximum: 2147483647
+                      minimum: -2147483648
                       type: integer
                     minDomains:
                       format: int32
+                      maximum: 2147483647
+                      minimum: -2147483648
                       type: integer
                     nodeAffinityPolicy:
                       type: string
@@ -5925,6 +5951,7 @@ spec:
                   lastFailure:
                     description: LastFailure is when a backup failed last.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   lastName:
                     description: LastName is the newest backup's name.
@@ -5932,10 +5959,12 @@ spec:
                   lastSuccess:
                     description: LastSuccess is when the newest backup was made.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   lastVerification:
                     description: LastVerification is when a backup was last verified by a restore.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                   lastWarning:
                     description: LastWarning is what is wrong with the newest backup, for example that it was made without a quorum.
@@ -5954,6 +5983,7 @@ spec:
               certificateExpires:
                 description: CertificateExpires is the end of the server certificate's validity. It is renewed earlier.
                 format: date-time
+                pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               certificateSerial:
                 description: CertificateSerial is its serial number, in hexadecimal digits.
@@ -5964,6 +5994,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -6121,6 +6152,7 @@ spec:
                   time:
                     description: Time is when it began or last advanced.
                     format: date-time
+                    pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     type: string
                 required: [remaining, time]
                 type: object
@@ -6157,12 +6189,12 @@ spec:
                   storageSize:
                     anyOf: [{type: integer}, {type: string}]
                     description: StorageSize is the volume's size.
-                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                     x-kubernetes-int-or-string: true
                   storageUsed:
                     anyOf: [{type: integer}, {type: string}]
                     description: StorageUsed is the space used by the broker's data.
-                    pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                    pattern: ^[+-]?(\d{1,30}(\.\d{0,30})?|\.\d{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d{1,2})?$
                     x-kubernetes-int-or-string: true
                 required: [connections, messages, queues]
                 type: object

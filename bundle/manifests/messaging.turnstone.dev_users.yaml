@@ -67,6 +67,7 @@ spec:
                   revision:
                     description: 'Revision of the key: another number generates a new key. The previous key stays valid until the revision after that.'
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                 type: object
@@ -169,6 +170,7 @@ spec:
                   maxConnections:
                     description: MaxConnections that may be open at a time; 0 is no limit.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   noConnections:
@@ -233,6 +235,7 @@ spec:
               passwordRevision:
                 description: 'PasswordRevision of a generated password: another number generates a new password.'
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               passwordSecretRef:
@@ -325,6 +328,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -411,6 +415,8 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
     served: true
     storage: true
     subresources:
@@ -462,6 +468,7 @@ spec:
                   revision:
                     description: 'Revision of the key: another number generates a new key. The previous key stays valid until the revision after that.'
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                 type: object
@@ -564,6 +571,7 @@ spec:
                   maxConnections:
                     description: MaxConnections that may be open at a time; 0 is no limit.
                     format: int32
+                    maximum: 2147483647
                     minimum: 0
                     type: integer
                   noConnections:
@@ -628,6 +636,7 @@ spec:
               passwordRevision:
                 description: 'PasswordRevision of a generated password: another number generates a new password.'
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               passwordSecretRef:
@@ -720,6 +729,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -806,6 +816,8 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
     served: true
     storage: false
     subresources:

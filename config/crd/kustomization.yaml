@@ -1,14 +1,1 @@
-resources:
-- bases/messaging.turnstone.dev_bindings.yaml
-- bases/messaging.turnstone.dev_exchanges.yaml
-- bases/messaging.turnstone.dev_links.yaml
-- bases/messaging.turnstone.dev_messagebrokers.yaml
-- bases/messaging.turnstone.dev_operatorpolicies.yaml
-- bases/messaging.turnstone.dev_permissions.yaml
-- bases/messaging.turnstone.dev_policies.yaml
-- bases/messaging.turnstone.dev_queues.yaml
-- bases/messaging.turnstone.dev_roles.yaml
-- bases/messaging.turnstone.dev_rules.yaml
-- bases/messaging.turnstone.dev_topicpolicies.yaml
-- bases/messaging.turnstone.dev_users.yaml
-- bases/messaging.turnstone.dev_virtualhosts.yaml
+resources: [bases/messaging.turnstone.dev_bindings.yaml, bases/messaging.turnstone.dev_exchanges.yaml, bases/messaging.turnstone.dev_links.yaml, bases/messaging.turnstone.dev_messagebrokers.yaml, bases/messaging.turnstone.dev_operatorpolicies.yaml, bases/messaging.turnstone.dev_permissions.yaml, bases/messaging.turnstone.dev_policies.yaml, bases/messaging.turnstone.dev_queues.yaml, bases/messaging.turnstone.dev_roles.yaml, bases/messaging.turnstone.dev_rules.yaml, bases/messaging.turnstone.dev_topicpolicies.yaml, bases/messaging.turnstone.dev_users.yaml, bases/messaging.turnstone.dev_virtualhosts.yaml] # generated: files

@@ -93,13 +93,13 @@ func (v verdict) refuses(o v1.Topology) string {
 	if _, ok := o.(*v1.OperatorPolicy); ok {
 		return fmt.Sprintf("an OperatorPolicy is for namespaces with full access: %s", remedy)
 	}
-	if vhost := hostOf(o); !v.covers(vhost) {
+	if vhost := o.VirtualHost(); !v.covers(vhost) {
 		return v.uncovered(vhost, remedy)
 	}
 	if l, ok := o.(v1.Runner); ok {
 		return v.refusesLink(l, remedy)
 	}
-	if !v.administrators && hostOf(o) == object.DefaultVirtualHost && mayGrantControl(o) {
+	if !v.administrators && o.VirtualHost() == object.DefaultVirtualHost && mayGrantControl(o) {
 		return fmt.Sprintf(`in virtual host "/", assigned roles and rules for %s can give the right to manage users, which is for namespaces with administrators: %s`, controlLevel, remedy)
 	}
 	return ""
@@ -138,35 +138,6 @@ func mayGrantControl(o v1.Topology) bool {
 		})
 	}
 	return false
-}
-
-// hostOf returns the virtual host that an object represents or is in; a User has none.
-func hostOf(o v1.Topology) string {
-	switch o := o.(type) {
-	case *v1.VirtualHost:
-		return o.NameInBroker()
-	case *v1.Permission:
-		return o.Spec.VHost
-	case *v1.Role:
-		return o.Spec.VHost
-	case *v1.TopicPolicy:
-		return o.Spec.VHost
-	case *v1.Policy:
-		return o.Spec.VHost
-	case *v1.OperatorPolicy:
-		return o.Spec.VHost
-	case *v1.Exchange:
-		return o.Spec.VHost
-	case *v1.Queue:
-		return o.Spec.VHost
-	case *v1.Binding:
-		return o.Spec.VHost
-	case *v1.Link:
-		return o.Spec.VHost
-	case *v1.Rule:
-		return o.Spec.VHost
-	}
-	return ""
 }
 
 // checkNamespaces determines the permissions that the MessageBroker gives the namespaces of its objects, and marks the objects

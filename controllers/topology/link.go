@@ -64,7 +64,7 @@ func runner[S any](o v1.Runner, sc *scope, kind object.Kind, given any, finish f
 			return object.Object{}, &missingError{fmt.Sprintf("User %q does not exist in namespace %q", ref.Name, namespace), userKey(namespace, ref.Name)}
 		}
 	}
-	translated, err := object.New(kind, hostOf(o), o.NameInBroker(), spec)
+	translated, err := object.New(kind, o.VirtualHost(), o.NameInBroker(), spec)
 	if err != nil {
 		return translated, err
 	}

@@ -6,7 +6,7 @@
 // (watch.go) and compared with its digests (verify.go). A reconcile of a broker handles only objects for which one of
 // the two changed, and sends the differences as batches (POST /v1/apply), which the broker puts into order. So ten
 // thousand queues are a handful of calls, one changed object among them costs as much as one object, no change is one
-// call, and a broker that does not answer is one failure. A kind supplies only its translation (translate.go).
+// call, and a broker that does not answer is one failure. A kind supplies only its row in kind.go.
 //
 // A broker is a MessageBroker, also one of another namespace (admission.go), or one that a connection Secret names
 // (reference.go). Of several objects for one resource one owns it (claim.go), so a reconcile handles them together.
@@ -43,8 +43,6 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/metrics"
 )
 
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links;rules,verbs=get;list;watch;patch
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status;rules/status,verbs=patch
 // +kubebuilder:rbac:groups="",resources=secrets,verbs=get;list;watch;create;patch
 
 // Finalizer holds an object until its resource in the broker is deleted or retained.

@@ -12,37 +12,10 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
-
-// kind is the part of the common reconciler that differs between Kubernetes kinds.
-type kind struct {
-	name   object.Kind
-	plural string // in URLs of the API
-	sample v1.Topology
-	list   client.ObjectList // of a watch
-	// translate returns the wanted object in the broker.
-	translate func(o v1.Topology, s *scope) (object.Object, error)
-}
-
-// kinds are all kinds of objects in a broker.
-var kinds = []kind{
-	{object.KindVirtualHost, "virtualhosts", &v1.VirtualHost{}, &v1.VirtualHostList{}, virtualHost},
-	{object.KindUser, "users", &v1.User{}, &v1.UserList{}, user},
-	{object.KindPermission, "permissions", &v1.Permission{}, &v1.PermissionList{}, permission},
-	{object.KindRole, "roles", &v1.Role{}, &v1.RoleList{}, role},
-	{object.KindTopicPolicy, "topicpolicies", &v1.TopicPolicy{}, &v1.TopicPolicyList{}, topicPolicy},
-	{object.KindPolicy, "policies", &v1.Policy{}, &v1.PolicyList{}, policy},
-	{object.KindOperatorPolicy, "operatorpolicies", &v1.OperatorPolicy{}, &v1.OperatorPolicyList{}, operatorPolicy},
-	{object.KindExchange, "exchanges", &v1.Exchange{}, &v1.ExchangeList{}, exchange},
-	{object.KindQueue, "queues", &v1.Queue{}, &v1.QueueList{}, queue},
-	{object.KindBinding, "bindings", &v1.Binding{}, &v1.BindingList{}, binding},
-	{object.KindLink, "links", &v1.Link{}, &v1.LinkList{}, link},
-	{object.KindRule, "rules", &v1.Rule{}, &v1.RuleList{}, rule},
-}
 
 func virtualHost(o v1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1.VirtualHost).Spec

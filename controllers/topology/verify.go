@@ -284,16 +284,6 @@ func (x *index) result(m *brokerState, e *entry, result object.Result, revision 
 	delete(m.found, e.wanted.Key.Sum())
 }
 
-// kindIndex returns the index of a kind in kinds; -1 if Kubernetes has no objects of it.
-func kindIndex(k object.Kind) int {
-	for i := range kinds {
-		if kinds[i].name == k {
-			return i
-		}
-	}
-	return -1
-}
-
 // userKind is the index of users in kinds.
 var userKind = kindIndex(object.KindUser)
 

@@ -1,13 +1,13 @@
-// Command crd completes the CustomResourceDefinitions that controller-gen has written:
+// Command crd completes the CustomResourceDefinitions that controller-gen has written, and the lists of them in other manifests:
 //
 //   - The integer fields of sizes and times also take text such as 1Gi or 7d, which no marker can say for an integer with bounds.
+//   - Every field gets the bounds of its Go type, so that whatever a schema admits decodes.
+//   - Objects can be selected by their broker and their virtual host.
 //   - Kubernetes' own types lose their inner descriptions, which `kubectl explain pod.spec` has. With them the definition of
 //     MessageBroker would be too large for a client-side apply.
 //   - Each definition also serves the version v1alpha1, with the same schema.
 //
-// Usage:
-//
-//	crd FILE...
+// It runs in the root of the repository.
 package main
 
 import (
@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -42,21 +43,32 @@ var embedded = []string{
 }
 
 func main() {
-	for _, file := range os.Args[1:] {
-		if err := rewrite(file); err != nil {
-			fmt.Fprintf(os.Stderr, "crd: %s: %v\n", file, err)
-			os.Exit(1)
-		}
+	if err := run(); err != nil {
+		fmt.Fprintln(os.Stderr, "crd:", err)
+		os.Exit(1)
 	}
 }
 
-func rewrite(file string) error {
+func run() error {
+	files, err := filepath.Glob("config/crd/bases/*.yaml")
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		if err := rewrite(file, completed); err != nil {
+			return err
+		}
+	}
+	return writeLists(files)
+}
+
+func rewrite(file string, change func([]byte) ([]byte, error)) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	if text, err = completed(text); err != nil {
-		return err
+	if text, err = change(text); err != nil {
+		return fmt.Errorf("%s: %w", file, err)
 	}
 	return os.WriteFile(file, text, 0o644)
 }
@@ -81,6 +93,8 @@ func completed(text []byte) ([]byte, error) {
 		}
 	}
 	widenSpec(at(stored, schemaPath("spec")...))
+	bound(at(stored, "schema", "openAPIV3Schema"))
+	addSelectableFields(stored)
 	unwrap(stored)
 	earlier := maps.Clone(stored)
 	earlier["name"], earlier["storage"] = v1.EarlierVersion, false
@@ -90,6 +104,19 @@ func completed(text []byte) ([]byte, error) {
 		out, err = withShortLists(out)
 	}
 	return append([]byte("---\n"), out...), err
+}
+
+// addSelectableFields lets field selectors name the broker and the virtual host, where a version has those fields.
+func addSelectableFields(version map[string]any) {
+	var fields []any
+	for _, name := range []string{"spec.brokerRef.name", "spec.vhost"} {
+		if at(version, schemaPath(name)...) != nil {
+			fields = append(fields, map[string]any{"jsonPath": "." + name})
+		}
+	}
+	if fields != nil {
+		version["selectableFields"] = fields
+	}
 }
 
 // withShortLists returns a document in which the lists enum, required and anyOf take one line each.

@@ -365,6 +365,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -465,6 +466,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: true
     subresources:
@@ -816,6 +820,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -916,6 +921,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: false
     subresources:

@@ -145,6 +145,8 @@ spec:
               priority:
                 description: 'Priority decides between the topic rules of several roles: those of the highest are evaluated first, then those of the smaller name.'
                 format: int32
+                maximum: 2147483647
+                minimum: -2147483648
                 type: integer
               read:
                 description: Read matches the names that the users may consume from. Topic rules open the exchange of MQTT without it.
@@ -301,6 +303,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -381,6 +384,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: true
     subresources:
@@ -511,6 +517,8 @@ spec:
               priority:
                 description: 'Priority decides between the topic rules of several roles: those of the highest are evaluated first, then those of the smaller name.'
                 format: int32
+                maximum: 2147483647
+                minimum: -2147483648
                 type: integer
               read:
                 description: Read matches the names that the users may consume from. Topic rules open the exchange of MQTT without it.
@@ -667,6 +675,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -747,6 +756,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: false
     subresources:

@@ -10,7 +10,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [messagebrokers, virtualhosts, users, permissions, roles, policies, operatorpolicies, topicpolicies, exchanges, queues, bindings, links, rules]
+  resources: [bindings, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: all kinds
   verbs: [get, list, watch]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]
@@ -25,9 +25,12 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [{{ if $roles.messageBrokers }}messagebrokers, {{ end }}virtualhosts, users, permissions, roles, policies, operatorpolicies, topicpolicies, exchanges, queues, bindings, links, rules]
+  resources: [bindings, exchanges, links, operatorpolicies, permissions, policies, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: kinds inside brokers
   verbs: [create, update, patch, delete, deletecollection]
 {{- if $roles.messageBrokers }}
+- apiGroups: [messaging.turnstone.dev]
+  resources: [messagebrokers] # generated: other kinds
+  verbs: [create, update, patch, delete, deletecollection]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]
   verbs: [update, patch]

@@ -237,6 +237,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -317,6 +318,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: true
     subresources:
@@ -540,6 +544,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -620,6 +625,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: false
     subresources:

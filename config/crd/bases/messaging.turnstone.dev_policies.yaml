@@ -143,6 +143,8 @@ spec:
               priority:
                 description: 'Priority decides where several policies match: the highest applies and no other, then the smaller name.'
                 format: int32
+                maximum: 2147483647
+                minimum: -2147483648
                 type: integer
               vhost:
                 default: /
@@ -185,6 +187,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -265,6 +268,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: true
     subresources:
@@ -394,6 +400,8 @@ spec:
               priority:
                 description: 'Priority decides where several policies match: the highest applies and no other, then the smaller name.'
                 format: int32
+                maximum: 2147483647
+                minimum: -2147483648
                 type: integer
               vhost:
                 default: /
@@ -436,6 +444,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -516,6 +525,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: false
     subresources:

@@ -700,6 +700,7 @@ spec:
               maxAttempts:
                 description: MaxAttempts is how often an action is tried whose web service or queue refuses it; unset, 3 with an error action, and else no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               maxHops:
@@ -794,6 +795,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -830,6 +832,7 @@ spec:
               lastErrorTime:
                 description: LastErrorTime is when that error occurred. It is not updated while the same error keeps the link retrying.
                 format: date-time
+                pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               node:
                 description: Node is the member of the broker that runs the link.
@@ -898,6 +901,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: true
     subresources:
@@ -1584,6 +1590,7 @@ spec:
               maxAttempts:
                 description: MaxAttempts is how often an action is tried whose web service or queue refuses it; unset, 3 with an error action, and else no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               maxHops:
@@ -1678,6 +1685,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -1714,6 +1722,7 @@ spec:
               lastErrorTime:
                 description: LastErrorTime is when that error occurred. It is not updated while the same error keeps the link retrying.
                 format: date-time
+                pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                 type: string
               node:
                 description: Node is the member of the broker that runs the link.
@@ -1782,6 +1791,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: false
     subresources:

@@ -212,6 +212,8 @@ spec:
               priority:
                 description: 'Priority decides where several policies match: the highest wins, then the smaller name.'
                 format: int32
+                maximum: 2147483647
+                minimum: -2147483648
                 type: integer
               publishers:
                 description: Publishers are the users that may publish; empty, all users with the permission.
@@ -488,6 +490,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -568,6 +571,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: true
     subresources:
@@ -766,6 +772,8 @@ spec:
               priority:
                 description: 'Priority decides where several policies match: the highest wins, then the smaller name.'
                 format: int32
+                maximum: 2147483647
+                minimum: -2147483648
                 type: integer
               publishers:
                 description: Publishers are the users that may publish; empty, all users with the permission.
@@ -1042,6 +1050,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -1122,6 +1131,9 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
     served: true
     storage: false
     subresources:

@@ -120,11 +120,13 @@ spec:
               maxConnections:
                 description: MaxConnections that may be open; 0 is no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               maxQueues:
                 description: MaxQueues that may exist; 0 is no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               name:
@@ -192,6 +194,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -272,6 +275,8 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
     served: true
     storage: true
     subresources:
@@ -378,11 +383,13 @@ spec:
               maxConnections:
                 description: MaxConnections that may be open; 0 is no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               maxQueues:
                 description: MaxQueues that may exist; 0 is no limit.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               name:
@@ -450,6 +457,7 @@ spec:
                   properties:
                     lastTransitionTime:
                       format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       type: string
                     message:
                       maxLength: 32768
@@ -530,6 +538,8 @@ spec:
             type: object
         required: [spec]
         type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
     served: true
     storage: false
     subresources:

@@ -278,19 +278,19 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
-  - messagebrokers
-  - virtualhosts
-  - users
-  - permissions
-  - roles
-  - policies
-  - operatorpolicies
-  - topicpolicies
-  - exchanges
-  - queues
   - bindings
+  - exchanges
   - links
+  - messagebrokers
+  - operatorpolicies
+  - permissions
+  - policies
+  - queues
+  - roles
   - rules
+  - topicpolicies
+  - users
+  - virtualhosts
   verbs:
   - get
   - list
@@ -314,18 +314,18 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
-  - virtualhosts
-  - users
-  - permissions
-  - roles
-  - policies
-  - operatorpolicies
-  - topicpolicies
-  - exchanges
-  - queues
   - bindings
+  - exchanges
   - links
+  - operatorpolicies
+  - permissions
+  - policies
+  - queues
+  - roles
   - rules
+  - topicpolicies
+  - users
+  - virtualhosts
   verbs:
   - create
   - update

@@ -1,0 +1,44 @@
+package topology
+
+import (
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links;rules,verbs=get;list;watch;patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status;rules/status,verbs=patch
+
+// kind is the part of the common reconciler that differs between Kubernetes kinds.
+type kind struct {
+	name   object.Kind
+	plural string // in URLs of the API
+	sample v1.Topology
+	list   client.ObjectList // of a watch
+	// translate returns the wanted object in the broker.
+	translate func(o v1.Topology, s *scope) (object.Object, error)
+}
+
+// kinds are all kinds of objects in a broker, in the order of their dependencies.
+var kinds = []kind{
+	{object.KindVirtualHost, "virtualhosts", &v1.VirtualHost{}, &v1.VirtualHostList{}, virtualHost},
+	{object.KindUser, "users", &v1.User{}, &v1.UserList{}, user},
+	{object.KindPermission, "permissions", &v1.Permission{}, &v1.PermissionList{}, permission},
+	{object.KindRole, "roles", &v1.Role{}, &v1.RoleList{}, role},
+	{object.KindTopicPolicy, "topicpolicies", &v1.TopicPolicy{}, &v1.TopicPolicyList{}, topicPolicy},
+	{object.KindPolicy, "policies", &v1.Policy{}, &v1.PolicyList{}, policy},
+	{object.KindOperatorPolicy, "operatorpolicies", &v1.OperatorPolicy{}, &v1.OperatorPolicyList{}, operatorPolicy},
+	{object.KindExchange, "exchanges", &v1.Exchange{}, &v1.ExchangeList{}, exchange},
+	{object.KindQueue, "queues", &v1.Queue{}, &v1.QueueList{}, queue},
+	{object.KindBinding, "bindings", &v1.Binding{}, &v1.BindingList{}, binding},
+	{object.KindLink, "links", &v1.Link{}, &v1.LinkList{}, link},
+	{object.KindRule, "rules", &v1.Rule{}, &v1.RuleList{}, rule},
+}
+
+// kindIndex returns the index of a kind in kinds; -1 if Kubernetes has no objects of it.
+func kindIndex(name object.Kind) int {
+	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
+}
