@@ -2,9 +2,9 @@ package v1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// Backup describes the CronJobs that back up a running broker and verify backups by restoring them.
+// BackupSchedule describes the CronJobs that back up a running broker and verify backups by restoring them.
 // +kubebuilder:validation:XValidation:rule="!has(self.recipients) || !has(self.verify) || !self.verify || has(self.identitySecretName)",message="verify needs identitySecretName with recipients"
-type Backup struct {
+type BackupSchedule struct {
 	// Schedule as in a CronJob, in UTC, such as "0 3 * * *".
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
@@ -37,7 +37,18 @@ type Backup struct {
 }
 
 // Restore names the backup with which a new broker begins.
+// +kubebuilder:validation:XValidation:rule="!has(self.policy) || self.policy == 'Required' || !has(self.name)",message="policy IfAvailable takes the newest backup: remove name, or the policy"
 type Restore struct {
+	// Policy is what a new broker does if the store confirms that it has no backup: it waits with Required, the default, and starts empty
+	// with IfAvailable. It waits in any case for a store that it cannot read.
+	// +kubebuilder:validation:Enum=Required;IfAvailable
+	// +optional
+	Policy RestorePolicy `json:"policy,omitempty"`
+	// Links is the state in which the restored links and rules begin; unset, Paused if the backup is of a broker with another name or
+	// namespace. A paused link or rule runs once a Link or Rule object declares it, and all run once this is Running.
+	// +kubebuilder:validation:Enum=Paused;Running
+	// +optional
+	Links RestoredLinks `json:"links,omitempty"`
 	// Name of the backup, as status.backup.lastName has it; unset, the newest.
 	// +kubebuilder:validation:MaxLength=255
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.-]+$`
@@ -49,6 +60,24 @@ type Restore struct {
 	// S3 is where the backup is, as in spec.backup. Without a prefix it is one of a broker of this namespace and name.
 	S3 S3 `json:"s3"`
 }
+
+// RestorePolicy is whether a new broker may start without a backup.
+type RestorePolicy string
+
+// The policies; unset is Required.
+const (
+	RestoreRequired    RestorePolicy = "Required"
+	RestoreIfAvailable RestorePolicy = "IfAvailable"
+)
+
+// RestoredLinks is whether the links and rules of a backup run after its restore.
+type RestoredLinks string
+
+// The states.
+const (
+	LinksPaused  RestoredLinks = "Paused"
+	LinksRunning RestoredLinks = "Running"
+)
 
 // S3 is a place in an object store that speaks the protocol of Amazon S3.
 type S3 struct {
@@ -79,8 +108,8 @@ type S3 struct {
 	SecretName string `json:"secretName,omitempty"`
 }
 
-// BackupStatus is the result of the latest backups.
-type BackupStatus struct {
+// BackupSummary is the result of the latest backups.
+type BackupSummary struct {
 	// LastSuccess is when the newest backup was made.
 	// +optional
 	LastSuccess *metav1.Time `json:"lastSuccess,omitempty"`

@@ -38,7 +38,7 @@ type ServiceAccount struct {
 	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
-// Credentials are the Secrets with the passwords of a broker's first users.
+// Credentials are the Secrets with the passwords of a broker's first users, and with its encryption key.
 type Credentials struct {
 	// Admin is the administrator account of the operator.
 	// +optional
@@ -46,4 +46,8 @@ type Credentials struct {
 	// DefaultUser is the user of the binding.
 	// +optional
 	DefaultUser *PasswordReference `json:"defaultUser,omitempty"`
+	// EncryptionKey has the key, of at least 32 bytes, that seals shared access keys and the secrets of links and rules; unset, a key is
+	// generated. It must stay the same. Setting it restarts the pods, unless the broker has serviceBus or fleets.
+	// +optional
+	EncryptionKey *SecretKeyReference `json:"encryptionKey,omitempty"`
 }

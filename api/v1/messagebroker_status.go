@@ -75,7 +75,7 @@ type MessageBrokerStatus struct {
 	Usage *Usage `json:"usage,omitempty"`
 	// Backup is the result of the latest backups.
 	// +optional
-	Backup *BackupStatus `json:"backup,omitempty"`
+	Backup *BackupSummary `json:"backup,omitempty"`
 }
 
 // Progress is how far a change, or the recovery from an outage, has come.

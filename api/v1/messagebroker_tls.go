@@ -30,13 +30,18 @@ type TLS struct {
 	// ClientAuthentication configures client certificates; unset, none are requested.
 	// +optional
 	ClientAuthentication *ClientAuthentication `json:"clientAuthentication,omitempty"`
-	// Authority configures the rotation of the broker's own certificate authority.
+	// Authority configures the broker's own certificate authority.
 	// +optional
 	Authority *Authority `json:"authority,omitempty"`
 }
 
-// Authority configures the rotation of the broker's own certificate authority. A rotation restarts no pod.
+// Authority configures the broker's own certificate authority. A rotation restarts no pod.
+// +kubebuilder:validation:XValidation:rule="!(has(self.secretRef) && has(self.revision))",message="secretRef and revision exclude each other: to rotate the authority, change its Secret"
 type Authority struct {
+	// SecretRef names a Secret with the self-signed authority in tls.crt and tls.key; unset, one is generated. Another authority in the
+	// Secret starts a rotation.
+	// +optional
+	SecretRef *LocalReference `json:"secretRef,omitempty"`
 	// Revision starts a rotation when it is raised. The condition AuthorityRotated shows the progress.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=2147483647

@@ -160,8 +160,8 @@ type MessageBrokerSpec struct {
 	// ServiceAccount of the pods; unset, one without permissions.
 	// +optional
 	ServiceAccount *ServiceAccount `json:"serviceAccount,omitempty"`
-	// Credentials are Secrets with the first users' passwords; unset, those are generated. Changes need no
-	// restart.
+	// Credentials are Secrets with the first users' passwords and the encryption key; unset, those are generated. Changed passwords
+	// need no restart.
 	// +optional
 	Credentials *Credentials `json:"credentials,omitempty"`
 	// LoginSources admit clients without a password in the broker, and are asked in order. Changes, also of their Secrets,
@@ -179,8 +179,8 @@ type MessageBrokerSpec struct {
 	Routes []ListenerRoute `json:"routes,omitempty"`
 	// Backup stores backups of the broker, made while it runs.
 	// +optional
-	Backup *Backup `json:"backup,omitempty"`
-	// Restore fills a new broker with the data of a backup, which may come from another broker.
+	Backup *BackupSchedule `json:"backup,omitempty"`
+	// Restore fills a new broker with the data of a backup, which may come from another broker. A volume with data stays as it is.
 	// +optional
 	Restore *Restore `json:"restore,omitempty"`
 }

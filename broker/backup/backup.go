@@ -143,6 +143,23 @@ func NameAt(t time.Time, incarnation string) string {
 	return name + ".tar.zst"
 }
 
+// TimeOf returns the time in the name of a backup; zero for another text.
+func TimeOf(name string) time.Time {
+	if !IsName(name) {
+		return time.Time{}
+	}
+	t, _ := time.Parse(nameTime, strings.TrimPrefix(name, "turnstone-")[:len(nameTime)]) // zero after an error
+	return t
+}
+
+// DataOf returns the part of a backup's name that is the same for all backups of one incarnation; empty if it has none.
+func DataOf(name string) string {
+	if found := names.FindStringSubmatch(name); found != nil {
+		return found[1]
+	}
+	return ""
+}
+
 // dataOf returns the part of a name that identifies an incarnation.
 func dataOf(incarnation string) string {
 	const limit = 8

@@ -31,6 +31,11 @@ type archived struct {
 	Time  time.Time `json:"time"`  // of the backup
 	// Warning is what is wrong with a backup that succeeded.
 	Warning string `json:"warning,omitempty"`
+	// Earlier is the newest backup in the bucket from before --began.
+	Earlier string `json:"earlier,omitempty"`
+	// Owner is the broker that made a restored backup, if that is known. Held means that the restore holds links and rules.
+	Owner string `json:"owner,omitempty"`
+	Held  bool   `json:"held,omitempty"`
 }
 
 // mayLack returns the warning for a backup of a member that was behind its cluster for a reason; none without one.
@@ -97,6 +102,7 @@ type backupOptions struct {
 	wait       time.Duration
 	stale      bool
 	recipients recipientFlags
+	lineage
 }
 
 func backupCommand(stdout, stderr io.Writer) *cobra.Command {
@@ -129,39 +135,15 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 	cmd.Flags().DurationVar(&o.wait, "wait", 0, "try again for `DURATION` while the broker is unreachable or unavailable, such as 1m")
 	cmd.Flags().BoolVar(&o.stale, "stale", false, "accept the data of a member that cannot catch up with its cluster, such as without a quorum")
 	o.recipients.add(cmd)
+	o.addFlags(cmd)
 	resultFlag(cmd, &result)
-	cmd.AddCommand(listBackups(stdout), keygenCommand(stdout))
+	cmd.AddCommand(listBackups(stdout), deleteBackup(), keygenCommand(stdout))
 	return cmd
 }
 
 // s3Help is the help text about buckets.
 const s3Help = "Access to the bucket comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE.\n" +
 	"Without keys, it comes from AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or from AWS_CONTAINER_CREDENTIALS_FULL_URI."
-
-func listBackups(stdout io.Writer) *cobra.Command {
-	return &cobra.Command{
-		Use: "list s3://BUCKET/PREFIX", Short: "List the backups in a bucket, the oldest first", Args: cobra.ExactArgs(1), Long: s3Help,
-		RunE: func(_ *cobra.Command, args []string) error {
-			place, err := s3.Open(args[0], os.Getenv)
-			if err != nil {
-				return manage.Usage(err)
-			}
-			ctx, stop := signalled()
-			defer stop()
-			all, err := place.List(ctx)
-			for _, o := range all {
-				mark := ""
-				if o.Damaged {
-					mark = "\tdamaged"
-				}
-				if _, err := fmt.Fprintf(stdout, "%s\t%d%s\n", o.Name, o.Bytes, mark); err != nil {
-					return err
-				}
-			}
-			return err
-		},
-	}
-}
 
 // backup takes a backup and brings it to its destination.
 func (o *backupOptions) backup(ctx context.Context, destination string, stdout, stderr io.Writer) (archived, error) {
@@ -177,6 +159,9 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 		if place, err = s3.Open(destination, os.Getenv); err != nil {
 			return archived{}, manage.Usage(err)
 		}
+	}
+	if err := o.inspect(ctx, place); err != nil {
+		return archived{}, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the request, which Close cannot do beside a read that has stalled
@@ -257,11 +242,17 @@ func temporary(err error) bool {
 
 // upload stores a backup in a bucket, and then deletes those of the same data that are too many.
 func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archived, b *client.Backup, archive outgoing) (archived, error) {
-	stored, err := place.Put(ctx, backup.NameAt(done.Time, b.Incarnation)+archive.suffix, archive, backup.MaxSize(b.Bytes))
+	done.Earlier = o.earlier(b.Incarnation)
+	as := s3.Object{Name: backup.NameAt(done.Time, b.Incarnation) + archive.suffix, Owner: o.owner, Pinned: o.pin, Unrelated: done.Earlier != ""}
+	stored, err := place.Put(ctx, as, archive, backup.MaxSize(b.Bytes))
 	if err != nil {
 		return done, err
 	}
 	done.Name, done.Bytes = stored.Name, stored.Bytes
+	if stored.Unrelated {
+		done.addWarning("the data began empty although " + place.String() + " had backups, so a restore of the newest backup takes " + done.Earlier +
+			": restore that one, or delete the earlier backups, or use another prefix")
+	}
 	if o.keep == 0 || archive.Damage() != "" {
 		return done, nil
 	}

@@ -27,6 +27,11 @@ type restoreOptions struct {
 	result     string
 	verify     bool
 	identities []string
+
+	ifEmpty     bool
+	ifAvailable bool
+	holdLinks   bool
+	owner       string
 }
 
 func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
@@ -57,12 +62,20 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 	cmd.Flags().StringVar(&o.dir, "data", "", "data `DIR` (same default as serve)")
 	cmd.Flags().BoolVar(&o.verify, "verify", false, "restore into a temporary directory under --data, read all data, print a summary, and remove the directory")
 	cmd.Flags().StringArrayVar(&o.identities, "identity", nil, "`FILE` with the private key of an encrypted backup; can be repeated")
+	cmd.Flags().BoolVar(&o.ifEmpty, "if-empty", false, "do nothing if the directory has data")
+	cmd.Flags().BoolVar(&o.ifAvailable, "if-available", false, "as --if-empty, and also do nothing if the store confirms that s3://BUCKET/PREFIX has no backup")
+	cmd.Flags().BoolVar(&o.holdLinks, "hold-links", false, "make a copy, whose links and rules do not run until they are resumed")
+	cmd.Flags().StringVar(&o.owner, "owner", "", "as --hold-links, unless `NAME` is the backup's owner, or the PREFIX of a backup without an owner")
+	cmd.MarkFlagsMutuallyExclusive("verify", "if-available")
 	resultFlag(cmd, &o.result)
 	return cmd
 }
 
 // restore restores or verifies the backup, depending on the flags, and returns a sentence about the result.
 func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Reader, stderr io.Writer) (done archived, said string, err error) {
+	if o.owner != "" && !s3.IsOwner(o.owner) {
+		return done, "", badOwner(o.owner)
+	}
 	last := time.Now()
 	to := server.RestoreOptions{Dir: o.dir, Cluster: config.DefaultHere().Cluster, Progress: func(m backup.Manifest, written int64) {
 		if time.Since(last) >= progressInterval && m.Bytes > 0 {
@@ -78,6 +91,11 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 		return done, "", err
 	}
 	to.Open = func() (io.ReadCloser, error) { return from.openPlain(o.identities) }
+	to.IfEmpty = o.ifEmpty || o.ifAvailable
+	to.Describe = func() server.Origin {
+		isCopy := o.owner != "" && o.owner != cmp.Or(from.object.Owner, from.prefix)
+		return server.Origin{Name: from.object.Name, Owner: from.object.Owner, HoldLinks: o.holdLinks || isCopy}
+	}
 	var r server.Restored
 	var contents server.Contents
 	if o.verify {
@@ -88,10 +106,18 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 	if r.Damage != "" && (err != nil || o.verify) {
 		err = errors.Join(err, fmt.Errorf("%s; restore an earlier backup, or unpack this one with tar --zstd -xf and run turnstone check-data --salvage", wasDamaged(r.Damage)))
 	}
-	if err != nil {
+	switch {
+	case o.ifAvailable && errors.Is(err, s3.ErrNoBackup):
+		return done, source + " has no backup: " + o.dir + " stays empty", nil
+	case err != nil:
 		return done, "", fmt.Errorf("restore %s: %w", source, err)
+	case r.Skipped:
+		return done, o.dir + " has data: nothing to do", nil
 	}
-	done = archived{Name: cmp.Or(from.object, source), Bytes: from.read, Time: r.Time, Warning: mayLack(r.Behind)}
+	done = archived{
+		Name: cmp.Or(from.object.Name, r.Origin.Name, source), Bytes: from.read, Time: r.Time, Warning: mayLack(r.Behind),
+		Owner: r.Origin.Owner, Held: r.Origin.HoldLinks,
+	}
 	if r.Damage != "" {
 		done.addWarning(fmt.Sprintf("%s; turnstone check-data %s lists what is lost", wasDamaged(r.Damage), o.dir))
 	}
@@ -109,6 +135,9 @@ func (o *restoreOptions) restore(ctx context.Context, source string, stdin io.Re
 	default:
 		said = fmt.Sprintf("%s has the backup of %s", o.dir, taken)
 	}
+	if done.Held && !r.Before && !o.verify {
+		said += "; its links and rules will be held"
+	}
 	return done, said, nil
 }
 
@@ -124,8 +153,9 @@ type archiveReader struct {
 	source  string
 	stdin   io.Reader
 	watched io.Reader
-	object  string // the name in a bucket, when it is open
-	read    int64  // bytes
+	object  s3.Object // in a bucket, when it is open
+	prefix  string    // of that object
+	read    int64     // bytes
 }
 
 // name returns a text that is the same for the same source; empty when there is no telling.
@@ -183,7 +213,8 @@ func (r *archiveReader) download() (io.ReadCloser, error) {
 		return nil, manage.Usage(err)
 	}
 	o, from, err := place.Get(r.ctx)
-	r.object = o.Name
+	r.object = o
+	r.prefix = place.Prefix()
 	return from, err
 }
 

@@ -23,6 +23,8 @@ type LinkSpec struct {
 	Selector string `json:"selector,omitempty"`
 	// Paused stops the link and keeps its messages.
 	Paused bool `json:"paused,omitempty"`
+	// Held is set by the restore of a copy. A held link does not run at all, whereas a paused link may gather messages at its peer.
+	Held bool `json:"held,omitempty"`
 	// StandbyFor is a web address that answers GET with 200 for as long as another broker does the work of this link. Meanwhile the paused
 	// link keeps only the last seconds of the messages that it gathers at its source, so it can take over without repeating the others.
 	StandbyFor LinkEnd `json:"standbyFor,omitzero"`

@@ -34,6 +34,8 @@ type RuleSpec struct {
 
 	// Disabled stops the rule. It gathers no new messages, and keeps those that wait.
 	Disabled bool `json:"disabled,omitempty"`
+	// Held is set by the restore of a copy. A held rule runs no action.
+	Held bool `json:"held,omitempty"`
 	// MaxAttempts is how often an action is tried whose web service or queue refuses it for the time being. Zero is DefaultRuleAttempts
 	// for a rule with an error action, and otherwise no limit.
 	MaxAttempts int `json:"maxAttempts,omitempty"`

@@ -30,16 +30,31 @@ type RestoreOptions struct {
 	Source string
 	// Open is called when the directory can take the backup.
 	Open func() (io.ReadCloser, error)
+	// Describe is called after Open; nil is allowed.
+	Describe func() Origin
+	// IfEmpty leaves a directory with other data as it is, instead of refusing it.
+	IfEmpty bool
 	// Progress is called now and then with the bytes that are written; nil is allowed.
 	Progress func(m backup.Manifest, written int64)
 	// Cluster has the settings of the node that will use the directory.
 	Cluster config.Cluster
 }
 
+// An Origin is what a store knows of a backup, and what follows from that.
+type Origin struct {
+	Name  string `json:"name,omitempty"`
+	Owner string `json:"owner,omitempty"`
+	// HoldLinks has the first start hold all links and rules, so that a copy takes no messages from the peers of the original.
+	HoldLinks bool `json:"holdLinks,omitempty"`
+}
+
 // Restored is the result of Restore.
 type Restored struct {
 	backup.Manifest
 	Before bool // the directory has had the backup already; of the manifest there is only the time
+	// Skipped means that the directory has other data, which stays; see RestoreOptions.IfEmpty.
+	Skipped bool
+	Origin  Origin
 }
 
 // restoreRecord is the content of restoreFile.
@@ -50,7 +65,10 @@ type restoreRecord struct {
 	// Unnamed is set until the first start of a member that the restore has left with the name or the address of the backup.
 	Unnamed bool `json:"unnamed,omitempty"`
 	// Lacks is backup.Manifest.Lacks.
-	Lacks []string `json:"lacks,omitempty"`
+	Lacks  []string `json:"lacks,omitempty"`
+	Origin Origin   `json:"origin,omitzero"`
+	// LinksHeld is set when a start has followed Origin.HoldLinks.
+	LinksHeld bool `json:"linksHeld,omitempty"`
 }
 
 // unnamedSource stands for a backup without a name in restoreFile.
@@ -110,30 +128,42 @@ func (o RestoreOptions) restore() (Restored, error) {
 		return Restored{}, err
 	}
 	if r.Finished && r.Source == o.Source {
-		return Restored{Manifest: backup.Manifest{Time: r.Backup}, Before: true}, nil
+		return Restored{Manifest: backup.Manifest{Time: r.Backup}, Before: true, Origin: r.Origin}, nil
 	}
 	if r.Source != "" && !r.Finished {
 		if err := removeRestored(o.Dir); err != nil {
 			return Restored{}, err
 		}
 	}
-	if err := errors.Join(removeUnwritten(o.Dir), requireEmpty(o.Dir)); err != nil {
+	if err := removeUnwritten(o.Dir); err != nil {
 		return Restored{}, err
+	}
+	switch content, err := firstContent(o.Dir); {
+	case err != nil:
+		return Restored{}, err
+	case content != "" && o.IfEmpty:
+		return Restored{Skipped: true}, nil
+	case content != "":
+		return Restored{}, fmt.Errorf("data directory %s is not empty, it has %s: restore into another one with --data, or move it away", o.Dir, content)
 	}
 	from, err := o.Open()
 	if err != nil {
 		return Restored{}, err
 	}
-	m, err := o.fill(from)
+	var origin Origin
+	if o.Describe != nil {
+		origin = o.Describe()
+	}
+	m, err := o.fill(from, origin)
 	if err != nil { // the restored part is of no use, and may fill the disk
 		err = errors.Join(err, removeRestored(o.Dir))
 	}
-	return Restored{Manifest: m}, errors.Join(err, from.Close())
+	return Restored{Manifest: m, Origin: origin}, errors.Join(err, from.Close())
 }
 
 // fill writes everything, and at last that it has finished.
-func (o RestoreOptions) fill(from io.Reader) (backup.Manifest, error) {
-	record := restoreRecord{Source: cmp.Or(o.Source, unnamedSource)}
+func (o RestoreOptions) fill(from io.Reader, origin Origin) (backup.Manifest, error) {
+	record := restoreRecord{Source: cmp.Or(o.Source, unnamedSource), Origin: origin}
 	if err := record.write(o.Dir); err != nil {
 		return backup.Manifest{}, err
 	}
@@ -189,6 +219,21 @@ func (s *Server) nameRestored(context.Context) error {
 	return r.write(c.DataDir)
 }
 
+// holdLinks holds the links and rules at the first start of a restored copy, which is the only member of its cluster then.
+func (s *Server) holdLinks(ctx context.Context) error {
+	dir := s.options.Config.DataDir
+	r, err := readRestoreRecord(dir)
+	if err != nil || !r.Origin.HoldLinks || r.LinksHeld {
+		return err
+	}
+	if err := s.hub.HoldLinks(ctx); err != nil {
+		return fmt.Errorf("hold the links and rules of the restored copy: %w", err)
+	}
+	s.logger.Warn("the data is a restored copy: its links and rules are held", "remedy", "turnstone links resume, turnstone rules enable")
+	r.LinksHeld = true
+	return r.write(dir)
+}
+
 // removeUnwritten removes records that a crash kept from getting their name.
 func removeUnwritten(dir string) error {
 	names, err := filepath.Glob(filepath.Join(dir, restoreFile+".*"))
@@ -198,18 +243,18 @@ func removeUnwritten(dir string) error {
 	return err
 }
 
-// requireEmpty returns an error when the directory has data.
-func requireEmpty(dir string) error {
+// firstContent returns the name of a file that makes a directory one with data; empty if there is none.
+func firstContent(dir string) (string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("read data directory: %w", err)
+		return "", fmt.Errorf("read data directory: %w", err)
 	}
 	for _, e := range entries {
 		if !slices.Contains([]string{lockFile, "lost+found"}, e.Name()) {
-			return fmt.Errorf("data directory %s is not empty, it has %s: restore into another one with --data, or move it away", dir, e.Name())
+			return e.Name(), nil
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // removeRestored removes the files that a restore may have written. Its record goes last: until then the directory counts

@@ -257,6 +257,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.startScrubber,
 		s.awaitRoster,
 		s.openAudit,
+		s.holdLinks,
 		s.provisioner.bootstrap,
 		s.passwords.open,
 		s.provisioner.loadDefinitions,

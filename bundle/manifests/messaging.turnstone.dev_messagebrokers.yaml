@@ -1228,7 +1228,7 @@ spec:
                       rule: 'type(self) == int || !self.contains(''.'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''1ms'') && v <= duration(''60000ms''))'
                 type: object
               credentials:
-                description: Credentials are Secrets with the first users' passwords; unset, those are generated. Changes need no restart.
+                description: Credentials are Secrets with the first users' passwords and the encryption key; unset, those are generated. Changed passwords need no restart.
                 properties:
                   admin:
                     description: Admin is the administrator account of the operator.
@@ -1261,6 +1261,17 @@ spec:
                         minLength: 1
                         type: string
                     required: [name]
+                    type: object
+                  encryptionKey:
+                    description: EncryptionKey has the key, of at least 32 bytes, that seals shared access keys and the secrets of links and rules; unset, a key is generated. It must stay the same. Setting it restarts the pods, unless the broker has serviceBus or fleets.
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        type: string
+                    required: [key, name]
                     type: object
                 type: object
               deviceService:
@@ -2215,15 +2226,23 @@ spec:
                       rule: '!(''memory'' in self) || type(self[''memory'']) == int || !self[''memory''].endsWith(''m'') || !quantity(self[''memory'']).isLessThan(quantity(''1Mi'')) || oldSelf.hasValue() && ''memory'' in oldSelf.value() && self[''memory''] == oldSelf.value()[''memory'']'
                 type: object
               restore:
-                description: Restore fills a new broker with the data of a backup, which may come from another broker.
+                description: Restore fills a new broker with the data of a backup, which may come from another broker. A volume with data stays as it is.
                 properties:
                   identitySecretName:
                     description: IdentitySecretName is the Secret with a private key of age in "identity", for an encrypted backup.
+                    type: string
+                  links:
+                    description: Links is the state in which the restored links and rules begin; unset, Paused if the backup is of a broker with another name or namespace. A paused link or rule runs once a Link or Rule object declares it, and all run once this is Running.
+                    enum: [Paused, Running]
                     type: string
                   name:
                     description: Name of the backup, as status.backup.lastName has it; unset, the newest.
                     maxLength: 255
                     pattern: ^[A-Za-z0-9_.-]+$
+                    type: string
+                  policy:
+                    description: 'Policy is what a new broker does if the store confirms that it has no backup: it waits with Required, the default, and starts empty with IfAvailable. It waits in any case for a store that it cannot read.'
+                    enum: [Required, IfAvailable]
                     type: string
                   s3:
                     description: S3 is where the backup is, as in spec.backup. Without a prefix it is one of a broker of this namespace and name.
@@ -2257,6 +2276,9 @@ spec:
                     type: object
                 required: [s3]
                 type: object
+                x-kubernetes-validations:
+                - message: 'policy IfAvailable takes the newest backup: remove name, or the policy'
+                  rule: '!has(self.policy) || self.policy == ''Required'' || !has(self.name)'
               routes:
                 description: Routes lead from Gateways to listeners of MQTT, AMQP, STOMP, OpenWire and devices.
                 items:
@@ -2526,7 +2548,7 @@ spec:
                 description: TLS configures the server certificate and client certificates. Unset, a generated certificate authority issues the server certificate.
                 properties:
                   authority:
-                    description: Authority configures the rotation of the broker's own certificate authority.
+                    description: Authority configures the broker's own certificate authority.
                     properties:
                       overlap:
                         description: Overlap is how long the new authority is trusted before it signs, and how long the old authority is trusted afterwards; unset, 1h. Clients must read ca.crt again within this time. Less than 5m counts as 5m, which pods need to see a changed Secret.
@@ -2539,7 +2561,20 @@ spec:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
+                      secretRef:
+                        description: SecretRef names a Secret with the self-signed authority in tls.crt and tls.key; unset, one is generated. Another authority in the Secret starts a rotation.
+                        properties:
+                          name:
+                            description: Name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required: [name]
+                        type: object
                     type: object
+                    x-kubernetes-validations:
+                    - message: 'secretRef and revision exclude each other: to rotate the authority, change its Secret'
+                      rule: '!(has(self.secretRef) && has(self.revision))'
                   clientAuthentication:
                     description: ClientAuthentication configures client certificates; unset, none are requested.
                     properties:
@@ -4325,7 +4360,7 @@ spec:
                       rule: 'type(self) == int || !self.contains(''.'') && [self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(v, v >= duration(''1ms'') && v <= duration(''60000ms''))'
                 type: object
               credentials:
-                description: Credentials are Secrets with the first users' passwords; unset, those are generated. Changes need no restart.
+                description: Credentials are Secrets with the first users' passwords and the encryption key; unset, those are generated. Changed passwords need no restart.
                 properties:
                   admin:
                     description: Admin is the administrator account of the operator.
@@ -4358,6 +4393,17 @@ spec:
                         minLength: 1
                         type: string
                     required: [name]
+                    type: object
+                  encryptionKey:
+                    description: EncryptionKey has the key, of at least 32 bytes, that seals shared access keys and the secrets of links and rules; unset, a key is generated. It must stay the same. Setting it restarts the pods, unless the broker has serviceBus or fleets.
+                    properties:
+                      key:
+                        description: Key in the Secret.
+                        type: string
+                      name:
+                        description: Name of the Secret.
+                        type: string
+                    required: [key, name]
                     type: object
                 type: object
               deviceService:
@@ -5312,15 +5358,23 @@ spec:
                       rule: '!(''memory'' in self) || type(self[''memory'']) == int || !self[''memory''].endsWith(''m'') || !quantity(self[''memory'']).isLessThan(quantity(''1Mi'')) || oldSelf.hasValue() && ''memory'' in oldSelf.value() && self[''memory''] == oldSelf.value()[''memory'']'
                 type: object
               restore:
-                description: Restore fills a new broker with the data of a backup, which may come from another broker.
+                description: Restore fills a new broker with the data of a backup, which may come from another broker. A volume with data stays as it is.
                 properties:
                   identitySecretName:
                     description: IdentitySecretName is the Secret with a private key of age in "identity", for an encrypted backup.
+                    type: string
+                  links:
+                    description: Links is the state in which the restored links and rules begin; unset, Paused if the backup is of a broker with another name or namespace. A paused link or rule runs once a Link or Rule object declares it, and all run once this is Running.
+                    enum: [Paused, Running]
                     type: string
                   name:
                     description: Name of the backup, as status.backup.lastName has it; unset, the newest.
                     maxLength: 255
                     pattern: ^[A-Za-z0-9_.-]+$
+                    type: string
+                  policy:
+                    description: 'Policy is what a new broker does if the store confirms that it has no backup: it waits with Required, the default, and starts empty with IfAvailable. It waits in any case for a store that it cannot read.'
+                    enum: [Required, IfAvailable]
                     type: string
                   s3:
                     description: S3 is where the backup is, as in spec.backup. Without a prefix it is one of a broker of this namespace and name.
@@ -5354,6 +5408,9 @@ spec:
                     type: object
                 required: [s3]
                 type: object
+                x-kubernetes-validations:
+                - message: 'policy IfAvailable takes the newest backup: remove name, or the policy'
+                  rule: '!has(self.policy) || self.policy == ''Required'' || !has(self.name)'
               routes:
                 description: Routes lead from Gateways to listeners of MQTT, AMQP, STOMP, OpenWire and devices.
                 items:
@@ -5623,7 +5680,7 @@ spec:
                 description: TLS configures the server certificate and client certificates. Unset, a generated certificate authority issues the server certificate.
                 properties:
                   authority:
-                    description: Authority configures the rotation of the broker's own certificate authority.
+                    description: Authority configures the broker's own certificate authority.
                     properties:
                       overlap:
                         description: Overlap is how long the new authority is trusted before it signs, and how long the old authority is trusted afterwards; unset, 1h. Clients must read ca.crt again within this time. Less than 5m counts as 5m, which pods need to see a changed Secret.
@@ -5636,7 +5693,20 @@ spec:
                         maximum: 2147483647
                         minimum: 0
                         type: integer
+                      secretRef:
+                        description: SecretRef names a Secret with the self-signed authority in tls.crt and tls.key; unset, one is generated. Another authority in the Secret starts a rotation.
+                        properties:
+                          name:
+                            description: Name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required: [name]
+                        type: object
                     type: object
+                    x-kubernetes-validations:
+                    - message: 'secretRef and revision exclude each other: to rotate the authority, change its Secret'
+                      rule: '!(has(self.secretRef) && has(self.revision))'
                   clientAuthentication:
                     description: ClientAuthentication configures client certificates; unset, none are requested.
                     properties:

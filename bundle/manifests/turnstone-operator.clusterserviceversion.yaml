@@ -651,6 +651,7 @@ spec:
           resources:
           - jobs
           verbs:
+          - create
           - list
         - apiGroups:
           - cert-manager.io

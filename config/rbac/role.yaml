@@ -103,6 +103,7 @@ rules:
   resources:
   - jobs
   verbs:
+  - create
   - list
 - apiGroups:
   - cert-manager.io

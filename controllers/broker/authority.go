@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -25,24 +26,69 @@ const (
 	minOverlap     = 5 * time.Minute // a kubelet updates a mounted Secret within two minutes
 )
 
-// keepAuthority maintains the broker's authority: it renews one that is due, and advances a requested rotation.
-func (s *scope) keepAuthority(ctx context.Context) error {
+// keepAuthority maintains the broker's authority: it renews one that is due, and advances a requested rotation. A new broker waits for an
+// authority that the spec names.
+func (s *scope) keepAuthority(ctx context.Context) (wait, error) {
 	old, err := s.secret(ctx, resource.Authority(s.broker, certificate.Pair{}, nil))
 	if err != nil {
-		return err
+		return wait{}, err
 	}
 	s.authority, s.trusted, s.rotation = resource.Pair(old), old.Data[resource.KeyCA], resource.NotedRotation(old)
 	if old.UID == "" {
 		s.rotation.Revision, _ = s.requestedRotation()
 	}
-	if s.authority.Due(s.now) {
-		if s.authority, err = s.newAuthority(); err != nil {
-			return err
+	given, no, err := s.givenAuthority(ctx)
+	switch isUsable := s.authority.Usable(s.now) == nil; {
+	case err != nil:
+		return wait{}, err
+	case authoritySecret(s.broker) == "":
+		if s.authority.Due(s.now) {
+			s.authority, err = s.newAuthority()
 		}
+	case !isUsable && no != nil:
+		return wait{no.reason, no.message, no.after}, nil
+	case !isUsable:
+		s.authority = given
 	}
-	if err := s.rotateAuthority(ctx); err != nil {
-		return err
+	if err == nil {
+		err = s.rotateAuthority(ctx, given)
 	}
+	if err != nil {
+		return wait{}, err
+	}
+	return wait{}, s.storeAuthority(ctx, old)
+}
+
+// authoritySecret returns the name of spec.tls.authority.secretRef; empty if there is none.
+func authoritySecret(b *v1.MessageBroker) string {
+	if t := b.Spec.TLS; t != nil && t.Authority != nil && t.Authority.SecretRef != nil {
+		return t.Authority.SecretRef.Name
+	}
+	return ""
+}
+
+// givenAuthority returns the authority that the spec names; the zero value if it names none, or with a trouble.
+func (s *scope) givenAuthority(ctx context.Context) (certificate.Pair, *trouble, error) {
+	name := authoritySecret(s.broker)
+	if name == "" {
+		return certificate.Pair{}, nil, nil
+	}
+	secret, no, err := s.foreignSecret(ctx, name)
+	if err != nil {
+		return certificate.Pair{}, nil, err
+	}
+	if no == nil {
+		given, err := certificate.GivenAuthority(resource.Pair(secret), s.now)
+		if err == nil {
+			return given, nil, nil
+		}
+		no = &trouble{condition.SecretUnusable, fmt.Sprintf("Secret %q of spec.tls.authority.secretRef: %v", name, err), true, pollInterval}
+	}
+	s.noteCredentials(no)
+	return certificate.Pair{}, no, nil
+}
+
+func (s *scope) storeAuthority(ctx context.Context, old *corev1.Secret) error {
 	s.trusted = certificate.Bundle(s.authority, s.trusted, s.now)
 	wanted := resource.Authority(s.broker, s.authority, s.trusted)
 	if err := resource.NoteRotation(wanted, s.rotation); err != nil {
@@ -76,21 +122,32 @@ func (s *scope) requestedRotation() (revision int32, overlap time.Duration) {
 	return t.Authority.Revision, max(overlap, minOverlap)
 }
 
-// rotateAuthority takes at most one step of a rotation. A rotation that has begun ends before the next one begins.
-func (s *scope) rotateAuthority(ctx context.Context) (err error) {
+// rotateAuthority takes at most one step of a rotation. A rotation that has begun ends before the next one begins. Given is
+// the authority that the spec names, if there is one.
+func (s *scope) rotateAuthority(ctx context.Context, given certificate.Pair) (err error) {
 	r := &s.rotation
 	revision, overlap := s.requestedRotation()
-	if r.Phase == certificate.Settled {
-		if revision <= r.Revision {
-			return nil
-		}
+	isGiven := authoritySecret(s.broker) != ""
+	switch {
+	case r.Phase != certificate.Settled:
+	case given.Certificate != nil && !bytes.Equal(given.Certificate, s.authority.Certificate):
+		*r = certificate.Rotation{Revision: r.Revision, Phase: certificate.Trusting, Next: given}
+	case revision > r.Revision:
 		*r = certificate.Rotation{Revision: revision, Phase: certificate.Trusting}
+	default:
+		return nil
 	}
-	if revision >= r.Revision {
+	if revision >= r.Revision || isGiven {
 		r.Overlap = overlap
 	}
 	if r.Phase == certificate.Trusting {
-		if r.Next.Due(s.now) { // there is none yet, or it is damaged
+		switch {
+		case given.Certificate != nil && !bytes.Equal(given.Certificate, r.Next.Certificate):
+			r.Next = given
+			r.Since = time.Time{}
+		case isGiven && r.Next.Usable(s.now) != nil: // the Secret has to provide it
+			return nil
+		case !isGiven && r.Next.Due(s.now): // there is none yet, or it is damaged
 			if r.Next, err = s.newAuthority(); err != nil {
 				return err
 			}
@@ -152,17 +209,21 @@ func (s *scope) noteRotation() {
 		when = fmt.Sprintf("at %s, or later when the broker is Ready", r.Since.Add(r.Overlap).Format(time.RFC3339))
 	}
 	reverted := ""
-	if requested, _ := s.requestedRotation(); requested < r.Revision {
+	next := fmt.Sprintf("the authority of revision %d", r.Revision)
+	secret := authoritySecret(s.broker)
+	if requested, _ := s.requestedRotation(); secret != "" {
+		next = "the authority of Secret " + secret
+	} else if requested < r.Revision {
 		reverted = fmt.Sprintf(". A rotation cannot be taken back, and only a revision above %d begins another", r.Revision)
 	}
 	switch {
 	case r.Phase == certificate.Trusting:
 		s.note(condition.AuthorityRotated, metav1.ConditionUnknown, condition.TrustingNew, fmt.Sprintf(
-			"the authority of revision %d begins to sign %s: until then, give clients the new ca.crt of Secret %s", r.Revision, when, resource.AuthoritySecret(s.broker.Name))+reverted)
+			"%s begins to sign %s: until then, give clients the new ca.crt of Secret %s", next, when, resource.AuthoritySecret(s.broker.Name))+reverted)
 	case r.Phase == certificate.Retiring:
 		s.note(condition.AuthorityRotated, metav1.ConditionUnknown, condition.RetiringOld, fmt.Sprintf(
-			"the authority of revision %d signs; earlier authorities leave ca.crt %s", r.Revision, when)+reverted)
-	case r.Revision > 0:
+			"%s signs; earlier authorities leave ca.crt %s", next, when)+reverted)
+	case r.Revision > 0 && secret == "":
 		s.note(condition.AuthorityRotated, metav1.ConditionTrue, condition.Rotated, fmt.Sprintf("the authority of revision %d has replaced all earlier authorities", r.Revision)+reverted)
 	default:
 		s.clear(condition.AuthorityRotated)

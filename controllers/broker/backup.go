@@ -26,10 +26,14 @@ func backups(ctx context.Context, s *scope) (wait, error) {
 	if err := s.dropBackups(ctx); err != nil || s.broker.Spec.Backup == nil {
 		return wait{}, err
 	}
-	s.backup = cmp.Or(s.broker.Status.Backup, &v1.BackupStatus{}).DeepCopy()
+	s.backup = cmp.Or(s.broker.Status.Backup, &v1.BackupSummary{}).DeepCopy()
 	no, err := s.storeSecret(ctx, s.broker.Spec.Backup.S3.SecretName)
 	if err != nil {
 		return wait{}, err
+	}
+	if taken := s.prefixTaken(s.broker.Spec.Backup.S3); taken != nil {
+		no = taken
+		err = s.remove(ctx, resource.Foreign(s.broker, resource.CronJobKind, resource.BackupName(s.broker.Name)))
 	}
 	if no == nil {
 		no, err = s.scheduleBackups(ctx)
@@ -48,15 +52,22 @@ func backups(ctx context.Context, s *scope) (wait, error) {
 // unscheduled begins the messages about CronJobs that the API server refuses.
 const unscheduled = "backups cannot be scheduled"
 
+// subject returns what the jobs of backups must know of the broker.
+func (s *scope) subject() resource.Subject {
+	return resource.Subject{
+		Image: cmp.Or(s.broker.Spec.Image, s.served, s.Image), ServerName: s.serverName, ClusterIP: s.clusterIP, Began: s.origin.beganEmpty(),
+	}
+}
+
 // scheduleBackups applies the objects that make backups.
 func (s *scope) scheduleBackups(ctx context.Context) (*trouble, error) {
-	b, image := s.Defaults.Fill(s.broker), cmp.Or(s.broker.Spec.Image, s.served, s.Image)
+	b, subject := s.Defaults.Fill(s.broker), s.subject()
 	if err := s.admit(ctx, b, resource.BackupPolicy(b)); err != nil {
 		return refused(err, unscheduled)
 	}
-	jobs := []*batchv1.CronJob{resource.Backup(b, image, s.serverName, s.clusterIP)}
+	jobs := []*batchv1.CronJob{resource.Backup(b, subject)}
 	if b.Spec.Backup.Verify {
-		jobs = append(jobs, resource.Verification(b, image))
+		jobs = append(jobs, resource.Verification(b, subject.Image))
 	}
 	for _, j := range jobs {
 		if s.OpenShift {
@@ -121,6 +132,9 @@ func (s *scope) backupResults(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list Jobs of backups: %w", err)
 	}
+	if err := s.survey(ctx, jobs.Items); err != nil {
+		return err
+	}
 	if err := s.jobResult(ctx, jobs.Items, resource.BackupName(s.broker.Name), condition.BackupSucceeded, s.backupResult); err != nil {
 		return err
 	}
@@ -173,6 +187,9 @@ func (s *scope) backupResult(ctx context.Context, j *ended) error {
 		s.backup.LastSuccess, s.backup.LastName, s.backup.LastBytes = &j.at, said.Name, said.Bytes
 		if s.backup.LastWarning = condition.Message(said.Warning); said.Warning != "" {
 			s.emitEvent(corev1.EventTypeWarning, condition.BackupStored, fmt.Sprintf("Job %s: %s", j.name, said.Warning))
+		}
+		if err := s.noteEarlier(ctx, said.Earlier); err != nil {
+			return err
 		}
 	}
 	s.note(condition.BackupSucceeded, metav1.ConditionTrue, condition.BackupStored, "the newest backup is "+cmp.Or(s.backup.LastName, "stored")+withWarning(s.backup.LastWarning))
@@ -290,42 +307,4 @@ func (s *scope) podsOf(ctx context.Context, job string) ([]corev1.Pod, error) {
 func (s *scope) saidBy(ctx context.Context, j *ended) (resource.JobResult, error) {
 	pods, err := s.podsOf(ctx, j.name)
 	return resource.ResultOf(pods), err
-}
-
-// awaitBackup delays a new broker until it can read the backup from which it starts. It refuses a backup for a volume
-// with other data: the pod would restart, and its restore would fail at every start.
-func awaitBackup(ctx context.Context, s *scope) (wait, error) {
-	if s.broker.Spec.Restore == nil {
-		return wait{}, nil
-	}
-	source := resource.RestoreSource(s.broker)
-	if v := s.volume; v != nil && v.Annotations[annotationImage] != "" && v.Annotations[annotationRestored] != source {
-		return wait{}, &refusal{condition.InvalidConfiguration, fmt.Sprintf(
-			"cannot restore %s: PersistentVolumeClaim %s has other data: revert or remove spec.restore, or restore into a new MessageBroker", source, v.Name)}
-	}
-	if s.served != "" {
-		return wait{}, nil
-	}
-	no, err := s.storeSecret(ctx, s.broker.Spec.Restore.S3.SecretName)
-	if no == nil || err != nil {
-		return wait{}, err
-	}
-	return wait{no.reason, "spec.restore: " + no.message, no.after}, nil
-}
-
-// restoring returns the wait while the pod restores a backup to its volume; empty if it does not.
-func (s *scope) restoring(ctx context.Context, pod *corev1.Pod) wait {
-	for _, c := range pod.Status.InitContainerStatuses {
-		if c.Name != resource.RestoreContainer || c.State.Running == nil || s.broker.Spec.Restore == nil {
-			continue
-		}
-		text := "the pod restores " + resource.RestoreSource(s.broker)
-		if s.Logs != nil {
-			if line, err := s.Logs(ctx, client.ObjectKeyFromObject(pod), c.Name); err == nil && line != "" {
-				text += ": " + line
-			}
-		}
-		return wait{condition.Restoring, text, pollInterval}
-	}
-	return wait{}
 }

@@ -35,8 +35,8 @@ type certificateState struct {
 // certificates maintains the broker's authority, and the Secret that the pod mounts, with the certificate of the source that
 // the spec names. The broker reads changed files again, so a renewal restarts nothing. Unusable certificates never get there.
 func certificates(ctx context.Context, s *scope) (wait, error) {
-	if err := s.keepAuthority(ctx); err != nil {
-		return wait{}, err
+	if w, err := s.keepAuthority(ctx); w.reason != "" || err != nil {
+		return w, err
 	}
 	old, err := s.secret(ctx, resource.Server(s.broker, resource.Shown{}))
 	if err != nil {
@@ -395,10 +395,16 @@ func referenced(b *v1.MessageBroker) (names []string) {
 				names = append(names, from.Name)
 			}
 		}
+		if c.EncryptionKey != nil {
+			names = append(names, c.EncryptionKey.Name)
+		}
 	}
 	t := b.Spec.TLS
 	if t == nil {
 		return names
+	}
+	if name := authoritySecret(b); name != "" {
+		names = append(names, name)
 	}
 	if t.SecretRef != nil {
 		names = append(names, t.SecretRef.Name)

@@ -27,6 +27,9 @@ import (
 
 // configuration applies the ConfigMap with the configuration that acceptSpec has rendered.
 func configuration(ctx context.Context, s *scope) (wait, error) {
+	if s.unchecked != nil {
+		return wait{condition.BrokerUnavailable, fmt.Sprintf("the changed configuration waits until the running broker has checked it: %v", s.unchecked), waitingEvery}, nil
+	}
 	m, err := resource.ConfigMap(s.decided(), s.config)
 	if err != nil {
 		return wait{}, err

@@ -85,9 +85,14 @@ func (s *scope) givenPassword(ctx context.Context, from v1.PasswordReference) (s
 		}
 		no = &trouble{condition.SecretNotFound, fmt.Sprintf("Secret %q has no key %q, or it holds no password: spec.credentials reads it", from.Name, from.Key), true, pollInterval}
 	}
+	s.noteCredentials(no)
+	return "", no, nil
+}
+
+// noteCredentials reports a Secret that the spec names and that is not in use.
+func (s *scope) noteCredentials(no *trouble) {
 	s.note(condition.CredentialsReady, metav1.ConditionFalse, no.reason, no.message)
 	s.again(no.after)
-	return "", no, nil
 }
 
 // passwordOverlap is how long a password stays valid beside its successor, in seconds.
@@ -207,7 +212,6 @@ func setPassword(ctx context.Context, c *adminapi.Client, u object.Object, passw
 	if err != nil {
 		return err
 	}
-	const anyOwner = "*" // keeps the owner as it is
 	response, err := c.Apply(ctx, adminapi.ApplyRequest{Owner: anyOwner, Changes: []object.Change{{Object: wanted}}})
 	if err != nil {
 		return err

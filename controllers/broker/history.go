@@ -144,7 +144,7 @@ func recordImage(ctx context.Context, s *scope) (wait, error) {
 			return wait{}, err
 		}
 	}
-	if s.broker.Spec.Restore != nil {
+	if r := s.broker.Spec.Restore; r != nil && s.volume != nil && s.volume.Annotations[annotationImage] == "" && (r.Policy != v1.RestoreIfAvailable || s.origin.Backup != "") {
 		if err := s.record(ctx, annotationRestored, resource.RestoreSource(s.broker)); err != nil {
 			return wait{}, err
 		}

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -29,57 +30,79 @@ func (r *Reconciler) LinksChanged(broker types.NamespacedName) {
 	}
 }
 
-// linksPolicy keeps the NetworkPolicy for the links that the broker has, whoever made them. It is an object of its own, so that it stays
-// as it is while the broker does not answer.
-func linksPolicy(ctx context.Context, s *scope) (wait, error) {
+// links reports and releases the links that a restore has paused, and keeps the NetworkPolicy for the other links that the broker has,
+// whoever made them. The policy is an object of its own, so that it stays as it is while the broker does not answer.
+func links(ctx context.Context, s *scope) (wait, error) {
 	b := s.Defaults.Fill(s.broker)
+	hasPolicy := !disabled(b.Spec.NetworkPolicy)
+	mayHold := b.Spec.Restore != nil || s.condition(condition.LinksRunning) != nil
 	var urls resource.LinkURLs
-	if !disabled(b.Spec.NetworkPolicy) {
-		if s.admin == nil {
-			return wait{}, nil
-		}
+	if s.admin != nil && (hasPolicy || mayHold) {
 		var err error
-		if urls, err = s.linkURLs(ctx); err != nil {
-			log.FromContext(ctx).Error(err, "cannot update the NetworkPolicy of links, retrying")
+		if urls, err = s.followLinks(ctx); err != nil {
+			log.FromContext(ctx).Error(err, "cannot read the broker's links, retrying")
 			s.again(degradedEvery)
 			return wait{}, nil
 		}
+	} else if hasPolicy {
+		return wait{}, nil
 	}
 	policy := resource.LinksPolicy(b, s.config.Links.AllowedNetworks, urls)
-	if len(policy.Spec.Egress) == 0 {
+	if !hasPolicy || len(policy.Spec.Egress) == 0 {
 		return wait{}, s.close(ctx, policy)
 	}
 	return wait{}, s.apply(ctx, policy)
 }
 
-// linkURLs returns the URLs of all links and rules. Older brokers do not know the kinds, and have none.
-func (s *scope) linkURLs(ctx context.Context) (urls resource.LinkURLs, err error) {
+// followLinks handles the held links and rules, and returns the URLs of the others.
+func (s *scope) followLinks(ctx context.Context) (resource.LinkURLs, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	byUser := make(map[string][]string)
+	all, err := s.listLinks(ctx)
+	if err != nil {
+		return resource.LinkURLs{}, err
+	}
+	isRunning := func(o object.Object) bool { return !isHeld(o) }
+	held := slices.DeleteFunc(slices.Clone(all), isRunning)
+	released, err := s.releaseLinks(ctx, held)
+	if err != nil {
+		return resource.LinkURLs{}, err
+	}
+	return s.linkURLs(ctx, append(slices.DeleteFunc(all, isHeld), released...))
+}
+
+// listLinks returns all links and rules. Older brokers do not know the kinds, and have none.
+func (s *scope) listLinks(ctx context.Context) (all []object.Object, _ error) {
 	for _, kind := range []object.Kind{object.KindLink, object.KindRule} {
 		list, err := s.admin.Objects(ctx, "", kind)
 		if hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) {
 			continue
 		} else if err != nil {
-			return urls, fmt.Errorf("list the objects of kind %s: %w", kind, err)
+			return nil, fmt.Errorf("list the objects of kind %s: %w", kind, err)
 		}
-		for _, o := range list.Objects {
-			var link object.LinkSpec
-			var rule object.RuleSpec
-			// Unlike Decode, this takes the further fields of a newer broker, and those of the other kind.
-			if err := errors.Join(json.Unmarshal(o.Spec, &link), json.Unmarshal(o.Spec, &rule)); err != nil {
-				return urls, fmt.Errorf("read %s: %w", o.Key, err)
+		all = append(all, list.Objects...)
+	}
+	return all, nil
+}
+
+// linkURLs returns the URLs of links and rules.
+func (s *scope) linkURLs(ctx context.Context, all []object.Object) (urls resource.LinkURLs, err error) {
+	byUser := make(map[string][]string)
+	for _, o := range all {
+		var link object.LinkSpec
+		var rule object.RuleSpec
+		// Unlike Decode, this takes the further fields of a newer broker, and those of the other kind.
+		if err := errors.Join(json.Unmarshal(o.Spec, &link), json.Unmarshal(o.Spec, &rule)); err != nil {
+			return urls, fmt.Errorf("read %s: %w", o.Key, err)
+		}
+		own := slices.Concat(link.Source.URLs, link.Target.URLs)
+		for _, a := range rule.AllActions() {
+			if a.Webhook != nil {
+				own = append(own, a.Webhook.URL)
 			}
-			own := slices.Concat(link.Source.URLs, link.Target.URLs)
-			for _, a := range rule.AllActions() {
-				if a.Webhook != nil {
-					own = append(own, a.Webhook.URL)
-				}
-			}
-			if len(own) > 0 {
-				byUser[link.User] = append(byUser[link.User], own...)
-			}
+		}
+		if len(own) > 0 {
+			byUser[link.User] = append(byUser[link.User], own...)
 		}
 	}
 	administrators, err := s.administratorsAmong(ctx, slices.Collect(maps.Keys(byUser)))

@@ -94,8 +94,23 @@ func (s *scope) explainPods(ctx context.Context) error {
 			}
 			p.Problems = append(p.Problems, why)
 		}
+		if line := s.lastWords(ctx, s.pods[i]); line != "" {
+			p.Problems = append(slices.Clip(p.Problems), "its last line was: "+line)
+		}
 	}
 	return nil
+}
+
+// lastWords returns the last line that a broker has logged before it failed; empty if it has not failed. A termination message would have
+// that line too, but asking for one changes the template, and so would restart every pod.
+func (s *scope) lastWords(ctx context.Context, pod *corev1.Pod) string {
+	if pod == nil || s.Logs == nil || !resource.HasFailed(pod) {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, podTimeout)
+	defer cancel()
+	line, _ := s.Logs(ctx, client.ObjectKeyFromObject(pod), resource.BrokerContainer) // the other problems are reported without it
+	return line
 }
 
 // refusedPod returns why a Job cannot create its pod: a quota, a missing PriorityClass, a webhook, the level of Pod Security.

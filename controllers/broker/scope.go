@@ -47,12 +47,14 @@ type scope struct {
 	keepsEncryption bool          // the Secret of resource.Encryption exists, although the spec does not ask for it
 	restarting      []string      // keys of it that restart the pod
 	text            string        // the configuration file
+	unchecked       error         // why the running broker could not check it
 	content         string        // hash of text
 
 	// Volumes, StatefulSet and Services.
 
 	volume     *corev1.PersistentVolumeClaim // of the first pod, by readHistory; nil if there is none
 	everyPort  bool                          // see annotationEveryPort, by readHistory
+	origin     origin                        // of the data, by traceOrigin
 	size       apiresource.Quantity          // of the volume, by volumes
 	served     string                        // the image with which the broker served last, by readHistory and recordImage
 	applied    string                        // the image of the StatefulSet, by statefulSet
@@ -86,7 +88,7 @@ type scope struct {
 	keys    []string         // the configuration keys that it knows
 	inForce *v1.ConfigurationStatus
 	usage   *v1.Usage
-	backup  *v1.BackupStatus // by backups; nil without spec.backup
+	backup  *v1.BackupSummary // by backups; nil without spec.backup
 
 	// Findings that any step may add.
 

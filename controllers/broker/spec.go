@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -122,15 +123,64 @@ func (s *scope) render(ctx context.Context, before *corev1.ConfigMap, sources []
 		resource.UseEncryption(&s.config)
 	}
 	s.restarting = restartKeys(before, s.config)
+	s.unchecked = nil
 	if was, ok := configIn(before); ok {
 		if live, restart := config.Changed(was, s.config); len(live)+len(restart) == 0 {
-			return nil
+			return s.checkPending(ctx)
 		}
 		if err := s.checkClusterWide(ctx, was); err != nil {
 			return err
 		}
 	}
-	return s.checkKeys(ctx)
+	if err := s.checkKeys(ctx); err != nil {
+		return err
+	}
+	return s.checkValues(ctx)
+}
+
+// checkPending checks a configuration that is in the ConfigMap already while pods have yet to restart for it: it may have been accepted
+// for another image. Pods that do not answer, as during those restarts, hold nothing up.
+func (s *scope) checkPending(ctx context.Context) error {
+	hash := s.config.Hash()
+	if !slices.ContainsFunc(s.pods, func(p *corev1.Pod) bool { return serves(p) && p.Annotations[resource.AnnotationConfig] != hash }) {
+		return nil
+	}
+	err := s.checkValues(ctx)
+	s.unchecked = nil
+	return err
+}
+
+// checkValues has the running broker check the whole configuration, if it keeps an image that may know other values than the operator.
+//
+// Every image validates a configuration that is put ahead of its file, and then refuses it with Conflict if that needs a restart. The
+// text has another data directory, so it always needs one, and nothing takes effect.
+func (s *scope) checkValues(ctx context.Context) error {
+	image, err := s.image(ctx)
+	if err != nil || !s.keepsOtherImage(image) {
+		return err
+	}
+	trial := s.config
+	trial.DataDir += "-trial"
+	m, err := resource.ConfigMap(s.broker, trial)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	c, err := s.Connections.To(ctx, s.broker)
+	if err == nil {
+		_, err = c.TakeConfig(ctx, m.Data[resource.ConfigFile])
+	}
+	switch answer, _ := errors.AsType[*adminapi.Error](err); {
+	case hasStatus(err, http.StatusConflict):
+	case hasStatus(err, http.StatusNotFound), hasStatus(err, http.StatusMethodNotAllowed): // it cannot check; checkKeys has to do
+	case hasStatus(err, http.StatusBadRequest):
+		return &refusal{condition.InvalidConfiguration, fmt.Sprintf(
+			"image %s refuses the configuration (%s): upgrade the broker with spec.image, or remove the settings", image, strings.TrimPrefix(answer.Message, "text: "))}
+	default:
+		s.unchecked = err
+	}
+	return nil
 }
 
 // checkClusterWide refuses a change that a rolling restart cannot apply, because the other members would refuse the first pod.

@@ -38,6 +38,9 @@ func statefulSet(ctx context.Context, s *scope) (wait, error) {
 	if err != nil {
 		return wait{}, &refusal{condition.InvalidConfiguration, err.Error()}
 	}
+	if w, err := s.checkRestore(ctx, pods, wanted); w.reason != "" || err != nil {
+		return w, err
+	}
 	if running == nil {
 		s.keepOrphan(wanted)
 	} else {
@@ -156,6 +159,9 @@ func (s *scope) podWith(d resource.Defaults, running *appsv1.StatefulSet, image 
 	wanted, err := resource.StatefulSet(sized, d, image, s.config)
 	if err != nil {
 		return nil, err
+	}
+	if s.hasData() {
+		resource.SkipRestore(&wanted.Spec.Template.Spec, s.presentPod(running), s.broker, s.start())
 	}
 	if s.mountsLoginFiles(running) {
 		resource.MountLoginFiles(&wanted.Spec.Template.Spec, s.broker)

@@ -4,6 +4,7 @@ package certificate
 
 import (
 	"bytes"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -114,7 +115,7 @@ func (a Pair) Due(now time.Time) bool {
 	if err != nil {
 		return true
 	}
-	if key, err := a.key(); err != nil || !key.PublicKey.Equal(leaf.PublicKey) {
+	if _, err := a.key(); err != nil {
 		return true
 	}
 	return now.After(a.renewalOf(leaf))
@@ -255,23 +256,36 @@ func Bundle(current Pair, before []byte, now time.Time) []byte {
 	}
 }
 
-func (a Pair) key() (*ecdsa.PrivateKey, error) {
-	block, _ := pem.Decode(a.Key)
-	if block == nil {
-		return nil, errors.New("key is not PEM")
+// GivenAuthority returns the first certificate of a pair that a user brought, with its key, or why that cannot be the authority.
+func GivenAuthority(given Pair, now time.Time) (Pair, error) {
+	if err := given.Usable(now); err != nil {
+		return Pair{}, err
 	}
-	k, err := x509.ParsePKCS8PrivateKey(block.Bytes)
+	leaf, err := given.Leaf()
+	switch {
+	case err != nil:
+		return Pair{}, err
+	case !leaf.IsCA:
+		return Pair{}, errors.New("the certificate is no authority: make one with the basic constraint CA:TRUE")
+	case leaf.CheckSignatureFrom(leaf) != nil:
+		return Pair{}, errors.New("the authority is not self-signed, or may not sign certificates: use spec.tls.issuerRef for an intermediate authority")
+	}
+	return Pair{Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw}), Key: given.Key}, nil
+}
+
+func (a Pair) key() (crypto.Signer, error) {
+	pair, err := tls.X509KeyPair(a.Certificate, a.Key)
 	if err != nil {
 		return nil, fmt.Errorf("parse key: %w", err)
 	}
-	key, ok := k.(*ecdsa.PrivateKey)
+	key, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("key is a %T, not ECDSA", k)
+		return nil, fmt.Errorf("a key of the type %T cannot sign", pair.PrivateKey)
 	}
 	return key, nil
 }
 
-func sign(template, parent *x509.Certificate, key, parentKey *ecdsa.PrivateKey) (Pair, error) {
+func sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey, parentKey crypto.Signer) (Pair, error) {
 	const serialBits = 127
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), serialBits))
 	if err != nil {

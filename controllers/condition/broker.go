@@ -5,7 +5,7 @@ const (
 	ClientsServed        = "Available"            // clients are being served
 	CertificateReady     = "CertificateReady"     // the certificate of spec.tls is in use
 	AuthorityRotated     = "AuthorityRotated"     // the authority of spec.tls.authority.revision is the only one that is trusted
-	CredentialsReady     = "CredentialsReady"     // the passwords of spec.credentials could be read
+	CredentialsReady     = "CredentialsReady"     // the Secrets of spec.credentials and spec.tls.authority are in use
 	LoginSourcesReady    = "LoginSourcesReady"    // the sources of spec.loginSources are valid, and have their Secrets and keys
 	BindingReady         = "BindingReady"         // the Secret of the default user is valid
 	ConfigurationPending = "ConfigurationPending" // keys are not in force yet
@@ -20,6 +20,8 @@ const (
 	UpgradeAvailable     = "UpgradeAvailable"     // the operator would run another image
 	BackupSucceeded      = "BackupSucceeded"      // the newest backup was made
 	BackupVerified       = "BackupVerified"       // the newest backup could be restored
+	DataRestored         = "DataRestored"         // the data began with a backup
+	LinksRunning         = "LinksRunning"         // no link or rule is paused by a restore
 	MetricsScraped       = "MetricsScraped"       // Prometheus is configured to read the metrics
 	PodsSpread           = "PodsSpread"           // each pod has a node of its own
 	CPURequested         = "CPURequested"         // each pod of a cluster has a share of its node's processors
@@ -38,7 +40,7 @@ const (
 	CertManagerMissing       = "CertManagerMissing"       // the cluster does not have the kind Certificate
 	IssuerPending            = "IssuerPending"            // the issuer has not signed the certificate
 	ClientCAUnusable         = "ClientCAUnusable"         // the authorities or revocation lists of clients cannot be read
-	SecretUnusable           = "SecretUnusable"           // a Secret of a login source lacks a key, or has the wrong content
+	SecretUnusable           = "SecretUnusable"           // a Secret that the spec names lacks a key, or has the wrong content
 	IssuerUnavailable        = "IssuerUnavailable"        // the API server does not give the keys of service accounts
 	Restart                  = "Restart"                  // the pod restarts for the configuration
 	NotReadYet               = "NotReadYet"               // the broker has not read the configuration yet
@@ -67,8 +69,12 @@ const (
 	Restoring                = "Restoring"                // a new broker gets the data of a backup
 	Scheduled                = "Scheduled"                // the first backup, or verification, has not ended
 	BackupStored             = "BackupStored"             // it succeeded
-	BackupRestored           = "BackupRestored"           // the verification succeeded
+	BackupRestored           = "BackupRestored"           // the verification succeeded, or the data began with a backup
 	BackupFailed             = "BackupFailed"             // a backup, or a verification, failed
+	VolumeHasData            = "VolumeHasData"            // spec.restore is ignored, since the volume has other data
+	EarlierBackups           = "EarlierBackups"           // the data began empty although its prefix has backups
+	PrefixTaken              = "PrefixTaken"              // a copy would store its backups among those of the original
+	RestoredCopy             = "RestoredCopy"             // links and rules are paused until an object declares them, or spec.restore.links is Running
 	PrometheusMissing        = "PrometheusMissing"        // the cluster does not have the kind PodMonitor
 	Hibernated               = "Hibernated"               // there is no pod, since spec.replicas is 0
 	Scaling                  = "Scaling"                  // members are added or removed

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"hash/fnv"
 	"strconv"
+	"strings"
+	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
@@ -29,8 +30,6 @@ var CronJobKind = schema.GroupVersionKind{Group: "batch", Version: "v1", Kind: "
 const (
 	// backupName is the label LabelName of the pods of jobs: with that of brokers the Services would select them.
 	backupName = "turnstone-backup"
-	// RestoreContainer is the init container that restores a backup to the volume of a new broker.
-	RestoreContainer = "restore"
 
 	storeVolume   = "store"
 	storeDir      = "/etc/turnstone/store" // has ca.crt, if the store's authority is not a public one
@@ -60,46 +59,85 @@ func JobLabels(broker string) map[string]string {
 
 // Prefix returns the prefix of a broker's backups in the bucket.
 func Prefix(b *v1.MessageBroker, s v1.S3) string {
-	return cmp.Or(s.Prefix, b.Namespace+"/"+b.Name)
+	return cmp.Or(s.Prefix, BackupOwner(b))
+}
+
+// BackupOwner returns the name by which backups record the broker that made them.
+func BackupOwner(b *v1.MessageBroker) string { return b.Namespace + "/" + b.Name }
+
+// Place returns a text that is equal for two stores of a broker if they have the same backups.
+func Place(b *v1.MessageBroker, s v1.S3) string {
+	return strings.TrimSpace(storeURL(b, s) + " " + strings.TrimSuffix(s.Endpoint, "/"))
 }
 
 func storeURL(b *v1.MessageBroker, s v1.S3) string {
 	return fmt.Sprintf("s3://%s/%s", s.Bucket, Prefix(b, s))
 }
 
-// RestoreSource returns the address of the backup from which a broker starts.
-func RestoreSource(b *v1.MessageBroker) string {
-	source := storeURL(b, b.Spec.Restore.S3)
-	if name := b.Spec.Restore.Name; name != "" {
-		source += "/" + name
-	}
-	return source
+// A Subject is what a job must know of a broker, beside its spec.
+type Subject struct {
+	Image string
+	// ServerName is a name for which the broker has a certificate. If that is not the name of the Service, ClusterIP is its address.
+	ServerName, ClusterIP string
+	// Began is when its data began empty; zero if it began with a backup, or if that is unknown.
+	Began time.Time
 }
 
-// Backup returns the CronJob that backs a broker up by its admin API. ServerName is a name for which the broker has
-// a certificate; if that is not the name of the Service, clusterIP is its address.
-func Backup(b *v1.MessageBroker, image, serverName, clusterIP string) *batchv1.CronJob {
+// Backup returns the CronJob that backs a broker up by its admin API.
+func Backup(b *v1.MessageBroker, of Subject) *batchv1.CronJob {
 	s := b.Spec.Backup
+	return cronJob(b, BackupName(b.Name), s.Schedule, backupJob(b, of, s.S3, s.Recipients, "--keep", strconv.Itoa(int(s.Keep))))
+}
+
+// backupJob returns the template of a Job that stores a backup.
+func backupJob(b *v1.MessageBroker, of Subject, store v1.S3, recipients []string, flags ...string) batchv1.JobTemplateSpec {
 	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})
 	var aliases []corev1.HostAlias
-	if serverName != host && clusterIP != "" {
-		host, aliases = serverName, []corev1.HostAlias{{IP: clusterIP, Hostnames: []string{serverName}}}
+	if of.ServerName != host && of.ClusterIP != "" {
+		host, aliases = of.ServerName, []corev1.HostAlias{{IP: of.ClusterIP, Hostnames: []string{of.ServerName}}}
 	}
 	trusted, known := AdminAuthority(b)
-	c := jobContainer(b, image, "backup",
-		"backup", "--url", fmt.Sprintf("https://%s:%d", host, PortAdmin), "--ca", brokerTLSDir+"/"+known,
-		"--keep", strconv.Itoa(int(s.Keep)), "--wait", backupWait, "--result", terminationAt, storeURL(b, s.S3))
-	for _, key := range s.Recipients {
+	c := jobContainer(b, of.Image, "backup", "backup", "--url", fmt.Sprintf("https://%s:%d", host, PortAdmin), "--ca", brokerTLSDir+"/"+known)
+	c.Args = append(c.Args, flags...)
+	c.Args = append(c.Args, "--wait", backupWait, "--result", terminationAt, storeURL(b, store))
+	for _, key := range recipients {
 		c.Args = append(c.Args, "--recipient", key)
 	}
 	c.Resources = within(b.Spec.Resources)
 	c.Env = append([]corev1.EnvVar{
 		secretVariable("TURNSTONE_PASSWORD", AdminSecret(b.Name), KeyPassword, false),
 		{Name: "TURNSTONE_USER", Value: AdminUser + ":$(TURNSTONE_PASSWORD)"},
-	}, storeVariables(s.S3, false)...)
+		{Name: "TURNSTONE_BACKUP_OWNER", Value: BackupOwner(b)}, // an older image ignores a variable, and would refuse a flag
+	}, storeVariables(store, false)...)
+	if !of.Began.IsZero() {
+		c.Env = append(c.Env, corev1.EnvVar{Name: "TURNSTONE_BACKUP_BEGAN", Value: of.Began.UTC().Format(time.RFC3339)})
+	}
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: "tls", MountPath: brokerTLSDir, ReadOnly: true})
-	j := cronJob(b, BackupName(b.Name), s.Schedule, c, storeAuthority(s.S3), secretVolume("tls", trusted, known))
-	j.Spec.JobTemplate.Spec.Template.Spec.HostAliases = aliases
+	j := jobTemplate(b, c, storeAuthority(store), secretVolume("tls", trusted, known))
+	j.Spec.Template.Spec.HostAliases = aliases
+	return j
+}
+
+// surveySeconds is how long the Job of Survey stays. One that has failed is made again afterwards.
+const surveySeconds = 3600
+
+// Survey returns the Job that looks for backups from before a broker's data began empty. Its image is the operator's default.
+func Survey(b *v1.MessageBroker, image string, began time.Time) *batchv1.Job {
+	store := b.Spec.Backup.S3
+	c := jobContainer(b, image, "list", "backup", "list", "--began", began.UTC().Format(time.RFC3339), "--result", terminationAt, storeURL(b, store))
+	c.Resources = within(b.Spec.Resources)
+	c.Env = storeVariables(store, false)
+	h := fnv.New32a()
+	fmt.Fprint(h, began.Unix(), Place(b, store))
+	j := job(b, fmt.Sprintf("%s-survey-%08x", b.Name, h.Sum32()), jobTemplate(b, c, storeAuthority(store)))
+	j.Spec.TTLSecondsAfterFinished = new(int32(surveySeconds))
+	return j
+}
+
+func job(b *v1.MessageBroker, name string, from batchv1.JobTemplateSpec) *batchv1.Job {
+	j := &batchv1.Job{TypeMeta: typeMeta("batch/v1", "Job"), ObjectMeta: from.ObjectMeta, Spec: from.Spec}
+	j.Namespace = b.Namespace
+	j.Name = name
 	return j
 }
 
@@ -110,12 +148,16 @@ const backupWait = "2m"
 // Verification returns the CronJob that restores the newest backup every night into a volume as large as that of the broker.
 func Verification(b *v1.MessageBroker, image string) *batchv1.CronJob {
 	s := b.Spec.Backup
-	c := jobContainer(b, image, "verify", "restore", "--verify", "--data", volumeDir, "--result", terminationAt, storeURL(b, s.S3))
+	return cronJob(b, VerificationName(b.Name), nightly(b), verificationJob(b, image, s.S3, storeURL(b, s.S3), s.IdentitySecretName))
+}
+
+func verificationJob(b *v1.MessageBroker, image string, store v1.S3, source, identity string) batchv1.JobTemplateSpec {
+	c := jobContainer(b, image, "verify", "restore", "--verify", "--data", volumeDir, "--result", terminationAt, source)
 	c.Resources = resources(b.Spec.Resources) // it opens the data like a broker
-	c.Env = storeVariables(s.S3, false)
+	c.Env = storeVariables(store, false)
 	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: claim, MountPath: volumeDir})
-	volumes := append([]corev1.Volume{storeAuthority(s.S3), scratchVolume(b)}, withIdentity(&c, s.IdentitySecretName)...)
-	return cronJob(b, VerificationName(b.Name), nightly(b), c, volumes...)
+	volumes := append([]corev1.Volume{storeAuthority(store), scratchVolume(b)}, withIdentity(&c, identity)...)
+	return jobTemplate(b, c, volumes...)
 }
 
 // withIdentity gives a container that restores the private key in a Secret, if there is one, and returns its volume. The Secret is optional,
@@ -151,16 +193,21 @@ func nightly(b *v1.MessageBroker) string {
 	return fmt.Sprintf("%d 4 * * *", h.Sum32()%60)
 }
 
-func cronJob(b *v1.MessageBroker, name, schedule string, c corev1.Container, volumes ...corev1.Volume) *batchv1.CronJob {
+func cronJob(b *v1.MessageBroker, name, schedule string, template batchv1.JobTemplateSpec) *batchv1.CronJob {
 	j := &batchv1.CronJob{TypeMeta: typeMeta("batch/v1", "CronJob"), ObjectMeta: meta(b, name)}
 	j.Spec = batchv1.CronJobSpec{
 		Schedule: schedule, TimeZone: new("Etc/UTC"), Suspend: new(b.Spec.Backup.Suspend || b.Hibernates()),
 		ConcurrencyPolicy: batchv1.ForbidConcurrent, StartingDeadlineSeconds: new(int64(jobStartSeconds)),
 		SuccessfulJobsHistoryLimit: new(int32(jobHistory)), FailedJobsHistoryLimit: new(int32(jobHistory)),
+		JobTemplate: template,
 	}
-	j.Spec.JobTemplate.Labels = JobLabels(b.Name)
-	j.Spec.JobTemplate.Spec = batchv1.JobSpec{BackoffLimit: new(int32(jobRetries)), ActiveDeadlineSeconds: new(int64(jobDeadlineSeconds))}
-	template := &j.Spec.JobTemplate.Spec.Template
+	return j
+}
+
+func jobTemplate(b *v1.MessageBroker, c corev1.Container, volumes ...corev1.Volume) (j batchv1.JobTemplateSpec) {
+	j.Labels = JobLabels(b.Name)
+	j.Spec = batchv1.JobSpec{BackoffLimit: new(int32(jobRetries)), ActiveDeadlineSeconds: new(int64(jobDeadlineSeconds))}
+	template := &j.Spec.Template
 	template.Labels = JobLabels(b.Name)
 	template.Spec = corev1.PodSpec{
 		RestartPolicy:      corev1.RestartPolicyNever, // a failed pod stays, with its messages
@@ -168,7 +215,7 @@ func cronJob(b *v1.MessageBroker, name, schedule string, c corev1.Container, vol
 		SecurityContext: podSecurity(), NodeSelector: b.Spec.NodeSelector, Tolerations: b.Spec.Tolerations,
 		ImagePullSecrets: pullSecrets(b), Containers: []corev1.Container{c}, Volumes: volumes,
 	}
-	Inherit(&j.Spec.JobTemplate, b.Spec.InheritedMetadata)
+	Inherit(&j, b.Spec.InheritedMetadata)
 	Inherit(template, b.Spec.InheritedMetadata)
 	return j
 }
@@ -195,19 +242,6 @@ func within(r *v1.Resources) corev1.ResourceRequirements {
 		}
 	}
 	return out
-}
-
-// restoreBackup makes the pod of a new broker first restore a backup to its volume. Later starts of the pod find it
-// there, and need neither the backup nor its Secret.
-func restoreBackup(p *corev1.PodSpec, b *v1.MessageBroker, image string) {
-	s := b.Spec.Restore.S3
-	c := jobContainer(b, image, RestoreContainer, "restore", "--data", dataDir, "--result", terminationAt, RestoreSource(b))
-	c.Resources = resources(b.Spec.Resources)
-	c.Env = storeVariables(s, true)
-	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: claim, MountPath: volumeDir})
-	p.Volumes = append(p.Volumes, withIdentity(&c, b.Spec.Restore.IdentitySecretName)...)
-	p.InitContainers = append(p.InitContainers, c)
-	p.Volumes = append(p.Volumes, storeAuthority(s))
 }
 
 // storeVariables returns the settings of an object store, under the names that programs for Amazon S3 use.
@@ -261,11 +295,6 @@ func BackupPolicy(b *v1.MessageBroker) *networkingv1.NetworkPolicy {
 
 func jobSelector(broker string) map[string]string {
 	return map[string]string{LabelName: backupName, LabelInstance: broker}
-}
-
-// restoring reports whether the pod of a broker may be about to read a backup.
-func restoring(b *v1.MessageBroker) bool {
-	return b.Spec.Restore != nil && !apimeta.IsStatusConditionTrue(b.Status.Conditions, "Ready")
 }
 
 // toStore allows pods to use DNS and to reach an object store, wherever that is. One that runs in the cluster may

@@ -14,7 +14,7 @@ import (
 
 func TestGoldenBackup(t *testing.T) {
 	b := asked()
-	b.Spec.Backup = &v1.Backup{Schedule: "0 3 * * *", Keep: 7, Verify: true, S3: v1.S3{Bucket: "backups", Region: "eu-1", SecretName: "store"}}
+	b.Spec.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", Keep: 7, Verify: true, S3: v1.S3{Bucket: "backups", Region: "eu-1", SecretName: "store"}}
 	b.Spec.Restore = &v1.Restore{S3: v1.S3{Bucket: "backups", Prefix: "production/orders", Endpoint: "http://store:9000", SecretName: "store"}}
 	b.Spec.PodTemplate = nil
 	c, err := Config(b)
@@ -25,7 +25,7 @@ func TestGoldenBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	compare(t, "backup.yaml", Backup(b, "registry.example/turnstone:1", "mqtt.example.com", "10.96.0.7"), Verification(b, "registry.example/turnstone:1"),
+	compare(t, "backup.yaml", Backup(b, Subject{Image: "registry.example/turnstone:1", ServerName: "mqtt.example.com", ClusterIP: "10.96.0.7"}), Verification(b, "registry.example/turnstone:1"),
 		BackupPolicy(b), NetworkPolicy(b, ""), set.Spec.Template)
 }
 
@@ -89,9 +89,9 @@ func TestInherit(t *testing.T) {
 
 func TestEncryptedBackupsGetTheirKeys(t *testing.T) {
 	b := asked()
-	b.Spec.Backup = &v1.Backup{Recipients: []string{"age1a", "age1b"}, IdentitySecretName: "key"}
+	b.Spec.Backup = &v1.BackupSchedule{Recipients: []string{"age1a", "age1b"}, IdentitySecretName: "key"}
 	b.Spec.Restore = &v1.Restore{IdentitySecretName: "key"}
-	if args := strings.Join(Backup(b, "", "", "").Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args, " "); !strings.HasSuffix(args, "--recipient age1a --recipient age1b") {
+	if args := strings.Join(Backup(b, Subject{Image: "", ServerName: "", ClusterIP: ""}).Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args, " "); !strings.HasSuffix(args, "--recipient age1a --recipient age1b") {
 		t.Errorf("the backup runs with %s", args)
 	}
 	var restoring corev1.PodSpec

@@ -62,7 +62,7 @@ func Config(b *v1.MessageBroker, sources ...config.LoginSource) (config.Config, 
 		return config.Config{}, err
 	}
 	c.Fleets, c.ActiveMQ = fleetsOf(b), activeMQOf(b)
-	if StoresKeys(b) {
+	if MountsKey(b) {
 		UseEncryption(&c)
 	}
 	unlimited := c.Limits.MemoryBytes

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,6 +39,18 @@ func Problems(p *corev1.Pod) []string {
 		out = append(out, "it is being deleted")
 	}
 	return out
+}
+
+// BrokerContainer is the name of the broker's container.
+const BrokerContainer = container
+
+// HasFailed reports whether the broker's container of a pod has ended with an error, and has not started again. Its log is then that of
+// the failed run.
+func HasFailed(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+		return c.Name == container && c.State.Running == nil && end != nil && end.ExitCode != 0
+	})
 }
 
 // ending returns how a container ended, with its termination message.

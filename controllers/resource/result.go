@@ -16,6 +16,11 @@ type JobResult struct {
 	Error string `json:"error"`
 	// Warning is what is wrong with a backup that succeeded.
 	Warning string `json:"warning"`
+	// Earlier is the newest backup from before the data began empty.
+	Earlier string `json:"earlier"`
+	// Owner is the BackupOwner of a restored backup, if it has one. Held means that the restore has paused links and rules.
+	Owner string `json:"owner"`
+	Held  bool   `json:"held"`
 }
 
 // readResult parses the termination message of a container. One that is no result is the end of its log, and so the error.

@@ -119,7 +119,7 @@ const (
 
 // NoteRotation adds the progress of a rotation to the authority's Secret.
 func NoteRotation(s *corev1.Secret, r certificate.Rotation) (err error) {
-	if r.Revision == 0 {
+	if r.Revision == 0 && r.Phase == certificate.Settled {
 		return nil
 	}
 	if r.Phase == certificate.Trusting {

@@ -39,6 +39,11 @@ const (
 // StoresKeys reports whether a broker has clients with shared access keys, and so needs the Secret that Encryption returns.
 func StoresKeys(b *v1.MessageBroker) bool { return b.Spec.ServiceBus != nil || hasFleets(b) }
 
+// MountsKey reports whether the spec of a broker asks for the Secret that Encryption returns.
+func MountsKey(b *v1.MessageBroker) bool {
+	return StoresKeys(b) || b.Spec.Credentials != nil && b.Spec.Credentials.EncryptionKey != nil
+}
+
 // EncryptionSecret returns the name of the Secret that Encryption returns.
 func EncryptionSecret(broker string) string { return broker + "-encryption" }
 

@@ -164,5 +164,8 @@ func (f *linkFlags) change(s *object.LinkSpec) error {
 }
 
 func pauseLink(name, short string, paused bool) verb {
-	return changeSpec(object.KindLink, name+" LINK", short, func(s *object.LinkSpec) { s.Paused = paused })
+	return changeSpec(object.KindLink, name+" LINK", short, func(s *object.LinkSpec) {
+		s.Paused = paused
+		s.Held = s.Held && paused
+	})
 }

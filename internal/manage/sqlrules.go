@@ -243,5 +243,8 @@ func (c *call) printOutcome(out client.RuleOutcome) error {
 }
 
 func switchRule(name, short string, disabled bool) verb {
-	return changeSpec(object.KindRule, name+" RULE", short, func(s *object.RuleSpec) { s.Disabled = disabled })
+	return changeSpec(object.KindRule, name+" RULE", short, func(s *object.RuleSpec) {
+		s.Disabled = disabled
+		s.Held = s.Held && disabled
+	})
 }

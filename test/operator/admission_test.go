@@ -66,7 +66,7 @@ var _ = Describe("Under the admission policy, the operator", func() {
 		n := newNamespace(ctx)
 		b := newBench(underPolicy(ctx, n))
 		o := b.settle(ctx, newBroker(ctx, n, func(s *v1.MessageBrokerSpec) {
-			s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: v1.S3{Bucket: "backups"}}
+			s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", S3: v1.S3{Bucket: "backups"}}
 		}))
 		claim := bind(ctx, o, "any")
 		Expect(api.Delete(ctx, o)).To(Succeed())

@@ -2,13 +2,20 @@ package operator_test
 
 import (
 	"bytes"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -82,3 +89,62 @@ var _ = Describe("The authority of a MessageBroker", func() {
 		}
 	}, NodeTimeout(time.Minute))
 })
+
+var _ = Describe("The Secrets that the spec of a MessageBroker names", func() {
+	It("give it an authority, and rotate to another", func(ctx SpecContext) {
+		b := newBench(api)
+		o, _ := b.serving(ctx)
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.TLS = &v1.TLS{Authority: &v1.Authority{SecretRef: &v1.LocalReference{Name: "git"}}}
+		})
+		Expect(note(b.settle(ctx, o), condition.CredentialsReady)).To(because(metav1.ConditionFalse, condition.SecretNotFound))
+		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
+		write(ctx, o.Namespace, "git", secretOf(ctx, o, "broker-tls").Data)
+		Expect(note(b.settle(ctx, o), condition.CredentialsReady).Message).To(ContainSubstring("is no authority"))
+		write(ctx, o.Namespace, "git", secretOf(ctx, o, "broker-ca").Data)
+		Expect(note(b.settle(ctx, o), condition.CredentialsReady)).To(BeZero())
+		Expect(note(o, condition.AuthorityRotated)).To(BeZero(), "it is the present authority")
+
+		next := authorityWithRSA()
+		write(ctx, o.Namespace, "git", map[string][]byte{corev1.TLSCertKey: next.Certificate, corev1.TLSPrivateKeyKey: next.Key})
+		Expect(note(b.settle(ctx, b.settle(ctx, o)), condition.AuthorityRotated)).To(because(metav1.ConditionUnknown, condition.TrustingNew))
+		Expect(secretOf(ctx, o, "broker-default-user").Data[resource.KeyCA]).To(ContainSubstring(string(next.Certificate)))
+		Expect(resource.Pair(secretOf(ctx, o, "broker-tls")).IssuedBy(next)).To(BeFalse())
+		b.now = b.now.Add(61 * time.Minute)
+		Expect(note(b.settle(ctx, o), condition.AuthorityRotated)).To(because(metav1.ConditionUnknown, condition.RetiringOld))
+		Expect(resource.Pair(secretOf(ctx, o, "broker-tls")).IssuedBy(next)).To(BeTrue())
+	}, NodeTimeout(time.Minute))
+
+	It("give it an encryption key, which stays", func(ctx SpecContext) {
+		b := newBench(api)
+		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Credentials = &v1.Credentials{EncryptionKey: &v1.SecretKeyReference{Name: "git", Key: "key"}}
+		}))
+		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.SecretNotFound))
+		write(ctx, o.Namespace, "git", map[string][]byte{"key": []byte("short")})
+		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.SecretUnusable))
+		key := bytes.Repeat([]byte("k"), 32)
+		write(ctx, o.Namespace, "git", map[string][]byte{"key": key})
+		b.pods.start(ctx, b.settle(ctx, o))
+		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
+		write(ctx, o.Namespace, "git", map[string][]byte{"key": bytes.ToUpper(key)})
+		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.SecretUnusable))
+		Expect(secretOf(ctx, o, "broker-encryption").Data).To(HaveKeyWithValue(resource.KeyEncryption, key))
+	}, NodeTimeout(time.Minute))
+})
+
+// authorityWithRSA returns an authority in the form that cert-manager makes by default.
+func authorityWithRSA() certificate.Pair {
+	GinkgoHelper()
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	Expect(err).NotTo(HaveOccurred())
+	own := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "git"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IsCA: true, BasicConstraintsValid: true,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, own, own, &key.PublicKey, key)
+	Expect(err).NotTo(HaveOccurred())
+	return certificate.Pair{
+		Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		Key:         pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}),
+	}
+}

@@ -58,7 +58,7 @@ var _ = Describe("The backups of a MessageBroker", func() {
 	It("are scheduled, and their results reported", func(ctx SpecContext) {
 		b := newBench(api)
 		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
-			s.Backup = &v1.Backup{Schedule: "0 3 * * *", Verify: true, S3: store}
+			s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", Verify: true, S3: store}
 			s.NetworkPolicy = &v1.NetworkPolicy{}
 		})
 		b.settle(ctx, o)
@@ -125,7 +125,7 @@ var _ = Describe("The backups of a MessageBroker", func() {
 
 	It("say why a job has not begun, which would say nothing itself", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: store} })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", S3: store} })
 		write(ctx, o.Namespace, "store", storeKeys)
 		b.settle(ctx, o)
 		c := &batchv1.CronJob{}
@@ -168,7 +168,8 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		Expect(reread(ctx, policy).Spec.Egress).To(HaveLen(2), "the pod reaches the store")
 		first := template(ctx, o).Spec.InitContainers[0]
 		Expect(first.Args).To(HaveExactElements(
-			"restore", "--data", "/var/lib/turnstone/data", "--result", "/dev/termination-log", "s3://backups/production/orders/20260102T030000Z"))
+			"restore", "--data", "/var/lib/turnstone/data", "--result", "/dev/termination-log", "s3://backups/production/orders/20260102T030000Z",
+			"--owner="+o.Namespace+"/broker"))
 
 		pod := firstPod(o)
 		pod.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "restore", Image: "a"}}, Containers: []corev1.Container{{Name: "broker", Image: "a"}}}
@@ -186,11 +187,11 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
 		Expect(reread(ctx, policy).Spec.Egress).To(BeEmpty(), "a broker that serves opens no connection")
 
-		By("keeping the pod when the spec names another backup, with which it would not start")
+		By("ignoring another backup, since the volume has data")
 		from, restored := o.Spec.Restore.DeepCopy(), template(ctx, o)
 		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore.S3.Bucket = "other" })
-		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
-		Expect(template(ctx, o)).To(Equal(restored))
+		Expect(note(b.settle(ctx, o), condition.DataRestored)).To(because(metav1.ConditionFalse, condition.VolumeHasData))
+		Expect(template(ctx, o).Spec.InitContainers[0].Args).To(ContainElement("--if-empty"))
 
 		By("reverting the removal of restore")
 		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore = nil })
@@ -201,11 +202,13 @@ var _ = Describe("The backups of a MessageBroker", func() {
 
 	It("are not restored over the data of a broker that began empty", func(ctx SpecContext) {
 		b := newBench(api)
-		o, _ := b.serving(ctx)
-		before := template(ctx, o)
+		o, running := b.serving(ctx)
 		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore = &v1.Restore{S3: store} })
-		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
-		Expect(readiness(o).Message).To(ContainSubstring("PersistentVolumeClaim data-broker-0 has other data"))
-		Expect(template(ctx, o)).To(Equal(before))
+		Expect(template(ctx, b.settle(ctx, o)).Spec.InitContainers[0].Args).To(ContainElement("--if-empty"))
+		with := template(ctx, o)
+		b.pods.restart(ctx, o, running)
+		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
+		Expect(note(o, condition.DataRestored).Message).To(ContainSubstring("PersistentVolumeClaim data-broker-0 has other data"))
+		Expect(template(ctx, b.settle(ctx, o))).To(Equal(with))
 	}, NodeTimeout(time.Minute))
 })

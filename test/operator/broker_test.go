@@ -278,7 +278,7 @@ var _ = Describe("A MessageBroker", func() {
 					ClientAuthentication: &v1.ClientAuthentication{CASecretRef: v1.CAReference{Name: "certificate"}},
 				}
 				s.WebSocket = &v1.WebSocket{Ingress: &v1.Ingress{Host: "mqtt.example.com"}}
-				s.Backup = &v1.Backup{Schedule: "0 3 * * *", Verify: true, S3: store}
+				s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", Verify: true, S3: store}
 				s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "plant"}}
 			})
 			write(ctx, n, "store", storeKeys)

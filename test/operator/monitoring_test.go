@@ -241,7 +241,7 @@ var _ = Describe("Monitoring", func() {
 
 		o.makeLargeBacklog(ctx, b)
 
-		change(ctx, b, func(s *v1.MessageBrokerSpec) { s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: store} })
+		change(ctx, b, func(s *v1.MessageBrokerSpec) { s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", S3: store} })
 		Eventually(func() metav1.Condition { return note(reread(ctx, b), condition.BackupSucceeded) }).Should(because(metav1.ConditionFalse, condition.SecretNotFound))
 
 		there := exposed{}

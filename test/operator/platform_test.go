@@ -135,7 +135,7 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 	It("backs up with its cloud identity", func(ctx SpecContext) {
 		bucket := v1.S3{Bucket: "backups"}
 		o := newBench(api).settle(ctx, newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
-			s.Backup, s.Restore = &v1.Backup{Schedule: "0 3 * * *", Verify: true, S3: bucket}, &v1.Restore{S3: bucket}
+			s.Backup, s.Restore = &v1.BackupSchedule{Schedule: "0 3 * * *", Verify: true, S3: bucket}, &v1.Restore{S3: bucket}
 		}))
 		Expect(note(o, condition.BackupSucceeded)).To(because(metav1.ConditionUnknown, condition.Scheduled))
 		Expect(template(ctx, o).Spec.InitContainers[0].Env).NotTo(ContainElement(HaveField("Name", "AWS_ACCESS_KEY_ID")))
@@ -143,7 +143,7 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 
 	It("shows the warning of a backup", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Backup = &v1.Backup{Schedule: "0 3 * * *", S3: store} })
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", S3: store} })
 		write(ctx, o.Namespace, "store", storeKeys)
 		b.settle(ctx, o)
 		end(ctx, o, "broker-backup", "first", b.now, true, `{"name":"first","warning":"there is no quorum"}`)

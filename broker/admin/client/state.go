@@ -33,7 +33,12 @@ type ConfigState struct {
 	// Content is the SHA-256, in hexadecimal digits, of the configuration file that is wholly in force, or of the text that was
 	// put ahead of it; empty while there is none, or keys of it wait.
 	Content string `json:"content,omitempty"`
+	// Abilities are what the broker's program can do that no key shows.
+	Abilities []string `json:"abilities,omitempty"`
 }
+
+// AbilityRestorePolicies means that the command restore has the flags --if-empty, --if-available, --hold-links and --owner.
+const AbilityRestorePolicies = "restore-policies"
 
 // ConfigFile is the body of PUT /v1/config.
 type ConfigFile struct {

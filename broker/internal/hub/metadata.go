@@ -24,6 +24,9 @@ type ApplyOptions struct {
 // ErrCompacted is returned for a revision whose following changes are no longer kept.
 var ErrCompacted = metadata.ErrCompacted
 
+// HoldLinks keeps all links and rules from running until each is written again without its field held. The node must lead the metadata.
+func (h *Hub) HoldLinks(ctx context.Context) error { return h.metadata.HoldLinks(ctx) }
+
 // Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
 // durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {

@@ -50,6 +50,8 @@ spec:
                   name: broker-admin
             - name: TURNSTONE_USER
               value: admin:$(TURNSTONE_PASSWORD)
+            - name: TURNSTONE_BACKUP_OWNER
+              value: default/broker
             - name: AWS_ACCESS_KEY_ID
               valueFrom:
                 secretKeyRef:
@@ -438,6 +440,7 @@ spec:
     - --result
     - /dev/termination-log
     - s3://backups/production/orders
+    - --owner=default/broker
     env:
     - name: AWS_ACCESS_KEY_ID
       valueFrom:

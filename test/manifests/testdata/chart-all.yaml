@@ -177,6 +177,7 @@ rules:
   resources:
   - jobs
   verbs:
+  - create
   - list
 - apiGroups:
   - cert-manager.io

@@ -158,6 +158,7 @@ rules:
   resources:
   - jobs
   verbs:
+  - create
   - list
 - apiGroups:
   - cert-manager.io

@@ -159,6 +159,7 @@ rules:
   resources:
   - jobs
   verbs:
+  - create
   - list
 - apiGroups:
   - cert-manager.io

@@ -278,7 +278,7 @@ func (c *cluster) checkReady(b *v1.MessageBroker) error {
 		return fmt.Errorf("generation %d is not ready: %+v", b.Generation, r)
 	}
 	var pods corev1.PodList
-	if err := api.List(c.t.Context(), &pods, client.InNamespace(c.key.Namespace)); err != nil || len(pods.Items) != b.WantedReplicas() {
+	if err := api.List(c.t.Context(), &pods, client.InNamespace(c.key.Namespace), client.MatchingLabels(resource.Selector(c.key.Name))); err != nil || len(pods.Items) != b.WantedReplicas() {
 		return errors.Join(err, fmt.Errorf("there are %d pods", len(pods.Items)))
 	}
 	for _, p := range pods.Items {

@@ -42,7 +42,7 @@ func takeSnapshot(ctx context.Context, key client.ObjectKey) (*snapshot, error) 
 	var pods corev1.PodList
 	var claims corev1.PersistentVolumeClaimList
 	in := client.InNamespace(key.Namespace)
-	err := errors.Join(cached.List(ctx, &sets, in), cached.List(ctx, &pods, in), cached.List(ctx, &claims, in))
+	err := errors.Join(cached.List(ctx, &sets, in), cached.List(ctx, &pods, in, client.MatchingLabels(resource.Selector(key.Name))), cached.List(ctx, &claims, in))
 	s := &snapshot{key: key, pods: pods.Items, claims: claims.Items}
 	if len(sets.Items) > 0 {
 		s.set = &sets.Items[0]

@@ -123,7 +123,10 @@ func (k *kubelet) syncPod(ctx context.Context, s *snapshot, ordinal int) error {
 	case k.halted[ordinal]:
 		return k.report(ctx, p, &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"})
 	}
-	err := k.mount(ctx, p, s.claim(ordinal))
+	err := k.mount(ctx, p, p.Spec.Containers[0], s.claim(ordinal))
+	if err == nil && len(p.Status.InitContainerStatuses) < len(p.Spec.InitContainers) {
+		return k.initialize(ctx, p, s.claim(ordinal))
+	}
 	if err == nil && !c.runs() {
 		err = k.start(ctx, p)
 	}
@@ -148,7 +151,8 @@ func (k *kubelet) report(ctx context.Context, p *corev1.Pod, waiting *corev1.Con
 	}
 	status := corev1.PodStatus{
 		Phase: phase, PodIP: ip, ContainerStatuses: []corev1.ContainerStatus{own}, QOSClass: p.Status.QOSClass,
-		Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}},
+		InitContainerStatuses: p.Status.InitContainerStatuses,
+		Conditions:            []corev1.PodCondition{{Type: corev1.PodReady, Status: ready}},
 	}
 	if p.Status.PodIP == ip && equality.Semantic.DeepEqual(status.ContainerStatuses, p.Status.ContainerStatuses) {
 		return nil
@@ -171,9 +175,9 @@ func (c *container) isReady(ctx context.Context) bool {
 func (k *kubelet) root(o client.Object) string { return filepath.Join(k.dir, string(o.GetUID())) }
 
 // mount writes the files of a pod's volumes. Those of a missing object stay as they are.
-func (k *kubelet) mount(ctx context.Context, p *corev1.Pod, claim *corev1.PersistentVolumeClaim) error {
+func (k *kubelet) mount(ctx context.Context, p *corev1.Pod, of corev1.Container, claim *corev1.PersistentVolumeClaim) error {
 	var errs []error
-	for _, m := range p.Spec.Containers[0].VolumeMounts {
+	for _, m := range of.VolumeMounts {
 		v := p.Spec.Volumes[slices.IndexFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })]
 		dir := filepath.Join(k.root(p), m.MountPath)
 		if v.PersistentVolumeClaim != nil {
@@ -201,6 +205,9 @@ func (k *kubelet) attach(claim *corev1.PersistentVolumeClaim, dir string) error 
 
 func filesOf(ctx context.Context, namespace string, v corev1.Volume) (map[string][]byte, error) {
 	files := map[string][]byte{}
+	if v.Ephemeral != nil || v.EmptyDir != nil {
+		return map[string][]byte{".volume": nil}, nil
+	}
 	if v.ConfigMap != nil {
 		m := &corev1.ConfigMap{}
 		err := cached.Get(ctx, client.ObjectKey{Namespace: namespace, Name: v.ConfigMap.Name}, m)
@@ -312,7 +319,7 @@ func confine(c brokerconfig.Config, root string, address netip.Addr) brokerconfi
 		c.Cluster.Listen = address.String() + c.Cluster.Listen
 	}
 	c.Auth.BootstrapUsers = slices.Clone(c.Auth.BootstrapUsers)
-	files := []*string{&c.DataDir, &c.TLS.CertFile, &c.TLS.KeyFile, &c.Cluster.Certificates}
+	files := []*string{&c.DataDir, &c.TLS.CertFile, &c.TLS.KeyFile, &c.Cluster.Certificates, &c.Auth.EncryptionKeyFile}
 	for i := range c.Auth.BootstrapUsers {
 		files = append(files, &c.Auth.BootstrapUsers[i].PasswordFile)
 	}

@@ -55,6 +55,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
+	runAsContainer()
 	if err := run(m); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

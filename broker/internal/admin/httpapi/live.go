@@ -46,7 +46,7 @@ func (s *Server) config(w http.ResponseWriter, _ *http.Request) error {
 	if err != nil {
 		return fmt.Errorf("encode configuration: %w", err)
 	}
-	out := client.ConfigState{Hash: c.Hash(), Config: raw}
+	out := client.ConfigState{Hash: c.Hash(), Config: raw, Abilities: []string{client.AbilityRestorePolicies}}
 	for _, k := range config.Keys() {
 		out.Keys = append(out.Keys, client.ConfigKey(k))
 	}

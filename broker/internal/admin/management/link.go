@@ -69,7 +69,7 @@ func (s *Service) describeLink(o object.Object, l client.Link) client.Link {
 	if l.Revision != o.Revision {
 		l = client.Link{LinkProgress: client.LinkProgress{State: client.LinkStarting}, Flows: []client.LinkFlow{}}
 	}
-	if spec.Paused {
+	if spec.Paused || spec.Held {
 		l.State = client.LinkPaused
 	}
 	l.VirtualHost, l.Name, l.Owner, l.Revision, l.Spec = o.VirtualHost, o.Name, o.Owner, o.Revision, spec

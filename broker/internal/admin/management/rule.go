@@ -63,7 +63,7 @@ func (s *Service) describeRule(o object.Object, r client.Rule) client.Rule {
 	if r.Revision != o.Revision {
 		r = client.Rule{State: client.RuleStarting, RuleCounts: client.RuleCounts{Actions: []client.RuleActionCounts{}}}
 	}
-	if spec.Disabled {
+	if spec.Disabled || spec.Held {
 		r.State = client.RuleDisabled
 	}
 	r.VirtualHost, r.Name, r.Owner, r.Revision, r.Spec = o.VirtualHost, o.Name, o.Owner, o.Revision, spec

@@ -19,7 +19,7 @@ func TestBackupOfDamagedDataIsNeitherTheNewestNorCounted(t *testing.T) {
 			if err != nil || w.Close() != nil || damage != "" && w.NoteDamage(damage) != nil {
 				t.Fatal("cannot write an archive", err)
 			}
-			if _, err := p.Put(t.Context(), nameIn(year), backup.NewNoteReader(&archive), 1<<20); err != nil {
+			if _, err := p.Put(t.Context(), Object{Name: nameIn(year)}, backup.NewNoteReader(&archive), 1<<20); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -45,7 +45,7 @@ func TestErrorsDoNotQuoteTheStore(t *testing.T) {
 		if _, err := p.List(t.Context()); err == nil || err.Error() != "list s3://bucket/a/: "+want {
 			t.Errorf("%q: %v, want %s", response, err, want)
 		}
-		if _, err := p.Put(t.Context(), "name", strings.NewReader("x"), 1); err == nil || strings.Contains(err.Error(), "private") {
+		if _, err := p.Put(t.Context(), Object{Name: "name"}, strings.NewReader("x"), 1); err == nil || strings.Contains(err.Error(), "private") {
 			t.Errorf("%q: %v", response, err)
 		}
 	}
@@ -67,7 +67,7 @@ func TestDownloadsDoNotQuoteTheStore(t *testing.T) {
 func TestLocalErrorsKeepTheirText(t *testing.T) {
 	const started = "HTTP/1.0 200 OK\r\n\r\n<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>"
 	broken := errors.New("the broker has stopped")
-	if _, err := answering(t, "s3://bucket", started).Put(t.Context(), "name", iotest.ErrReader(broken), 1); !errors.Is(err, broken) {
+	if _, err := answering(t, "s3://bucket", started).Put(t.Context(), Object{Name: "name"}, iotest.ErrReader(broken), 1); !errors.Is(err, broken) {
 		t.Errorf("error %v", err)
 	}
 	if _, err := answering(t, "s3://b", "").List(t.Context()); err == nil || !strings.Contains(err.Error(), "shorter than 3 characters") {

@@ -58,7 +58,7 @@ func TestBackupsReachTheEndpointOfTheirStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &Place{client: minio.Core{Client: client}, bucket: "bucket"}
-		stored, err := p.Put(t.Context(), nameIn(2030), bytes.NewReader(content), int64(len(content)))
+		stored, err := p.Put(t.Context(), Object{Name: nameIn(2030)}, bytes.NewReader(content), int64(len(content)))
 		if err != nil || stored.Bytes != int64(len(content)) || !slices.Equal(s.uploaded.Bytes(), content) {
 			t.Errorf("%s: got %+v with %d bytes, %v", host, stored, s.uploaded.Len(), err)
 		}

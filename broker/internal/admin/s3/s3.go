@@ -12,11 +12,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -45,7 +47,36 @@ type Object struct {
 	Bytes int64
 	// Damaged means that the data was damaged when the backup was made; List sets it.
 	Damaged bool
+	// Unrelated means that the data began empty although the place had backups. Get prefers those.
+	Unrelated bool
+	// Pinned means that Trim neither counts nor deletes it.
+	Pinned bool
+	// Owner names the broker that made it; empty if that is unknown. List does not set it.
+	Owner string
 }
+
+// The suffixes of the empty objects that mark backups, beside damagedSuffix. A listing shows them, unlike metadata.
+const (
+	unrelatedSuffix = ".unrelated"
+	pinnedSuffix    = ".pinned"
+)
+
+// ownerHeader is the metadata with Object.Owner.
+const ownerHeader = "X-Amz-Meta-Owner"
+
+// Marks returns the words for an object's marks, which are their suffixes without the dot.
+func (o Object) Marks() (words []string) {
+	for suffix, has := range map[string]bool{damagedSuffix: o.Damaged, unrelatedSuffix: o.Unrelated, pinnedSuffix: o.Pinned} {
+		if has {
+			words = append(words, strings.TrimPrefix(suffix, "."))
+		}
+	}
+	slices.Sort(words)
+	return words
+}
+
+// ErrNoBackup is the error of a place of which the store has confirmed that it has no backup.
+var ErrNoBackup = errors.New("has no backup")
 
 // damagedSuffix ends the name of an empty object that marks a backup of damaged data. The damage is known only at the end of an
 // upload, when the backup has its name already. The mark is stored before the upload is completed, so no such backup lacks it.
@@ -136,27 +167,33 @@ func partSize(atMost int64) uint64 {
 	return uint64(max(minPart, needed*mebibyte))
 }
 
-// Put stores a backup of at most atMost bytes. The object exists only when it is complete, and not at all after an error.
+// Put stores a backup of at most atMost bytes as an object. The object exists only when it is complete, and not at all after an error.
 // If from has the method Damage of a backup.NoteReader, and that finds damage, the backup is marked as damaged.
-func (p *Place) Put(ctx context.Context, name string, from io.Reader, atMost int64) (Object, error) {
+func (p *Place) Put(ctx context.Context, as Object, from io.Reader, atMost int64) (Object, error) {
 	if p.name != "" {
 		return Object{}, fmt.Errorf("%s is the name of one backup: leave it out, each gets a name of its own", p)
 	}
 	o := minio.PutObjectOptions{ContentType: "application/zstd"}
-	if backup.IsEncryptedName(name) {
+	if backup.IsEncryptedName(as.Name) {
 		o.ContentType = "application/octet-stream"
 	}
-	if archive, ok := from.(interface{ Damage() string }); ok {
-		from = io.MultiReader(from, atEnd(func() error { return p.mark(ctx, name, archive.Damage()) }))
+	if as.Owner != "" {
+		o.UserMetadata = map[string]string{ownerHeader: as.Owner}
 	}
+	archive, hasNote := from.(interface{ Damage() string })
+	from = io.MultiReader(from, atEnd(func() error {
+		as.Damaged = hasNote && archive.Damage() != ""
+		return p.mark(ctx, as)
+	}))
 	// An io.ErrUnexpectedEOF of the reader would count as the end of the object.
 	from = rewording{io.NopCloser(from), func(err error) error { return sourceError{fmt.Errorf("read the backup: %w", err)} }}
-	size, err := p.upload(ctx, p.prefix+name, from, partSize(atMost), o)
+	size, err := p.upload(ctx, p.prefix+as.Name, from, partSize(atMost), o)
 	if err != nil {
 		return Object{}, p.explain("upload to", err)
 	}
-	p.stored = name
-	return Object{Name: name, Bytes: size}, nil
+	p.stored = as.Name
+	as.Bytes = size
+	return as, nil
 }
 
 // upload stores an object in parts, and returns its size. The client's own PutObject sends Google one request, which it repeats with the
@@ -196,14 +233,13 @@ func (p *Place) upload(ctx context.Context, key string, from io.Reader, partByte
 	return size, err
 }
 
-// mark stores the mark of a backup with a note of damage.
-func (p *Place) mark(ctx context.Context, name, damage string) error {
-	if damage == "" {
-		return nil
-	}
-	o := minio.PutObjectOptions{SendContentMd5: true}
-	if _, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+name+damagedSuffix, strings.NewReader(""), 0, o); err != nil {
-		return p.explain("mark "+name+" as damaged in", err)
+// mark stores the marks of a backup.
+func (p *Place) mark(ctx context.Context, o Object) error {
+	checked := minio.PutObjectOptions{SendContentMd5: true}
+	for _, mark := range o.Marks() {
+		if _, err := p.client.Client.PutObject(ctx, p.bucket, p.prefix+o.Name+"."+mark, strings.NewReader(""), 0, checked); err != nil {
+			return p.explain("mark "+o.Name+" as "+mark+" in", err)
+		}
 	}
 	return nil
 }
@@ -218,19 +254,25 @@ func (p *Place) List(ctx context.Context) ([]Object, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the listing
 	var all []Object
-	damaged := map[string]bool{}
+	others := map[string]bool{}
 	for o := range p.client.Client.ListObjects(ctx, p.bucket, minio.ListObjectsOptions{Prefix: p.prefix}) {
 		if o.Err != nil {
 			return nil, p.explain("list", o.Err)
 		}
 		if name := strings.TrimPrefix(o.Key, p.prefix); backup.IsName(name) {
 			all = append(all, Object{Name: name, Bytes: o.Size})
-		} else if marked, ok := strings.CutSuffix(name, damagedSuffix); ok {
-			damaged[marked] = true
+		} else {
+			others[name] = true
 		}
 	}
+	if err := ctx.Err(); err != nil { // the listing may have ended without a word
+		return nil, p.explain("list", err)
+	}
 	for i := range all {
-		all[i].Damaged = damaged[all[i].Name]
+		o := &all[i]
+		o.Damaged = others[o.Name+damagedSuffix]
+		o.Unrelated = others[o.Name+unrelatedSuffix]
+		o.Pinned = others[o.Name+pinnedSuffix]
 	}
 	slices.SortFunc(all, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
@@ -239,43 +281,117 @@ func (p *Place) List(ctx context.Context) ([]Object, error) {
 // Trim deletes all backups of the data with an incarnation except the newest ones. Those of other data stay: a
 // broker that lost its volume and starts empty must not push out the backups from which it can be restored. Backups with a later
 // time than the one that Put has stored stay too, and do not count: one of two clocks was wrong, and either may be the newest.
-// Backups of damaged data stay and do not count: they may have the only copy of a message.
+// Backups of damaged data stay and do not count: they may have the only copy of a message. Neither do pinned backups.
 func (p *Place) Trim(ctx context.Context, incarnation string, keep int) error {
 	all, err := p.List(ctx)
 	if err != nil {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(o Object) bool {
-		return o.Damaged || !backup.IsOf(o.Name, incarnation) || p.stored != "" && o.Name > p.stored
+		return o.Damaged || o.Pinned || !backup.IsOf(o.Name, incarnation) || p.stored != "" && o.Name > p.stored
 	})
 	for _, o := range all[:max(0, len(all)-keep)] {
-		if err := p.client.RemoveObject(ctx, p.bucket, p.prefix+o.Name, minio.RemoveObjectOptions{}); err != nil {
-			return p.explain("delete "+o.Name+" in", err)
+		if err := p.remove(ctx, o); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// Get opens the backup that the address names, or else the newest backup of undamaged data.
-func (p *Place) Get(ctx context.Context) (Object, io.ReadCloser, error) {
+// remove deletes a backup, and then its marks.
+func (p *Place) remove(ctx context.Context, o Object) error {
+	names := []string{o.Name}
+	for _, mark := range o.Marks() {
+		names = append(names, o.Name+"."+mark)
+	}
+	for _, name := range names {
+		if err := p.client.RemoveObject(ctx, p.bucket, p.prefix+name, minio.RemoveObjectOptions{}); err != nil {
+			return p.explain("delete "+name+" in", err)
+		}
+	}
+	return nil
+}
+
+// Delete deletes the backup that the address names, if there is one.
+func (p *Place) Delete(ctx context.Context) error {
+	if p.name == "" {
+		return fmt.Errorf("%s names no single backup: add the name that turnstone backup list shows", p)
+	}
+	all, err := p.List(ctx)
+	if i := slices.IndexFunc(all, func(o Object) bool { return o.Name == p.name }); i >= 0 {
+		return p.remove(ctx, all[i])
+	}
+	return err
+}
+
+// OwnerOf returns Object.Owner of a backup.
+func (p *Place) OwnerOf(ctx context.Context, name string) (string, error) {
+	info, err := p.client.StatObject(ctx, p.bucket, p.prefix+name, minio.StatObjectOptions{})
+	if err != nil {
+		return "", p.explain("read the owner of "+name+" in", err)
+	}
+	return ownerIn(info.Metadata), nil
+}
+
+// owners is the form of an owner. Another text of a store would reach the status of a MessageBroker; see unquoted.
+var owners = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,63}(/[A-Za-z0-9_.-]{1,63})?$`)
+
+// IsOwner reports whether a text can be Object.Owner: NAME or NAMESPACE/NAME.
+func IsOwner(text string) bool { return owners.MatchString(text) }
+
+func ownerIn(h http.Header) string {
+	if owner := h.Get(ownerHeader); IsOwner(owner) {
+		return owner
+	}
+	return ""
+}
+
+// Prefix returns the prefix of the place, without a slash at its end.
+func (p *Place) Prefix() string { return strings.TrimSuffix(p.prefix, "/") }
+
+// Get opens the backup that the address names, or else the newest backup that is neither damaged nor unrelated.
+func (p *Place) Get(ctx context.Context) (_ Object, _ io.ReadCloser, err error) {
 	name := p.name
 	if name == "" {
-		all, err := p.List(ctx)
-		if err != nil {
+		if name, err = p.newest(ctx); err != nil {
 			return Object{}, nil, err
 		}
-		if len(all) == 0 {
-			return Object{}, nil, fmt.Errorf("%s has no backup", p)
-		}
-		newest := all[len(all)-1].Name
-		if all = slices.DeleteFunc(all, func(o Object) bool { return o.Damaged }); len(all) == 0 {
-			return Object{}, nil, fmt.Errorf("%s has only backups of damaged data: to use one, name it, such as %s", p, newest)
-		}
-		name = all[len(all)-1].Name
 	}
-	from, info, _, err := p.client.GetObject(ctx, p.bucket, p.prefix+name, minio.GetObjectOptions{})
+	from, info, header, err := p.client.GetObject(ctx, p.bucket, p.prefix+name, minio.GetObjectOptions{})
 	if err != nil {
 		return Object{}, nil, p.explain("read "+name+" in", err)
 	}
-	return Object{Name: name, Bytes: info.Size}, rewording{from, unquoted}, nil
+	return Object{Name: name, Bytes: info.Size, Owner: ownerIn(header)}, rewording{from, unquoted}, nil
+}
+
+func (p *Place) newest(ctx context.Context) (string, error) {
+	all, err := p.List(ctx)
+	if err != nil {
+		return "", err
+	}
+	if len(all) == 0 {
+		return "", cmp.Or(p.checkListing(), fmt.Errorf("%s %w", p, ErrNoBackup))
+	}
+	newest := all[len(all)-1].Name
+	if all = slices.DeleteFunc(all, func(o Object) bool { return o.Damaged }); len(all) == 0 {
+		return "", fmt.Errorf("%s has only backups of damaged data: to use one, name it, such as %s", p, newest)
+	}
+	newest = all[len(all)-1].Name
+	if all = slices.DeleteFunc(all, func(o Object) bool { return o.Unrelated }); len(all) == 0 {
+		return "", fmt.Errorf("%s has only backups of data that began empty beside earlier backups: to use one, name it, such as %s", p, newest)
+	}
+	return all[len(all)-1].Name, nil
+}
+
+// checkListing fails unless a store answers for the bucket. The client takes any XML for an empty list, such as the page of a proxy.
+func (p *Place) checkListing() error {
+	const maxKeys = 1
+	list, err := p.client.ListObjectsV2(p.bucket, p.prefix, "", "", "/", maxKeys)
+	if err == nil && list.Name != p.bucket {
+		err = errResponse
+	}
+	if err != nil {
+		return p.explain("list", err)
+	}
+	return nil
 }

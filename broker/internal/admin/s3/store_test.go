@@ -124,7 +124,7 @@ func nameIn(year int) string {
 func TestTrimKeepsNewAndLaterBackups(t *testing.T) {
 	s := &store{objects: []string{nameIn(2021), nameIn(2022), nameIn(2098), nameIn(2099)}}
 	withStore(t, s, func(t *testing.T, p *Place) {
-		_, err := p.Put(t.Context(), nameIn(2023), bytes.NewReader(content), 0)
+		_, err := p.Put(t.Context(), Object{Name: nameIn(2023)}, bytes.NewReader(content), 0)
 		if err = errors.Join(err, p.Trim(t.Context(), "data", 2)); err != nil {
 			t.Fatal(err)
 		}
@@ -149,7 +149,7 @@ func TestSlowTransfersSucceedAndStalledOnesEnd(t *testing.T) {
 			if _, err := io.Copy(io.Discard, from); !errors.Is(err, want) {
 				t.Errorf("download with pauses of %v: %v", pause, err)
 			}
-			if _, err := p.Put(t.Context(), nameIn(2022), bytes.NewReader(content), 0); !errors.Is(err, want) {
+			if _, err := p.Put(t.Context(), Object{Name: nameIn(2022)}, bytes.NewReader(content), 0); !errors.Is(err, want) {
 				t.Errorf("upload with pauses of %v: %v", pause, err)
 			}
 			if took := time.Since(began); want != nil && took > (2+maxStalls)*stallTimeout {

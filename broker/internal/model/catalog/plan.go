@@ -291,6 +291,9 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 		wanted.Spec = before.Spec
 	}
 	compared := before
+	if IsHeld(before) { // an owner adopts it by declaring it as it was
+		compared = new(withHold(*before, IsHeld(&wanted)))
+	}
 	if wanted.Kind == object.KindQueue && Stored[object.QueueSpec](before).TypeIsDefault {
 		compared = new(withTypeIsDefault(*before, d.owner == ""))
 		wanted = withTypeIsDefault(wanted, d.owner == "") // an owner must read back what it has written

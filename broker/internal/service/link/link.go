@@ -151,7 +151,9 @@ func (s *Service) load() {
 	links := s.list()
 	s.wanted = make(map[object.Key]*object.Object, len(links))
 	for i := range links {
-		s.wanted[links[i].Key] = &links[i]
+		if !catalog.IsHeld(&links[i]) {
+			s.wanted[links[i].Key] = &links[i]
+		}
 	}
 	clear(s.waiting)
 }
