@@ -106,6 +106,9 @@ func taken(t object.Toll) string {
 			parts = append(parts, plural(x.n, x.one, x.many))
 		}
 	}
+	if data := t.Data.String(); data != "" {
+		parts = append(parts, data)
+	}
 	switch last := len(parts) - 1; last {
 	case -1:
 		return ""

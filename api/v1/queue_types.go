@@ -46,8 +46,8 @@ type QueueSpec struct {
 	// +kubebuilder:validation:MaxProperties=64
 	// +optional
 	Arguments map[string]apiextensionsv1.JSON `json:"arguments,omitempty"`
-	// DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until it holds no messages,
-	// DeleteIfUnused until it has no consumers.
+	// DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until it holds no messages
+	// and no states of groups, DeleteIfUnused until it has no consumers.
 	// +kubebuilder:default=DeleteIfEmpty
 	// +kubebuilder:validation:Enum=Retain;Delete;DeleteIfEmpty;DeleteIfUnused
 	// +optional

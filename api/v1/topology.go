@@ -65,7 +65,7 @@ const (
 	DeletionRetain DeletionPolicy = "Retain"
 	// DeletionDelete deletes it, with its contents.
 	DeletionDelete DeletionPolicy = "Delete"
-	// DeletionDeleteIfEmpty waits until a queue, or all of a virtual host, holds no messages, or until none wait for a link or a rule.
+	// DeletionDeleteIfEmpty waits until a queue, or all of a virtual host, holds no messages or other data, or until none wait for a link or a rule.
 	DeletionDeleteIfEmpty DeletionPolicy = "DeleteIfEmpty"
 	// DeletionDeleteIfUnused waits until a queue has no consumers, an exchange nothing bound from it, a virtual host and a user
 	// no connections, and a policy applies to nothing.
@@ -174,6 +174,10 @@ type Plan struct {
 	// ConnectionsCut is the number of connections that would be closed, or that block the deletion.
 	// +optional
 	ConnectionsCut int64 `json:"connectionsCut,omitempty"`
+	// DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+	// +kubebuilder:validation:MaxLength=1024
+	// +optional
+	DataLost string `json:"dataLost,omitempty"`
 }
 
 // PlannedChange is one field that would change. Old and new are JSON; absent where the field is not set.

@@ -60,8 +60,8 @@ type VirtualHostSpec struct {
 	// +optional
 	TopicMapping string `json:"topicMapping,omitempty"`
 	// DeletionPolicy is the treatment of the virtual host and its content when this object is deleted: DeleteIfEmpty waits until
-	// no queue or session holds messages and none is retained or delayed, DeleteIfUnused until no client is connected to it.
-	// Delete loses the messages in it.
+	// it has no messages, persistent sessions, devices, documents or other data that no manifest can bring back, DeleteIfUnused until no
+	// client is connected to it. Delete loses all of these.
 	// +kubebuilder:default=DeleteIfEmpty
 	// +kubebuilder:validation:Enum=Retain;Delete;DeleteIfEmpty;DeleteIfUnused
 	// +optional

@@ -44,3 +44,7 @@ func ConnectionString(address, name, key string, plain bool) string {
 	}
 	return text
 }
+
+// AccessKeys is the entry of Metadata with the keys of a queue or topic. It is a list of tables with a "name", "rights" (a list of Send,
+// Listen and Manage), and "primary" and "secondary", which the broker has encrypted.
+const AccessKeys = "accessKeys"

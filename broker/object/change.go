@@ -15,9 +15,9 @@ type Deletion string
 
 // The deletions of a Change. The zero value deletes nothing: the object is wanted.
 //
-// A queue is empty without messages and unused without consumers. An exchange is unused when nothing is bound from it, a virtual host and
-// a user without connections, a policy when it applies to no queue and no exchange. A virtual host is empty when its queues, its sessions
-// and its retained messages are none.
+// A queue is empty without messages and states of groups, and unused without consumers. An exchange is unused when nothing is bound from
+// it, a virtual host and a user without connections, a policy when it applies to no queue and no exchange. A virtual host is empty without
+// messages and Data.
 const (
 	DeleteAlways    Deletion = "Always"
 	DeleteIfEmpty   Deletion = "IfEmpty"
@@ -79,7 +79,7 @@ const (
 	ReasonInvalid      Reason = "Invalid"      // the spec breaks a rule
 	ReasonMissing      Reason = "Missing"      // something that it refers to is not there (yet)
 	ReasonInequivalent Reason = "Inequivalent" // it exists with properties that cannot be changed in place
-	ReasonNotEmpty     Reason = "NotEmpty"     // the queue holds messages, or messages wait for the link or the rule
+	ReasonNotEmpty     Reason = "NotEmpty"     // it holds messages or Data, or messages wait for the link or the rule
 	ReasonInUse        Reason = "InUse"        // the queue has consumers, the exchange bindings, the user connections
 	ReasonProtected    Reason = "Protected"    // the default exchange, amq.*, the last administrator, a protected virtual host
 	ReasonOwned        Reason = "Owned"        // a conflict: another owner has it
@@ -109,10 +109,11 @@ type Result struct {
 // Toll is the data that a deletion also removes, or, when it was refused, the data that prevent it. With the reason
 // Inequivalent it is the loss if the object were deleted to create it anew.
 type Toll struct {
-	Messages    int `json:"messages,omitempty"`    // of the queue, or of all in the virtual host
-	Consumers   int `json:"consumers,omitempty"`   // of the same
-	Bindings    int `json:"bindings,omitempty"`    // from and to the exchange, to the queue, or in the virtual host
-	Connections int `json:"connections,omitempty"` // of the user, or in the virtual host
+	Messages    int  `json:"messages,omitempty"`    // of the queue, or of all in the virtual host
+	Consumers   int  `json:"consumers,omitempty"`   // of the same
+	Bindings    int  `json:"bindings,omitempty"`    // from and to the exchange, to the queue, or in the virtual host
+	Connections int  `json:"connections,omitempty"` // of the user, or in the virtual host
+	Data        Data `json:"data,omitzero"`         // of the queue, the device or the virtual host
 }
 
 // Difference is one field in which two specs of an object differ. Old and New are JSON, empty where the field is not set.

@@ -86,7 +86,7 @@ func TestKeysOutliveARestart(t *testing.T) {
 	ruleOf := func(entity string) object.Arguments {
 		sealed, err := h.SharedAccess().Seal("/", entity, ruleKey)
 		check(err)
-		return object.Arguments{object.Metadata: map[string]any{sas.AccessKeys: []any{map[string]any{"name": "rule", "rights": []any{"Send"}, "primary": sealed}}}}
+		return object.Arguments{object.Metadata: map[string]any{object.AccessKeys: []any{map[string]any{"name": "rule", "rights": []any{"Send"}, "primary": sealed}}}}
 	}
 	put(object.Created, object.KindQueue, "/", "Queue", object.QueueSpec{Durable: true, Arguments: ruleOf("Queue")})
 	put(object.Created, object.KindExchange, "/", "Topic", object.ExchangeSpec{Type: "fanout", Durable: true, Arguments: ruleOf("Topic")})

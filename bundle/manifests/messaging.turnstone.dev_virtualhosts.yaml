@@ -97,7 +97,7 @@ spec:
                 type: string
               deletionPolicy:
                 default: DeleteIfEmpty
-                description: 'DeletionPolicy is the treatment of the virtual host and its content when this object is deleted: DeleteIfEmpty waits until no queue or session holds messages and none is retained or delayed, DeleteIfUnused until no client is connected to it. Delete loses the messages in it.'
+                description: 'DeletionPolicy is the treatment of the virtual host and its content when this object is deleted: DeleteIfEmpty waits until it has no messages, persistent sessions, devices, documents or other data that no manifest can bring back, DeleteIfUnused until no client is connected to it. Delete loses all of these.'
                 enum: [Retain, Delete, DeleteIfEmpty, DeleteIfUnused]
                 type: string
               description:
@@ -263,6 +263,10 @@ spec:
                     description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
                     format: int64
                     type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
                   message:
                     description: Message is the reason why there is nothing to do, or why the change is not possible.
                     type: string
@@ -360,7 +364,7 @@ spec:
                 type: string
               deletionPolicy:
                 default: DeleteIfEmpty
-                description: 'DeletionPolicy is the treatment of the virtual host and its content when this object is deleted: DeleteIfEmpty waits until no queue or session holds messages and none is retained or delayed, DeleteIfUnused until no client is connected to it. Delete loses the messages in it.'
+                description: 'DeletionPolicy is the treatment of the virtual host and its content when this object is deleted: DeleteIfEmpty waits until it has no messages, persistent sessions, devices, documents or other data that no manifest can bring back, DeleteIfUnused until no client is connected to it. Delete loses all of these.'
                 enum: [Retain, Delete, DeleteIfEmpty, DeleteIfUnused]
                 type: string
               description:
@@ -526,6 +530,10 @@ spec:
                     description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
                     format: int64
                     type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
                   message:
                     description: Message is the reason why there is nothing to do, or why the change is not possible.
                     type: string

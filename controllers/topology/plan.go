@@ -125,6 +125,7 @@ func planOf(e *entry, r object.Result) *v1.Plan {
 	p := &v1.Plan{
 		Action: v1.PlanNone, Message: r.Message,
 		MessagesLost: int64(r.Messages), ConsumersCut: int64(r.Consumers), BindingsLost: int64(r.Bindings), ConnectionsCut: int64(r.Connections),
+		DataLost: r.Data.String(),
 	}
 	switch {
 	case r.Outcome == object.Created:

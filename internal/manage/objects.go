@@ -136,7 +136,7 @@ func deleteObject(k *kindFlag, argument, short string, aliases ...string) verb {
 		flags: func(set *pflag.FlagSet) {
 			k.addFlag(set)
 			if object.DeleteIfEmpty.Check(k.kind()) == nil {
-				set.BoolVar(&ifEmpty, "if-empty", false, "fail if it has messages")
+				set.BoolVar(&ifEmpty, "if-empty", false, "fail if it has messages or other data")
 			}
 			if object.DeleteIfUnused.Check(k.kind()) == nil {
 				set.BoolVar(&ifUnused, "if-unused", false, "fail if it is in use")
@@ -227,6 +227,9 @@ func tollText(t object.Toll) string {
 	add(t.Consumers, "consumer")
 	add(t.Bindings, "binding")
 	add(t.Connections, "connection")
+	if data := t.Data.String(); data != "" {
+		parts = append(parts, data)
+	}
 	if len(parts) == 0 {
 		return ""
 	}

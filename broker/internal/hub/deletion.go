@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -19,6 +20,7 @@ import (
 // queues are locked only where a condition needs it.
 type deletionLocks struct {
 	hub      *Hub
+	owner    string
 	kept     []object.Change              // those that are left to plan, in order
 	refused  map[object.Key]object.Result // changes whose condition does not hold
 	losses   map[object.Key]object.Toll   // losses of the other deletions: messages, consumers, connections
@@ -37,7 +39,7 @@ func (h editor) lockForDeletion(r metadata.Request) *deletionLocks {
 	if r.IfEmpty == nil && !slices.ContainsFunc(r.Changes, func(c object.Change) bool { return c.Delete != "" }) {
 		return &deletionLocks{hub: h.Hub, kept: r.Changes}
 	}
-	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: r.DryRun, hub: h.Hub}
+	f := &deletionLocks{refused: make(map[object.Key]object.Result), losses: make(map[object.Key]object.Toll), dryRun: r.DryRun, hub: h.Hub, owner: r.Owner}
 	for _, c := range r.Changes {
 		earlier := f.premises
 		switch {
@@ -116,7 +118,7 @@ func (l *deletionLocks) refuse(c object.Change, reason object.Reason, t object.T
 }
 
 func (l *deletionLocks) queue(c object.Change) bool {
-	v, q := l.hub.editor().queueOf(c.Key)
+	_, q := l.hub.editor().queueOf(c.Key)
 	if q == nil || c.Delete == object.DeleteAlways && c.ID != 0 { // only the broker's own deletions have an id, and need no toll
 		return true
 	}
@@ -124,13 +126,15 @@ func (l *deletionLocks) queue(c object.Change) bool {
 	var messages int
 	on := shard.Condition{Unused: c.Delete == object.DeleteIfUnused}
 	if c.Delete == object.DeleteIfEmpty {
-		on.Without = shard.AllMessages
+		on.Without = shard.Everything
 	}
 	asked, err := l.ask(q, on, !l.dryRun && c.Delete != object.DeleteAlways, &messages)
-	info := v.Queues.info(q) // after LockForDeletion, for which the queue's owner had to answer
-	t := object.Toll{Messages: info.Ready + info.Unacked + info.DeadLetters, Consumers: info.Consumers}
+	t := tollOf(q) // after LockForDeletion, for which the queue's owner had to answer
 	switch {
 	case err == nil:
+	case c.Delete == object.DeleteIfEmpty && messages == 0:
+		t.Data.GroupStates = max(t.Data.GroupStates, 1) // this replica may be behind
+		return l.refuse(c, object.ReasonNotEmpty, t, "%v: it holds the states of message groups", err)
 	case c.Delete == object.DeleteIfEmpty:
 		t.Messages = messages
 		return l.refuse(c, object.ReasonNotEmpty, t, "%v: it holds %d messages", err, messages)
@@ -175,32 +179,33 @@ func (l *deletionLocks) host(c object.Change) bool {
 	if err != nil {
 		return true
 	}
-	t := v.losses()
-	l.losses[c.Key] = t
-	switch c.Delete {
-	case object.DeleteIfUnused:
-		return t.Connections == 0 || l.refuse(c, object.ReasonInUse, t, "vhost '%s' has %d connections", v.Name(), t.Connections)
-	case object.DeleteIfEmpty:
-		return l.empty(v, c, t)
+	if c.Delete == object.DeleteIfEmpty {
+		return l.empty(v, c)
 	}
-	return true
+	t, _ := v.toll(context.Background(), l.owner) // only a condition needs every shard
+	l.losses[c.Key] = t
+	return c.Delete != object.DeleteIfUnused || t.Connections == 0 ||
+		l.refuse(c, object.ReasonInUse, t, "vhost '%s' has %d connections", v.Name(), t.Connections)
 }
 
-// empty seals a virtual host and locks its queues, if none has messages and none are retained or delayed.
-func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bool {
+// empty seals a virtual host and locks its queues, if it has neither messages nor other data.
+func (l *deletionLocks) empty(v *VirtualHost, c object.Change) bool {
 	if others := l.hub.store.Ephemerals(); others != nil && l.silence == nil {
 		l.silence = others.CatchUp(context.Background()) // for the counts of the proxies
 	}
 	const check, lock = false, true
-	if !l.emptyStores(v, c, t) || !l.emptyQueues(v, c, t, check) {
+	if !l.emptyStores(v, c) || !l.emptyQueues(v, c, l.losses[c.Key], check) {
 		return false
+	}
+	if l.hub.node.AwaitsLevel(feature.Fates) { // the seal of an older member lets documents and sessions pass
+		return l.refuse(c, object.ReasonUnavailable, l.losses[c.Key], "cannot keep vhost '%s' empty until it is deleted: upgrade all members first", v.Name())
 	}
 	if l.dryRun {
 		return true
 	}
 	v.state.Seals.Add(1)
 	l.sealed = append(l.sealed, v)
-	if !l.emptyQueues(v, c, t, lock) || !l.emptyStores(v, c, t) {
+	if !l.emptyQueues(v, c, l.losses[c.Key], lock) || !l.emptyStores(v, c) {
 		return false
 	}
 	if l.hub.store.Ephemerals() != nil {
@@ -209,29 +214,51 @@ func (l *deletionLocks) empty(v *VirtualHost, c object.Change, t object.Toll) bo
 	return true
 }
 
-// emptyStores reports whether a virtual host has neither retained nor delayed messages; otherwise it refuses the change.
-func (l *deletionLocks) emptyStores(v *VirtualHost, c object.Change, t object.Toll) bool {
-	if v.state.Retained().HasStaged() {
-		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: a retained message is being stored", v.Name())
+// emptyStores records the toll of a virtual host, and reports whether it has nothing outside its queues; otherwise it refuses the change.
+func (l *deletionLocks) emptyStores(v *VirtualHost, c object.Change) bool {
+	ctx := context.Background()
+	isWriting := v.isWriting() // before the counts, which then have what was written
+	var t object.Toll
+	if l.silence == nil {
+		l.silence = v.documents.CatchUp(ctx)
 	}
-	if n := v.state.RetainedCount(); n > 0 {
-		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: it has %d retained messages", v.Name(), n)
+	if l.silence == nil {
+		t, l.silence = v.toll(ctx, l.owner)
 	}
-	n := v.state.Delayed()
-	return n == 0 || l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: %d messages wait for the time at which they are to be delivered", v.Name(), n)
+	if l.silence != nil {
+		l.failure = l.silence
+		return l.refuse(c, object.ReasonUnavailable, t, "%v", l.failure)
+	}
+	l.losses[c.Key] = t
+	switch delayed := v.state.Delayed(); {
+	case t.Data != object.Data{} && t.Messages > 0:
+		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: it has %d messages, %s", v.Name(), t.Messages, t.Data)
+	case t.Data != object.Data{}:
+		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: it has %s", v.Name(), t.Data)
+	case delayed > 0:
+		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: %d messages wait for the time at which they are to be delivered", v.Name(), delayed)
+	}
+	return !isWriting || l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: a retained message, a document or a session is being stored", v.Name())
 }
 
 // emptyQueues reports whether no queue of a virtual host has messages; otherwise it refuses the change.
 func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.Toll, lock bool) bool {
 	refuse := func(q *Queue, messages int) bool {
+		if messages == 0 {
+			t.Data.GroupStates = max(t.Data.GroupStates, 1) // this replica may be behind
+			return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: queue '%s' holds the states of message groups", v.Name(), q.Name())
+		}
 		t.Messages = max(t.Messages, messages)
 		return l.refuse(c, object.ReasonNotEmpty, t, "vhost '%s' not empty: its queues hold %d messages, %d of them queue '%s'", v.Name(), t.Messages, messages, q.Name())
 	}
-	empty := shard.Condition{Without: shard.AllMessages}
+	empty := shard.Condition{Without: shard.Everything}
 	for _, q := range v.Queues.All() {
+		if q.Unwrap().IsSubQueue() { // its parent answers for it
+			continue
+		}
 		if q.Ephemeral() != nil { // a seal locks it
-			if m := q.Unwrap().Metrics(); m.Ready+m.Unacked+m.DeadLetters > 0 {
-				return refuse(q, m.Ready+m.Unacked+m.DeadLetters)
+			if m := q.Unwrap().Metrics(); m.Messages() > 0 {
+				return refuse(q, m.Messages())
 			}
 			if q = q.Companion(); q == nil {
 				continue
@@ -247,17 +274,6 @@ func (l *deletionLocks) emptyQueues(v *VirtualHost, c object.Change, t object.To
 		}
 	}
 	return true
-}
-
-// losses returns the losses from deleting a virtual host: messages, consumers and connections.
-func (v *VirtualHost) losses() object.Toll {
-	t := object.Toll{Connections: int(v.connections.Load()) + int(v.hub.node.Usage().Elsewhere(v.usageKey())), Messages: v.state.Delayed()}
-	for _, q := range append(v.Queues.Append(nil), v.sessions.Queues()...) {
-		info := q.Metrics()
-		t.Messages += info.Ready + info.Unacked + info.DeadLetters
-		t.Consumers += info.Consumers
-	}
-	return t
 }
 
 // unlockExcept unlocks the queues, unless they or their virtual host are gone.
@@ -288,11 +304,13 @@ func (l *deletionLocks) answer(changes []object.Change, planned []object.Result)
 		planned = planned[1:]
 		switch t := l.losses[c.Key]; {
 		case r.Outcome == object.Deleted:
-			r.Messages, r.Consumers, r.Connections = t.Messages, t.Consumers, t.Connections
+			t.Bindings = r.Bindings
+			r.Toll = t
 		case r.Reason == object.ReasonInequivalent:
-			if v, q := l.hub.editor().queueOf(r.Key); q != nil {
-				info := v.Queues.info(q)
-				r.Messages, r.Consumers = info.Ready+info.Unacked, info.Consumers
+			if _, q := l.hub.editor().queueOf(r.Key); q != nil {
+				t = tollOf(q)
+				t.Bindings = r.Bindings
+				r.Toll = t
 			}
 		}
 		out = append(out, r)

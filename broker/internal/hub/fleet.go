@@ -1,12 +1,14 @@
 package hub
 
 import (
+	"context"
 	"slices"
 	"sync"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // Dialects is what the layers above add to the virtual hosts for devices. Its methods must not wait.
@@ -29,6 +31,15 @@ func (h *Hub) SetDialects(d Dialects) {
 		call()
 	}
 }
+
+// Fleets knows what the documents of a virtual host mean.
+type Fleets interface {
+	// Count counts the documents that are data, with all that were committed before the call.
+	Count(ctx context.Context, v *VirtualHost) (object.Data, error)
+}
+
+// SetFleets is called once. Without it, every document is data.
+func (h *Hub) SetFleets(f Fleets) { h.fleets.Store(&f) }
 
 // earlyCalls wait for SetDialects.
 type earlyCalls struct {

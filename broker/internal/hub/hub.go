@@ -120,6 +120,7 @@ type Hub struct {
 	origins        atomic.Uint64
 	lastHostSpec   atomic.Pointer[decodedHostSpec]
 	dialects       atomic.Pointer[Dialects] // nil until SetDialects
+	fleets         atomic.Pointer[Fleets]   // nil until SetFleets
 	early          earlyCalls
 	documentTotals document.Totals
 

@@ -78,6 +78,7 @@ func (h editor) applyPortion(ctx context.Context, r metadata.Request) ([]object.
 	for i := range results {
 		if t, thinned := tolls[results[i].Key]; thinned && results[i].Outcome == object.Deleted {
 			results[i].Bindings += t.Bindings
+			results[i].Data.GroupStates = max(results[i].Data.GroupStates, t.Data.GroupStates)
 			results[i].Messages, results[i].Consumers = max(results[i].Messages, t.Messages), max(results[i].Consumers, t.Consumers)
 		}
 	}

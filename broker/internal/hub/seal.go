@@ -7,11 +7,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/ephemeral"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A seal keeps a virtual host empty until the catalogue has decided about its deletion. It refuses publishers, and locks the clean sessions
-// and exclusive queues as claims lock the other queues. It is an ephemeral object, so it reaches all nodes and ends with its lease.
-// On the other nodes it is its own proxy.
+// A seal keeps a virtual host empty until the catalogue has decided about its deletion. It refuses publishers, documents and persistent
+// sessions, and locks the clean sessions and exclusive queues as claims lock the other queues. It is an ephemeral object, so it reaches all
+// nodes and ends with its lease. On the other nodes it is its own proxy.
 type seal struct {
 	host   *VirtualHost
 	ref    *ephemeral.Ref // nil in a proxy
@@ -24,7 +25,7 @@ func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 	s = &seal{host: v}
 	v.state.Seals.Add(1)
 	for _, q := range append(v.Queues.Append(nil), v.sessions.Queues()...) {
-		if in := q.Shard(); in != nil && in.IsLeader() && q.Metrics().Total() > 0 { // it may be too new to have a claim
+		if in := q.Shard(); in != nil && in.IsLeader() && !isEmpty(q) { // it may be too new to have a claim
 			return s, false
 		}
 		if q.Ephemeral().Home().Away() { // its node cannot tell whether it is empty
@@ -33,7 +34,7 @@ func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 		if q.Ephemeral() == nil || q.IsProxy() {
 			continue
 		}
-		asked, err := q.LockForDeletion(shard.Condition{Without: shard.AllMessages}, true, new(int))
+		asked, err := q.LockForDeletion(shard.Condition{Without: shard.Everything}, true, new(int))
 		if err != nil || asked.Others != nil { // the other deletion may fail, and unlock it
 			return s, false
 		}
@@ -44,9 +45,12 @@ func (v *VirtualHost) sealHere() (s *seal, empty bool) {
 	return s, v.storesNothing()
 }
 
-// storesNothing reports whether this node knows of no retained or delayed message of the virtual host.
+// isWriting reports whether this node is storing a retained message, a document or a persistent session of the virtual host.
+func (v *VirtualHost) isWriting() bool { return v.state.IsWriting() || v.state.Retained().HasStaged() }
+
+// storesNothing reports whether this node is not writing, and knows of no retained or delayed message and no persistent session.
 func (v *VirtualHost) storesNothing() bool {
-	return !v.state.Retained().HasStaged() && v.state.RetainedCount() == 0 && v.state.Delayed() == 0
+	return !v.isWriting() && v.state.RetainedCount() == 0 && v.state.Delayed() == 0 && v.persistentSessions() == 0
 }
 
 // seal seals the virtual host on all nodes. The caller ends the result, also after an error.
@@ -62,7 +66,14 @@ func (v *VirtualHost) seal(ctx context.Context) (*seal, error) {
 		if err := v.state.AwaitStaged(ctx, everyTopic); err != nil { // on other nodes, before the seal reached them
 			return s, err
 		}
-		empty = v.storesNothing()
+		if err := v.documents.CatchUp(ctx); err != nil { // for what other nodes have confirmed before their seals
+			return s, err
+		}
+		documents, err := v.countDocuments(ctx)
+		if err != nil {
+			return s, err
+		}
+		empty = v.storesNothing() && documents == object.Data{}
 	}
 	if !empty || s.ref.Objected() {
 		return s, errcode.Errorf(errcode.Precondition, "vhost '%s' not empty", v.Name())

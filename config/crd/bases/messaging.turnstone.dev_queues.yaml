@@ -168,7 +168,7 @@ spec:
                 type: object
               deletionPolicy:
                 default: DeleteIfEmpty
-                description: 'DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until it holds no messages, DeleteIfUnused until it has no consumers.'
+                description: 'DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until it holds no messages and no states of groups, DeleteIfUnused until it has no consumers.'
                 enum: [Retain, Delete, DeleteIfEmpty, DeleteIfUnused]
                 type: string
               deliveryLimit:
@@ -449,6 +449,10 @@ spec:
                     description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
                     format: int64
                     type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
                   message:
                     description: Message is the reason why there is nothing to do, or why the change is not possible.
                     type: string
@@ -623,7 +627,7 @@ spec:
                 type: object
               deletionPolicy:
                 default: DeleteIfEmpty
-                description: 'DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until it holds no messages, DeleteIfUnused until it has no consumers.'
+                description: 'DeletionPolicy is the action in the broker when this object is deleted: DeleteIfEmpty waits until it holds no messages and no states of groups, DeleteIfUnused until it has no consumers.'
                 enum: [Retain, Delete, DeleteIfEmpty, DeleteIfUnused]
                 type: string
               deliveryLimit:
@@ -904,6 +908,10 @@ spec:
                     description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
                     format: int64
                     type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
                   message:
                     description: Message is the reason why there is nothing to do, or why the change is not possible.
                     type: string

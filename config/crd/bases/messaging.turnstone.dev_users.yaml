@@ -400,6 +400,10 @@ spec:
                     description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
                     format: int64
                     type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
                   message:
                     description: Message is the reason why there is nothing to do, or why the change is not possible.
                     type: string
@@ -801,6 +805,10 @@ spec:
                     description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
                     format: int64
                     type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
                   message:
                     description: Message is the reason why there is nothing to do, or why the change is not possible.
                     type: string

@@ -531,7 +531,7 @@ func TestOpenAPI(t *testing.T) {
 		"Question": fieldsOf[client.Question](), "Decision": fieldsOf[client.Decision](),
 		"VirtualHostSpec": fieldsOf[object.VirtualHostSpec](), "UserSpec": fieldsOf[object.UserSpec](), "PermissionSpec": fieldsOf[object.PermissionSpec](),
 		"TopicPolicySpec": fieldsOf[object.TopicPolicySpec](), "PolicySpec": fieldsOf[object.PolicySpec](), "ExchangeSpec": fieldsOf[object.ExchangeSpec](), "QueueSpec": fieldsOf[object.QueueSpec](),
-		"BindingSpec": fieldsOf[object.BindingSpec](), "Difference": fieldsOf[object.Difference](), "Rate": fieldsOf[object.Rate](),
+		"BindingSpec": fieldsOf[object.BindingSpec](), "Difference": fieldsOf[object.Difference](), "Data": fieldsOf[object.Data](), "Rate": fieldsOf[object.Rate](),
 		"LinkSpec": fieldsOf[object.LinkSpec](), "LinkEnd": fieldsOf[object.LinkEnd](), "LinkTopic": fieldsOf[object.LinkTopic](), "LinkTLS": fieldsOf[object.LinkTLS](),
 		"LinkMQTT": fieldsOf[object.LinkMQTT](), "LinkWebhook": fieldsOf[object.LinkWebhook](), "LinkProgress": fieldsOf[client.LinkProgress](),
 		"RuleSpec": fieldsOf[object.RuleSpec](), "RuleAction": fieldsOf[object.RuleAction](), "RuleRepublish": fieldsOf[object.RuleRepublish](),

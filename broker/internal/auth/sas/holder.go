@@ -7,16 +7,13 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // EmulatorKey is the well-known key whose name is auth.EmulatorKeyName.
 const EmulatorKey = "SAS_KEY_VALUE"
 
-// AccessKeys is the entry of object.Metadata with the keys of a queue or topic. It is a list of tables with a "name", "rights" (a list of
-// Send, Listen and Manage), and "primary" and "secondary", which are results of Verifier.Seal.
-const AccessKeys = "accessKeys"
-
-// MaxAccessKeys is how many entries of that list count.
+// MaxAccessKeys is how many entries of object.AccessKeys count.
 const MaxAccessKeys = 12
 
 // A holder is the owner of a key that a peer has proved.
@@ -111,7 +108,7 @@ func (s *search) proven(o owner, sealedKeys ...string) (found string) {
 	return found
 }
 
-// A rule is an entry of AccessKeys.
+// A rule is an entry of object.AccessKeys.
 type rule struct {
 	rights Right
 	keys   [2]string // sealed
@@ -124,7 +121,7 @@ func (v *Verifier) ruleOf(vhost, path, name string) (entity string, r rule) {
 	if !ok {
 		return "", rule{}
 	}
-	entries, _ := metadata[AccessKeys].([]any)
+	entries, _ := metadata[object.AccessKeys].([]any)
 	for _, entry := range entries[:min(len(entries), MaxAccessKeys)] {
 		table, _ := entry.(map[string]any)
 		if own, ok := table["name"].(string); !ok || own != name {

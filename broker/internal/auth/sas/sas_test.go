@@ -95,7 +95,7 @@ func (w *world) user(name, primary, secondary string, vhosts ...string) {
 func (w *world) rule(entity, name, key string, rights ...any) {
 	sealed, err := w.Seal("/", entity, key)
 	w.check(err)
-	w.entities["/ "+entity] = map[string]any{AccessKeys: []any{map[string]any{"name": name, "rights": rights, "secondary": sealed}}}
+	w.entities["/ "+entity] = map[string]any{object.AccessKeys: []any{map[string]any{"name": name, "rights": rights, "secondary": sealed}}}
 }
 
 func (w *world) grants(c auth.Credentials, token, audience string) *Grant {
@@ -267,7 +267,7 @@ func TestEntityKeyReachesOnlyItsEntity(t *testing.T) {
 		t.Error("a grant outlives its entity")
 	}
 	for _, junk := range []any{"text", []any{nil, 1, map[string]any{"name": []any{}}}, []any{map[string]any{"name": "admin", "rights": []any{7, "All"}, "primary": 1}}} {
-		w.entities["/ junk"] = map[string]any{AccessKeys: junk}
+		w.entities["/ junk"] = map[string]any{object.AccessKeys: junk}
 		w.refuses(remote, sign("host", "admin", ""), "junk", "is wrong")
 	}
 }

@@ -98,6 +98,8 @@ func (q groups) setState(now int64, key uint64, w *shardrpc.Work) error {
 	switch {
 	case len(w.State) > MaxGroupState:
 		return errcode.Errorf(errcode.Invalid, "the state of a group has %d bytes, the maximum is %d", len(w.State), MaxGroupState)
+	case w.State != nil && q.sealed:
+		return errcode.Errorf(errcode.Unavailable, "cannot store the state of a group: queue '%s' is being deleted", q.name)
 	case w.State != nil && q.shard != nil && q.host.store.Pressure().Disk.Blocked():
 		return errcode.Errorf(errcode.Unavailable, "cannot store the state of a group: the disk is full")
 	}

@@ -174,6 +174,7 @@ func (q *Queue) publishState() {
 	dead, _ := q.log.Dead.Waiting()
 	q.setAside(q.Items().Aside())
 	q.setDeadLetters(dead)
+	q.setGroupStates(q.Items().GroupStates())
 	bytes := q.Items().BodyBytes()
 	q.live.Set(tally.QueueMetrics{
 		QueueStats: stats, Bytes: bytes, UnackedBytes: bytes - q.log.BytesOf(stats.Ready),

@@ -33,6 +33,8 @@ type Contents uint8
 const (
 	NoMessages  Contents = 0
 	AllMessages Contents = 2
+	// Everything includes the states of groups.
+	Everything Contents = 3
 )
 
 // countMessages returns how many messages of the given kinds the queue has; its owner calls it.
@@ -56,7 +58,7 @@ func (q Removal) lock(c Condition, now bool, r *shardrpc.Result) {
 		r.Fail(errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' is deleted with its parent: purge it instead", q.name, q.host.Name()))
 	case c.Unused && (q.consumerCount() > 0 || absent):
 		r.Fail(errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' in use", q.name, q.host.Name()))
-	case has > 0:
+	case has > 0, c.Without == Everything && q.Items().GroupStates() > 0:
 		r.Ready = has
 		r.Fail(errcode.Errorf(errcode.Precondition, "queue '%s' in vhost '%s' not empty", q.name, q.host.Name()))
 	case q.deleting != nil:

@@ -35,6 +35,7 @@ type view struct {
 type workView struct {
 	aside   queue.AsideCounts
 	dead    int            // pending dead letters
+	groups  int            // that have a state
 	states  int64          // bytes of the kind budget.States that are counted for the queue
 	related *Queue         // its sub-queue, or the parent of a sub-queue; nil for none
 	backlog *alarm.Backlog // nil while the queue has always been small
@@ -63,6 +64,12 @@ func (q *view) setAside(counts queue.AsideCounts) {
 func (q *view) setDeadLetters(n int) {
 	if q.workView().dead != n {
 		q.changeWorkView(func(w *workView) { w.dead = n })
+	}
+}
+
+func (q *view) setGroupStates(n int) {
+	if q.workView().groups != n {
+		q.changeWorkView(func(w *workView) { w.groups = n })
 	}
 }
 
@@ -110,6 +117,7 @@ func (q *view) Metrics() tally.QueueMetrics {
 	m := q.live.Metrics()
 	w := q.workView()
 	m.AsideCounts, m.DeadLetters, m.StateBytes, m.Fates = w.aside, w.dead, w.states, q.log.Fates.Load()
+	m.GroupStates = w.groups
 	return m
 }
 

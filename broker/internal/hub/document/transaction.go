@@ -267,6 +267,13 @@ func (tx *Tx) commit() error {
 			return err
 		}
 	}
+	if len(tx.edit.Writes) > 0 {
+		state := tx.store.host.State
+		if err := state.BeginWrite(); err != nil {
+			return err
+		}
+		defer state.EndWrite()
+	}
 	err := tx.shard.Edit(tx.ctx, &tx.edit)
 	if err == nil && len(tx.edit.Writes) > 0 {
 		tx.store.totals.Commits.Add(1)

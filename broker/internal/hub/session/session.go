@@ -113,6 +113,12 @@ func (r *Registry) Open(ctx context.Context, o OpenOptions) (s *Session, present
 	if err := r.admitNewcomer(ctx, o); err != nil {
 		return nil, false, err
 	}
+	if o.Expiry > 0 {
+		if err := r.o.Host.BeginWrite(); err != nil {
+			return nil, false, err
+		}
+		defer r.o.Host.EndWrite()
+	}
 	held, err := r.o.Host.EnterClaim(ctx, o.ClientID, client.ClaimOptions{Yield: o.Yield, Serves: true, Origin: o.Origin})
 	switch {
 	case err != nil:

@@ -54,6 +54,12 @@ func (d *Draft) spare(c object.Change) (_ object.Result, spared bool) {
 		return refused(c.Key, object.ReasonInUse, "%s has not expired", c.Key), true
 	case administrates(before):
 		return d.refuseLockout(before, nil)
+	case c.Kind == object.KindVirtualHost && c.Delete == object.DeleteIfEmpty:
+		if data := d.dataIn(c.Key); data != (object.Data{}) {
+			r := refused(c.Key, object.ReasonNotEmpty, "vhost '%s' not empty: it has %s", c.Name, data)
+			r.Data = data
+			return r, true
+		}
 	case c.Kind == object.KindExchange && c.Delete == object.DeleteIfUnused:
 		if n := d.outOf(c.Key); n > 0 {
 			r := refused(c.Key, object.ReasonInUse, "%s has %d bindings: delete them first", c.Key, n)

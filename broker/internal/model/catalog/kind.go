@@ -20,6 +20,8 @@ type kindRow struct {
 	parents func([]object.Key, *object.Object) []object.Key
 	// admit returns why a valid object cannot be stored in a draft.
 	admit func(*Draft, *object.Object) error
+	// counter is the field that counts the objects which are lost with their virtual host; see CountData.
+	counter func(*object.Data) *int
 	// places bounds the objects of all virtual hosts together, as budget.HasPlace describes.
 	places int
 	// level is the feature level of a kind that the previous release lacks. Fields has the levels of later fields, by their paths.
@@ -55,11 +57,13 @@ func init() { // the functions in the rows read the table
 		},
 		object.KindLink: {
 			specCheck: by(checkLink), memory: linkSize, admit: (*Draft).admitLink, places: 2000,
-			fields: map[string]feature.Level{"asClient": feature.Fates, "standbyFor": feature.Fates, "dropWhileAway": feature.Fates, "sealed": feature.Fates},
+			counter: func(d *object.Data) *int { return &d.Links },
+			fields:  map[string]feature.Level{"asClient": feature.Fates, "standbyFor": feature.Fates, "dropWhileAway": feature.Fates, "sealed": feature.Fates},
 		},
 		object.KindRule: {
 			specCheck: by(checkRule), memory: ruleSize, admit: (*Draft).admitRule, places: 2000,
-			fields: map[string]feature.Level{"dropFailed": feature.Fates, "sealed": feature.Fates},
+			counter: func(d *object.Data) *int { return &d.Rules },
+			fields:  map[string]feature.Level{"dropFailed": feature.Fates, "sealed": feature.Fates},
 		},
 		object.KindGlobalParameter: {specCheck: namedBy(CheckGlobalParameter), memory: fixedSize(0)},
 		object.KindBan:             {specCheck: by(checkBan), memory: decodedSize, name: nameBySpec[object.BanSpec], admit: (*Draft).admitBan},

@@ -353,6 +353,14 @@ func (q *Queue) SetGroupState(s GroupState) {
 	t.set(key, g)
 }
 
+// GroupStates returns how many groups have a state.
+func (q *Queue) GroupStates() int {
+	if q.work == nil {
+		return 0
+	}
+	return q.work.groups.states.len()
+}
+
 // A Group has the two sources of a group's name. Each may be missing.
 type Group struct {
 	State *GroupState

@@ -18,7 +18,7 @@ type Key struct {
 	Primary, Secondary string
 }
 
-// The fields of an entry of sas.AccessKeys.
+// The fields of an entry of object.AccessKeys.
 const (
 	fieldName      = "name"
 	fieldRights    = "rights"
@@ -45,9 +45,9 @@ func checkKeys(keys []Key) error {
 	return nil
 }
 
-// sealedKeys returns the entries of sas.AccessKeys. Their keys are encrypted.
+// sealedKeys returns the entries of object.AccessKeys. Their keys are encrypted.
 func (e *Entity) sealedKeys() (keys []Key) {
-	entries, _ := e.metadata()[sas.AccessKeys].([]any)
+	entries, _ := e.metadata()[object.AccessKeys].([]any)
 	for _, entry := range entries[:min(len(entries), sas.MaxAccessKeys)] {
 		t, _ := entry.(map[string]any)
 		keys = append(keys, Key{textIn(t, fieldName), textsIn(t, fieldRights), textIn(t, fieldPrimary), textIn(t, fieldSecondary)})
@@ -100,8 +100,8 @@ func (ns Namespace) setKeys(e *Entity, m object.Arguments, keys []Key) error {
 		}
 		entries = append(entries, map[string]any{fieldName: k.Name, fieldRights: listOf(k.Rights), fieldPrimary: k.Primary, fieldSecondary: k.Secondary})
 	}
-	if delete(m, sas.AccessKeys); entries != nil {
-		m[sas.AccessKeys] = entries
+	if delete(m, object.AccessKeys); entries != nil {
+		m[object.AccessKeys] = entries
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ type Runner interface {
 	Run(ctx context.Context)
 }
 
-// A Service has the fleets of a node. It is safe for concurrent use, and implements hub.Dialects.
+// A Service has the fleets of a node. It is safe for concurrent use, and implements hub.Dialects and hub.Fleets.
 type Service struct {
 	Reviews    *registry.Reviews
 	LastValues *lastvalue.Writer
@@ -109,6 +109,7 @@ func New(h *hub.Hub, logger *slog.Logger, newDialect func(*Service, config.Fleet
 	for _, f := range s.settings {
 		s.dialects[f.VirtualHost] = newDialect(s, f)
 	}
+	h.SetFleets(s)
 	h.SetDialects(s)
 	return s
 }

@@ -23,6 +23,8 @@ type Host struct {
 
 	// Seals counts the deletions that have found the virtual host empty, and have no outcome yet. Publishers are refused meanwhile.
 	Seals atomic.Int32
+	// writes counts the calls of BeginWrite that have not ended.
+	writes atomic.Int32
 
 	sessions  SessionObserver
 	producers ProducerObserver
@@ -169,3 +171,20 @@ func (h *Host) CheckSeals() error {
 	}
 	return errcode.Wrapf(errcode.Unavailable, queue.ErrSealed, "vhost '%s' is being deleted", h.Name())
 }
+
+// BeginWrite precedes the storing of a document or a persistent session, and fails while the virtual host has Seals. Unless it fails,
+// EndWrite follows when this node's replica has the result.
+func (h *Host) BeginWrite() error {
+	h.writes.Add(1)
+	err := h.CheckSeals()
+	if err != nil {
+		h.EndWrite()
+	}
+	return err
+}
+
+// EndWrite is the reverse of BeginWrite.
+func (h *Host) EndWrite() { h.writes.Add(-1) }
+
+// IsWriting reports whether a write has begun on this node and not ended. A deletion asks after it has added its seal, and counts afterwards.
+func (h *Host) IsWriting() bool { return h.writes.Load() > 0 }

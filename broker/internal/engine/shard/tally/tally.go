@@ -16,12 +16,16 @@ type QueueMetrics struct {
 	QueueStats
 	queue.AsideCounts                         // a Board does not have them
 	StateBytes                    int64       // its memory of the kind budget.States; not in a Board
+	GroupStates                   int         // not in a Board
 	Fates                         fate.Counts // not in a Board
 	DeadLetters                   int         // pending ones, since no queue takes them; not in a Board
 	Bytes                         int64       // of the bodies of all messages
 	UnackedBytes                  int64       // the part of Bytes that is with consumers
 	Published, Delivered, Settled uint64
 }
+
+// Messages returns how many messages the queue has, in any state.
+func (m QueueMetrics) Messages() int { return m.Ready + m.Unacked + m.Total() + m.DeadLetters }
 
 // ReadyBytes returns the part of Bytes that waits in the queue.
 func (m QueueMetrics) ReadyBytes() int64 { return m.Bytes - m.UnackedBytes }
