@@ -35,6 +35,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/controllers/backup"
 	"github.com/turnstone-mq/turnstone/controllers/broker"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/foreign"
@@ -284,6 +285,9 @@ func addControllers(ctx context.Context, m ctrl.Manager, o options) error {
 	}
 	if err := brokers.Setup(ctx, m); err != nil {
 		return fmt.Errorf("controller of MessageBroker: %w", err)
+	}
+	if err := (&backup.Reconciler{Brokers: brokers}).Setup(m); err != nil {
+		return fmt.Errorf("controller of Backup: %w", err)
 	}
 	lives := topology.Options{
 		Connections: connections, Foreign: secrets, ReleaseAfter: o.deletionTimeout, Concurrency: o.workers, Owner: o.owner,

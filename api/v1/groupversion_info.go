@@ -27,6 +27,7 @@ func IsServed(apiVersion string) bool {
 func AddToScheme(s *runtime.Scheme) error {
 	s.AddKnownTypes(GroupVersion,
 		&MessageBroker{}, &MessageBrokerList{},
+		&Backup{}, &BackupList{},
 		&VirtualHost{}, &VirtualHostList{},
 		&Exchange{}, &ExchangeList{},
 		&Queue{}, &QueueList{},

@@ -9,6 +9,7 @@ type BackupSchedule struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="!self.contains('TZ')",message="schedule is in UTC and has no time zone"
+	// +kubebuilder:validation:XValidation:rule="self.contains('TZ') || self.matches(r'^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every .+)|\\s*([-*?,/0-9]+\\s+){3}[-*?,/0-9A-Za-z]+\\s+[-*?,/0-9A-Za-z]+\\s*)$')",message="schedule needs five fields, such as 0 3 * * *, or a word such as @daily"
 	Schedule string `json:"schedule"`
 	// Keep is the number of backups that are kept. The oldest ones are deleted after a new one has succeeded.
 	// +kubebuilder:default=7
@@ -37,7 +38,8 @@ type BackupSchedule struct {
 }
 
 // Restore names the backup with which a new broker begins.
-// +kubebuilder:validation:XValidation:rule="!has(self.policy) || self.policy == 'Required' || !has(self.name)",message="policy IfAvailable takes the newest backup: remove name, or the policy"
+// +kubebuilder:validation:XValidation:rule="!has(self.policy) || self.policy == 'Required' || !(has(self.name) || has(self.backupRef))",message="policy IfAvailable takes the newest backup: remove name and backupRef, or the policy"
+// +kubebuilder:validation:XValidation:rule="has(self.backupRef) ? !has(self.s3) && !has(self.name) : has(self.s3)",message="restore needs either backupRef, or s3 with an optional name"
 type Restore struct {
 	// Policy is what a new broker does if the store confirms that it has no backup: it waits with Required, the default, and starts empty
 	// with IfAvailable. It waits in any case for a store that it cannot read.
@@ -58,7 +60,11 @@ type Restore struct {
 	// +optional
 	IdentitySecretName string `json:"identitySecretName,omitempty"`
 	// S3 is where the backup is, as in spec.backup. Without a prefix it is one of a broker of this namespace and name.
-	S3 S3 `json:"s3"`
+	// +optional
+	S3 S3 `json:"s3,omitzero"`
+	// BackupRef names a Backup in the namespace, in place of s3 and name.
+	// +optional
+	BackupRef *LocalReference `json:"backupRef,omitempty"`
 }
 
 // RestorePolicy is whether a new broker may start without a backup.

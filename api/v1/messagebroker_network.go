@@ -27,6 +27,15 @@ type Service struct {
 	// Annotations of the Service, such as those that load balancers read.
 	// +optional
 	Annotations map[string]string `json:"annotations,omitempty"`
+	// Labels of the Services for clients.
+	// +kubebuilder:validation:MaxProperties=64
+	// +kubebuilder:validation:XValidation:rule="!('app.kubernetes.io/name' in self || 'app.kubernetes.io/instance' in self || 'app.kubernetes.io/managed-by' in self)",message="app.kubernetes.io/name, instance and managed-by are the operator's"
+	// +optional
+	Labels map[string]string `json:"labels,omitempty"`
+	// TrafficDistribution of the Services for clients, which keeps clients in their zone or on their node where a pod serves there.
+	// +kubebuilder:validation:Enum=PreferClose;PreferSameZone;PreferSameNode
+	// +optional
+	TrafficDistribution *string `json:"trafficDistribution,omitempty"`
 	// LoadBalancerClass chooses the implementation; it cannot be changed while the type is LoadBalancer.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=316
@@ -274,6 +283,15 @@ type AdminService struct {
 	// Annotations of the Service.
 	// +optional
 	Annotations map[string]string `json:"annotations,omitempty"`
+	// Labels of the Service.
+	// +kubebuilder:validation:MaxProperties=64
+	// +kubebuilder:validation:XValidation:rule="!('app.kubernetes.io/name' in self || 'app.kubernetes.io/instance' in self || 'app.kubernetes.io/managed-by' in self)",message="app.kubernetes.io/name, instance and managed-by are the operator's"
+	// +optional
+	Labels map[string]string `json:"labels,omitempty"`
+	// TrafficDistribution of the Service, which keeps clients in their zone or on their node where a pod serves there.
+	// +kubebuilder:validation:Enum=PreferClose;PreferSameZone;PreferSameNode
+	// +optional
+	TrafficDistribution *string `json:"trafficDistribution,omitempty"`
 	// LoadBalancerSourceRanges are the networks that may connect.
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=64

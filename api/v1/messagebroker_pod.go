@@ -12,6 +12,32 @@ type Resources struct {
 	Limits corev1.ResourceList `json:"limits,omitempty"`
 }
 
+// SecurityContext has the fields of a pod's security context that grant no privilege.
+type SecurityContext struct {
+	// RunAsUser is the id of the user, which cannot be root.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
+	// +optional
+	RunAsUser *int64 `json:"runAsUser,omitempty"`
+	// RunAsGroup is the id of the primary group; unset, runAsUser.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
+	// +optional
+	RunAsGroup *int64 `json:"runAsGroup,omitempty"`
+	// FSGroup is the group that gets the files of the volumes; unset, runAsGroup.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
+	// +optional
+	FSGroup *int64 `json:"fsGroup,omitempty"`
+	// SupplementalGroups are further groups of the user.
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:Minimum=0
+	// +kubebuilder:validation:items:Maximum=2147483647
+	// +listType=atomic
+	// +optional
+	SupplementalGroups []int64 `json:"supplementalGroups,omitempty"`
+}
+
 // InheritedMetadata are labels and annotations.
 type InheritedMetadata struct {
 	// Labels of every object.

@@ -73,6 +73,10 @@ type MessageBrokerStatus struct {
 	// Usage is the number and size of the broker's stored items. It is updated after noticeable changes only.
 	// +optional
 	Usage *Usage `json:"usage,omitempty"`
+	// Fleets are the fleets of the spec, once all pods serve them.
+	// +listType=atomic
+	// +optional
+	Fleets []FleetStatus `json:"fleets,omitempty"`
 	// Backup is the result of the latest backups.
 	// +optional
 	Backup *BackupSummary `json:"backup,omitempty"`

@@ -16,6 +16,11 @@ type Storage struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	StorageClassName *string `json:"storageClassName,omitempty"`
+	// VolumeAttributesClassName of the volumes, such as for their IOPS. A change restarts no pod. Without it the volumes keep their class.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=253
+	// +optional
+	VolumeAttributesClassName *string `json:"volumeAttributesClassName,omitempty"`
 	// DeletionPolicy is the treatment of the volume and the generated credentials when the MessageBroker is deleted.
 	// With Retain, a new MessageBroker of the same name uses them again.
 	// +kubebuilder:default=Retain

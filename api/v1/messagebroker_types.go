@@ -11,6 +11,11 @@ const MaxReplicas = 5
 
 // MessageBrokerSpec is the wanted state of a broker.
 // +kubebuilder:validation:XValidation:rule="!has(self.replicas) || self.replicas <= 1 || !(has(self.standalone) && self.standalone || has(self.storage) && has(self.storage.ephemeral) && self.storage.ephemeral)",message="several replicas need volumes and a peer listener: unset standalone and storage.ephemeral"
+// +kubebuilder:validation:XValidation:rule="!(has(self.deviceService) && (!has(self.fleets) || size(self.fleets) == 0)) || oldSelf.hasValue() && has(oldSelf.value().deviceService) && (!has(oldSelf.value().fleets) || size(oldSelf.value().fleets) == 0)",optionalOldSelf=true,message="deviceService needs fleets"
+// +kubebuilder:validation:XValidation:rule="!(has(self.listeners) && self.listeners.exists(l, l in ['ws', 'wss']) && !has(self.webSocket)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in ['ws', 'wss']) && !has(oldSelf.value().webSocket)",optionalOldSelf=true,message="the listeners ws and wss need webSocket"
+// +kubebuilder:validation:XValidation:rule="!(has(self.listeners) && self.listeners.exists(l, l in ['stomp', 'stomps']) && !has(self.stomp) && !has(self.activeMQ)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in ['stomp', 'stomps']) && !has(oldSelf.value().stomp) && !has(oldSelf.value().activeMQ)",optionalOldSelf=true,message="the listeners stomp and stomps need stomp"
+// +kubebuilder:validation:XValidation:rule="!(has(self.listeners) && self.listeners.exists(l, l in ['stompws', 'stompwss']) && !(has(self.stomp) ? self.stomp.?webSocket.orValue(false) : has(self.activeMQ))) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in ['stompws', 'stompwss']) && !(has(oldSelf.value().stomp) ? oldSelf.value().stomp.?webSocket.orValue(false) : has(oldSelf.value().activeMQ))",optionalOldSelf=true,message="the listeners stompws and stompwss need stomp.webSocket"
+// +kubebuilder:validation:XValidation:rule="!(has(self.listeners) && self.listeners.exists(l, l in ['openwire', 'openwires']) && !has(self.openWire) && !has(self.activeMQ)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in ['openwire', 'openwires']) && !has(oldSelf.value().openWire) && !has(oldSelf.value().activeMQ)",optionalOldSelf=true,message="the listeners openwire and openwires need openWire"
 type MessageBrokerSpec struct {
 	// Replicas is the number of pods: 1, 3 or 5, each with all data; or 0 to hibernate the broker, which keeps the data.
 	// +kubebuilder:default=1
@@ -90,6 +95,7 @@ type MessageBrokerSpec struct {
 	ServiceBus *ServiceBus `json:"serviceBus,omitempty"`
 	// Fleets of devices, which connect to the Service BROKER-devices on port 8883, 8443 or 443. Changing them restarts the pods.
 	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:XValidation:rule="self.filter(f, !has(f.hostNames) || size(f.hostNames) == 0).size() <= 1",message="only one fleet may lack hostNames: it gets all other clients"
 	// +listType=map
 	// +listMapKey=vhost
 	// +optional
@@ -104,6 +110,13 @@ type MessageBrokerSpec struct {
 	// Configuration of the broker; unset keys have the broker's defaults.
 	// +optional
 	Configuration *Configuration `json:"configuration,omitempty"`
+	// GlobalParameters are values that the broker keeps for tools, by name. Only cluster_name has an effect on the broker.
+	// +kubebuilder:validation:MaxProperties=64
+	// +optional
+	GlobalParameters map[string]apiextensionsv1.JSON `json:"globalParameters,omitempty"`
+	// SecurityContext has the user and groups of the pods, also those of backups; unset, 65532. Changing it restarts the pods.
+	// +optional
+	SecurityContext *SecurityContext `json:"securityContext,omitempty"`
 	// NodeSelector as in a pod.
 	// +optional
 	NodeSelector map[string]string `json:"nodeSelector,omitempty"`

@@ -31,6 +31,8 @@ type archived struct {
 	Time  time.Time `json:"time"`  // of the backup
 	// Warning is what is wrong with a backup that succeeded.
 	Warning string `json:"warning,omitempty"`
+	// Pinned means that --keep leaves the backup alone.
+	Pinned bool `json:"pinned,omitempty"`
 	// Earlier is the newest backup in the bucket from before --began.
 	Earlier string `json:"earlier,omitempty"`
 	// Owner is the broker that made a restored backup, if that is known. Held means that the restore holds links and rules.
@@ -249,6 +251,7 @@ func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archiv
 		return done, err
 	}
 	done.Name, done.Bytes = stored.Name, stored.Bytes
+	done.Pinned = stored.Pinned
 	if stored.Unrelated {
 		done.addWarning("the data began empty although " + place.String() + " had backups, so a restore of the newest backup takes " + done.Earlier +
 			": restore that one, or delete the earlier backups, or use another prefix")

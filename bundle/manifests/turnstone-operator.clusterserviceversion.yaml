@@ -7,6 +7,24 @@ metadata:
       [
         {
           "apiVersion": "messaging.turnstone.dev/v1",
+          "kind": "Backup",
+          "metadata": {
+            "name": "before-upgrade"
+          },
+          "spec": {
+            "brokerRef": {
+              "name": "broker"
+            },
+            "s3": {
+              "bucket": "backups",
+              "region": "eu-central-1",
+              "secretName": "backup-store"
+            },
+            "verify": true
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Binding",
           "metadata": {
             "name": "orders-from-mqtt"
@@ -285,6 +303,18 @@ metadata:
 spec:
   customresourcedefinitions:
     owned:
+    - description: Backup is one backup of a MessageBroker. Creating it makes the
+        backup, and the broker's schedule creates one for each of its backups.
+      displayName: Backup
+      kind: Backup
+      name: backups.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1
     - description: Binding routes messages of an exchange to a queue or to another
         exchange.
       displayName: Binding
@@ -652,6 +682,7 @@ spec:
           - jobs
           verbs:
           - create
+          - get
           - list
         - apiGroups:
           - cert-manager.io
@@ -683,6 +714,36 @@ spec:
         - apiGroups:
           - messaging.turnstone.dev
           resources:
+          - backups
+          verbs:
+          - create
+          - delete
+          - get
+          - list
+          - patch
+          - watch
+        - apiGroups:
+          - messaging.turnstone.dev
+          resources:
+          - backups/status
+          - bindings/status
+          - exchanges/status
+          - links/status
+          - messagebrokers/status
+          - operatorpolicies/status
+          - permissions/status
+          - policies/status
+          - queues/status
+          - roles/status
+          - rules/status
+          - topicpolicies/status
+          - users/status
+          - virtualhosts/status
+          verbs:
+          - patch
+        - apiGroups:
+          - messaging.turnstone.dev
+          resources:
           - bindings
           - exchanges
           - links
@@ -701,24 +762,6 @@ spec:
           - list
           - patch
           - watch
-        - apiGroups:
-          - messaging.turnstone.dev
-          resources:
-          - bindings/status
-          - exchanges/status
-          - links/status
-          - messagebrokers/status
-          - operatorpolicies/status
-          - permissions/status
-          - policies/status
-          - queues/status
-          - roles/status
-          - rules/status
-          - topicpolicies/status
-          - users/status
-          - virtualhosts/status
-          verbs:
-          - patch
         - apiGroups:
           - monitoring.coreos.com
           resources:

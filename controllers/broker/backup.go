@@ -184,6 +184,9 @@ func (s *scope) backupResult(ctx context.Context, j *ended) error {
 		return nil
 	}
 	if !known { // otherwise its pod, which has the name, may be gone
+		if err := s.recordScheduled(ctx, j.name, said); err != nil {
+			return err
+		}
 		s.backup.LastSuccess, s.backup.LastName, s.backup.LastBytes = &j.at, said.Name, said.Bytes
 		if s.backup.LastWarning = condition.Message(said.Warning); said.Warning != "" {
 			s.emitEvent(corev1.EventTypeWarning, condition.BackupStored, fmt.Sprintf("Job %s: %s", j.name, said.Warning))
@@ -203,6 +206,11 @@ func (s *scope) verificationResult(ctx context.Context, j *ended) error {
 	said, err := s.saidBy(ctx, j)
 	if err != nil {
 		return err
+	}
+	if j.ok {
+		if err := s.recordVerified(ctx, said.Name, j.at.Time); err != nil {
+			return err
+		}
 	}
 	s.backup.LastVerification = &j.at
 	if !j.ok {
@@ -285,10 +293,8 @@ func isOf(j *batchv1.Job, cronJob string) bool {
 
 // endOf returns how a Job has ended; nil if it has not.
 func endOf(j *batchv1.Job) *ended {
-	for _, c := range j.Status.Conditions {
-		if c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) {
-			return &ended{j.Name, c.LastTransitionTime, c.Type == batchv1.JobComplete}
-		}
+	if c := resource.Ending(j); c != nil {
+		return &ended{j.Name, c.LastTransitionTime, c.Type == batchv1.JobComplete}
 	}
 	return nil
 }

@@ -70,6 +70,7 @@ type Reconciler struct {
 
 	// accepted are the administrators' passwords that brokers accepted last, by broker (types.NamespacedName).
 	accepted   sync.Map
+	counted    sync.Map // when the devices of a broker were counted last, by broker
 	turn       turn
 	background background
 	queue      atomic.Pointer[requestQueue] // nil until the controller starts
@@ -155,6 +156,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	var b v1.MessageBroker
 	if err := r.Client.Get(ctx, req.NamespacedName, &b); err != nil {
 		r.accepted.Delete(req.NamespacedName)
+		r.counted.Delete(req.NamespacedName)
 		r.turn.end(req.NamespacedName)
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // +kubebuilder:rbac:groups=apps,resources=controllerrevisions,verbs=get
@@ -58,6 +59,7 @@ func (s *scope) fallBack(ctx context.Context) error {
 	before := s.set.DeepCopy()
 	s.set.Spec.Template = former.Spec.Template
 	delete(s.set.Annotations, annotationApplied) // it does not hold any more
+	delete(s.set.Annotations, resource.AnnotationImage)
 	metav1.SetMetaDataAnnotation(&s.set.ObjectMeta, annotationFailure, string(text))
 	if err := s.Client.Patch(ctx, s.set, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner); err != nil {
 		return fmt.Errorf("give StatefulSet %s its former template: %w", s.key(), err)

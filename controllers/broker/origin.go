@@ -44,8 +44,14 @@ func (o origin) beganEmpty() time.Time {
 	return o.Time
 }
 
-// traceOrigin reads the origin of the data, and records that of new data. Without claims, the data begins with each pod.
+// traceOrigin reads the origin of the data, and records that of new data.
 func traceOrigin(ctx context.Context, s *scope) (wait, error) {
+	s.readOrigin()
+	return wait{}, s.recordOrigin(ctx)
+}
+
+// readOrigin sets the origin from the claims and the first pod. Without claims, the data begins with each pod.
+func (s *scope) readOrigin() {
 	for _, claim := range s.claims {
 		if s.lasts(claim) && json.Unmarshal([]byte(claim.Annotations[annotationOrigin]), &s.origin) == nil {
 			break
@@ -63,7 +69,6 @@ func traceOrigin(ctx context.Context, s *scope) (wait, error) {
 			s.origin = s.originOf(said)
 		}
 	}
-	return wait{}, s.recordOrigin(ctx)
 }
 
 func (s *scope) originOf(restored resource.JobResult) origin {
@@ -102,6 +107,7 @@ func (s *scope) noteOrigin() {
 	o, spec := s.origin, s.broker.Spec
 	hasOtherData := s.volume != nil && s.volume.Annotations[annotationImage] != "" && !s.isRestored()
 	switch {
+	case s.notes[condition.DataRestored] != nil: // an earlier step knows more
 	case o.Earlier != "" && spec.Backup != nil && o.Surveyed == resource.Place(s.broker, spec.Backup.S3):
 		s.note(condition.DataRestored, metav1.ConditionFalse, condition.EarlierBackups, fmt.Sprintf(
 			"the broker began empty at %s although prefix %s has backups, which stay, and a restore takes %s: to get that data, set spec.restore, hibernate "+

@@ -16,6 +16,9 @@ import (
 
 // awaitBackup delays a new broker until it can read the backup from which it starts.
 func awaitBackup(ctx context.Context, s *scope) (wait, error) {
+	if r := s.broker.Spec.Restore; r != nil && r.S3.Bucket == "" {
+		return wait{condition.BackupNotFound, backupNotFound(r), pollInterval}, nil
+	}
 	s.noteOrigin()
 	if s.broker.Spec.Restore == nil || s.served != "" {
 		return wait{}, nil

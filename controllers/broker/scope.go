@@ -88,6 +88,7 @@ type scope struct {
 	keys    []string         // the configuration keys that it knows
 	inForce *v1.ConfigurationStatus
 	usage   *v1.Usage
+	devices map[string]int64  // by virtual host, by fleets; nil: not counted now
 	backup  *v1.BackupSummary // by backups; nil without spec.backup
 
 	// Findings that any step may add.

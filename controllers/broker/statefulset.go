@@ -176,6 +176,7 @@ func (s *scope) podWith(d resource.Defaults, running *appsv1.StatefulSet, image 
 		if len(running.Spec.VolumeClaimTemplates) > 0 && len(wanted.Spec.VolumeClaimTemplates) > 0 { // the step claim template changes them
 			to, from := &wanted.Spec.VolumeClaimTemplates[0].Spec, running.Spec.VolumeClaimTemplates[0].Spec
 			to.Resources, to.StorageClassName = from.Resources, from.StorageClassName
+			to.VolumeAttributesClassName = from.VolumeAttributesClassName // reconcileClaims gives it to each claim
 		}
 	}
 	return wanted, nil

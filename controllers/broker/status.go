@@ -57,6 +57,7 @@ func (s *scope) status(st *v1.MessageBrokerStatus) {
 	st.Selector = resource.SelectorText(s.broker.Name)
 	st.Endpoints = resource.Endpoints(s.broker)
 	st.Endpoints.External, st.Endpoints.ServiceBus, st.Endpoints.Devices = s.external, s.serviceBusEndpoint(), s.deviceEndpoint()
+	st.Fleets = s.fleetStatus(st.Fleets)
 	st.Binding = &v1.LocalReference{Name: resource.DefaultUserSecret(s.broker.Name)}
 	st.AdminSecret = &v1.LocalReference{Name: resource.AdminSecret(s.broker.Name)}
 	if s.pods != nil {

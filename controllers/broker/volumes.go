@@ -139,7 +139,7 @@ func (s *scope) statefulSet(ctx context.Context) (*appsv1.StatefulSet, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	return o.(*appsv1.StatefulSet), nil
+	return resource.AsDeclared(o.(*appsv1.StatefulSet)), nil
 }
 
 // notePods records the pods of a StatefulSet while that is made again.
@@ -185,6 +185,9 @@ func (s *scope) reconcileClaims(ctx context.Context) (refused bool, err error) {
 		if err := s.relabelClaim(ctx, claim); err != nil {
 			return false, err
 		}
+		if err := s.changeAttributes(ctx, claim); err != nil {
+			return false, err
+		}
 		switch c := s.notes[condition.StorageExpanding]; {
 		case refused || c != nil && c.Reason == condition.Expanding:
 		case s.mustMove(claim) && s.replicas > 1: // its successor has the size
@@ -197,6 +200,33 @@ func (s *scope) reconcileClaims(ctx context.Context) (refused bool, err error) {
 		}
 	}
 	return refused, nil
+}
+
+// changeAttributes gives a bound claim the VolumeAttributesClass of the spec, and reports a class that its volume cannot get.
+func (s *scope) changeAttributes(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
+	wanted, has := s.broker.Spec.Storage.VolumeAttributesClassName, claim.Spec.VolumeAttributesClassName
+	if wanted == nil || claim.Status.Phase != corev1.ClaimBound {
+		return nil
+	}
+	prefix := fmt.Sprintf("spec.storage.volumeAttributesClassName: PersistentVolumeClaim %s cannot get class %s", claim.Name, *wanted)
+	if has != nil && *has == *wanted {
+		if m := claim.Status.ModifyVolumeStatus; m != nil && m.TargetVolumeAttributesClassName == *wanted && m.Status == corev1.PersistentVolumeClaimModifyVolumeInfeasible {
+			s.hold(&trouble{condition.InvalidConfiguration, prefix + ": its driver refuses the class; name another", true, refusedEvery})
+		}
+		return nil
+	}
+	next := claim.DeepCopy()
+	next.Spec.VolumeAttributesClassName = wanted
+	no, err := refused(s.Client.Patch(ctx, next, client.MergeFrom(claim), Owner), prefix)
+	switch {
+	case no != nil:
+		s.hold(no)
+	case err == nil && next.Spec.VolumeAttributesClassName == nil:
+		s.hold(&trouble{condition.InvalidConfiguration, prefix + ": the cluster has no VolumeAttributesClasses; remove the field", true, refusedEvery})
+	case err == nil:
+		*claim = *next
+	}
+	return err
 }
 
 func (s *scope) relabelClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {

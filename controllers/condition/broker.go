@@ -22,6 +22,8 @@ const (
 	BackupVerified       = "BackupVerified"       // the newest backup could be restored
 	DataRestored         = "DataRestored"         // the data began with a backup
 	LinksRunning         = "LinksRunning"         // no link or rule is paused by a restore
+	FleetsReady          = "FleetsReady"          // the virtual host of each fleet exists
+	ParametersApplied    = "ParametersApplied"    // the broker has spec.globalParameters
 	MetricsScraped       = "MetricsScraped"       // Prometheus is configured to read the metrics
 	PodsSpread           = "PodsSpread"           // each pod has a node of its own
 	CPURequested         = "CPURequested"         // each pod of a cluster has a share of its node's processors
@@ -86,4 +88,11 @@ const (
 	SharedNode               = "SharedNode"               // several pods run on one node
 	NoRequest                = "NoRequest"                // a pod requests no CPU
 	ByAnnotation             = "ByAnnotation"             // a user asked for a pause
+)
+
+// The type and the reasons of Backups, beside BackupStored, BackupRestored, BackupFailed and PrefixTaken.
+const (
+	Verified       = "Verified"       // the backup could be restored
+	BackupRunning  = "BackupRunning"  // a Job stores, verifies or deletes the backup
+	BackupNotFound = "BackupNotFound" // the Backup of spec.restore.backupRef does not exist, or is not stored
 )

@@ -28,7 +28,7 @@ const (
 // Standing is the state of an object of a kind.
 type Standing struct{ Kind, State, Reason string }
 
-// collector counts objects when it is scraped: MessageBrokers in the cache, and objects in brokers by a function of their
+// collector counts objects when it is scraped: MessageBrokers and Backups in the cache, and objects in brokers by a function of their
 // controller. It keeps only these two sources, which are set once the operator is the leader: other replicas have no counts.
 type collector struct {
 	reader                           atomic.Pointer[client.Reader]
@@ -86,6 +86,12 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	counts := c.brokers(ctx, *reader, to)
+	var backups v1.BackupList
+	if (*reader).List(ctx, &backups, client.UnsafeDisableDeepCopy) == nil {
+		for i := range backups.Items {
+			counts[StandingOf("Backup", &backups.Items[i])]++
+		}
+	}
 	if lives := c.lives.Load(); lives != nil {
 		maps.Copy(counts, (*lives)())
 	}
@@ -146,6 +152,8 @@ func stateOf(o runtime.Object) (state, reason string) {
 func conditionsOf(o runtime.Object) []metav1.Condition {
 	switch o := o.(type) {
 	case *v1.MessageBroker:
+		return o.Status.Conditions
+	case *v1.Backup:
 		return o.Status.Conditions
 	case v1.Topology:
 		return o.Common().Conditions

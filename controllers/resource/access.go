@@ -77,10 +77,13 @@ func NetworkPolicy(b *v1.MessageBroker, operator string) *networkingv1.NetworkPo
 const MonitoringNamespace = "monitoring"
 
 // DefaultNetworkPolicy returns the policy of a new broker without spec.networkPolicy. All clients may connect, and to
-// the admin port the operator and monitoring, or all if a Service exposes it.
+// the admin port the operator and monitoring, or all if a Service exposes it. With the API of EMQX there, so may the broker's namespace.
 func DefaultNetworkPolicy(b *v1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
 	b = b.DeepCopy()
 	b.Spec.NetworkPolicy = &v1.NetworkPolicy{AdminFrom: []networkingv1.NetworkPolicyPeer{namespacePeer(MonitoringNamespace)}}
+	if ServesEMQX(b) {
+		b.Spec.NetworkPolicy.AdminFrom = append(b.Spec.NetworkPolicy.AdminFrom, namespacePeer(b.Namespace))
+	}
 	n := NetworkPolicy(b, operator)
 	if ExposesAdmin(b) {
 		n.Spec.Ingress[slices.IndexFunc(n.Spec.Ingress, hasAdminPort)].From = nil

@@ -212,7 +212,7 @@ func jobTemplate(b *v1.MessageBroker, c corev1.Container, volumes ...corev1.Volu
 	template.Spec = corev1.PodSpec{
 		RestartPolicy:      corev1.RestartPolicyNever, // a failed pod stays, with its messages
 		ServiceAccountName: accountName(b), AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
-		SecurityContext: podSecurity(), NodeSelector: b.Spec.NodeSelector, Tolerations: b.Spec.Tolerations,
+		SecurityContext: podSecurity(b), NodeSelector: b.Spec.NodeSelector, Tolerations: b.Spec.Tolerations,
 		ImagePullSecrets: pullSecrets(b), Containers: []corev1.Container{c}, Volumes: volumes,
 	}
 	Inherit(&j, b.Spec.InheritedMetadata)
@@ -283,13 +283,17 @@ func storeAuthority(s v1.S3) corev1.Volume {
 
 // BackupPolicy returns the NetworkPolicy of the pods of jobs: they reach DNS, the admin API of the broker and the store.
 func BackupPolicy(b *v1.MessageBroker) *networkingv1.NetworkPolicy {
-	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, BackupName(b.Name))}
-	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: jobSelector(b.Name)}
+	return jobPolicy(b, BackupName(b.Name), metav1.LabelSelector{MatchLabels: jobSelector(b.Name)}, b.Spec.Backup.S3)
+}
+
+func jobPolicy(b *v1.MessageBroker, name string, pods metav1.LabelSelector, store v1.S3) *networkingv1.NetworkPolicy {
+	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, name)}
+	n.Spec.PodSelector = pods
 	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
 	toBroker := networkingv1.NetworkPolicyEgressRule{
 		Ports: tcpPorts(PortAdmin), To: []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{MatchLabels: Selector(b.Name)}}},
 	}
-	n.Spec.Egress = append(toStore(b.Spec.Backup.S3), toBroker)
+	n.Spec.Egress = append(toStore(store), toBroker)
 	return n
 }
 

@@ -23,7 +23,15 @@ import (
 // PortDevices is the port of the iots listener in the container.
 const PortDevices = 8443
 
-const portHTTPS = 443
+// portPlainDevices is the port of the iot listener in the container.
+const portPlainDevices = 8080
+
+const (
+	portHTTP  = 80
+	portHTTPS = 443
+)
+
+var plainDevicePort = port{name: config.FleetScheme, number: portPlainDevices}
 
 var devicePort = port{name: config.SecureFleetScheme, number: PortDevices}
 
@@ -41,7 +49,31 @@ func listenersOf(b *v1.MessageBroker) []port {
 	if !hasFleets(b) {
 		return portsOf(b)
 	}
-	return append(slices.Clone(portsOf(b)), devicePort)
+	if hasPlainDevices(b) {
+		return append(portsOf(b), devicePort, plainDevicePort)
+	}
+	return append(portsOf(b), devicePort)
+}
+
+func hasPlainDevices(b *v1.MessageBroker) bool {
+	return b.Spec.DeviceService != nil && b.Spec.DeviceService.WithoutTLS
+}
+
+// ServesEMQX reports whether the admin port of a broker has the API of EMQX, which applications call.
+func ServesEMQX(b *v1.MessageBroker) bool {
+	return slices.ContainsFunc(b.Spec.Fleets, func(f v1.Fleet) bool { return f.Dialect == config.DialectEMQX })
+}
+
+// FleetStatus returns the fleets of a broker with their addresses: the endpoint, or else the first host name, or else the Service's name.
+func FleetStatus(b *v1.MessageBroker) (all []v1.FleetStatus) {
+	for _, f := range (&config.Config{Fleets: fleetsOf(b)}).AllFleets() {
+		address := deviceURL(cmp.Or(slices.Concat([]string{f.Endpoint}, f.HostNames, []string{deviceHost(b)})...))
+		if _, _, err := net.SplitHostPort(f.Endpoint); err == nil {
+			address = devicePort.name + "://" + f.Endpoint
+		}
+		all = append(all, v1.FleetStatus{VHost: f.VirtualHost, Address: address})
+	}
+	return all
 }
 
 // fleetsOf returns the fleets for the broker's configuration. The name of their Service always leads to one: to the fleet without host
@@ -107,7 +139,16 @@ func DeviceService(b *v1.MessageBroker) *corev1.Service {
 		}
 		s.Spec.Ports = append(s.Spec.Ports, p)
 	}
+	if hasPlainDevices(b) {
+		for _, number := range [...]int32{PortMQTT, portHTTP} {
+			s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{
+				Name: plainDevicePort.name + "-" + strconv.Itoa(int(number)), Port: number, TargetPort: intstr.FromString(plainDevicePort.name),
+				Protocol: corev1.ProtocolTCP, AppProtocol: new(appProtocol(number)),
+			})
+		}
+	}
 	if c := b.Spec.DeviceService; c != nil {
+		describeService(s, c.Labels, c.TrafficDistribution)
 		s.Annotations, s.Spec.Type, s.Spec.LoadBalancerSourceRanges = maps.Clone(c.Annotations), cmp.Or(c.Type, s.Spec.Type), c.LoadBalancerSourceRanges
 		if s.Spec.Type != corev1.ServiceTypeClusterIP { // which has no external traffic
 			s.Spec.ExternalTrafficPolicy = c.ExternalTrafficPolicy

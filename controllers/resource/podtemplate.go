@@ -113,7 +113,7 @@ func (c *templateCheck) pod() {
 	c.same(was.ServiceAccountName, is.ServiceAccountName, "spec.serviceAccountName", account)
 	c.same(was.DeprecatedServiceAccount, is.DeprecatedServiceAccount, "spec.serviceAccount", account)
 	c.same(was.AutomountServiceAccountToken, is.AutomountServiceAccountToken, "spec.automountServiceAccountToken", account)
-	c.same(was.SecurityContext, is.SecurityContext, "spec.securityContext", "the pod runs as an unprivileged user; a container of yours can have its own securityContext")
+	c.user(was.SecurityContext, is.SecurityContext)
 	c.same(was.RestartPolicy, is.RestartPolicy, "spec.restartPolicy", "a StatefulSet restarts its containers")
 	c.same(was.ShareProcessNamespace, is.ShareProcessNamespace, "spec.shareProcessNamespace", "other containers would see the broker's memory and files")
 	c.same(was.Hostname, is.Hostname, "spec.hostname", "the StatefulSet names its pods")
@@ -128,6 +128,21 @@ func (c *templateCheck) pod() {
 	}
 	for k, v := range c.base.Annotations {
 		c.same(v, c.out.Annotations[k], "metadata.annotations."+k, "the operator manages it")
+	}
+}
+
+// user checks the security context of the pod: it may have another user than root, and other groups.
+func (c *templateCheck) user(was, is *corev1.PodSecurityContext) {
+	c.refuse(*is.RunAsUser == 0, "spec.securityContext.runAsUser", "must not be 0: nothing in the pod runs as root")
+	rest := is.DeepCopy()
+	rest.RunAsUser = was.RunAsUser
+	rest.RunAsGroup = was.RunAsGroup
+	rest.FSGroup = was.FSGroup
+	rest.FSGroupChangePolicy = was.FSGroupChangePolicy
+	rest.SupplementalGroups = was.SupplementalGroups
+	c.same(was, rest, "spec.securityContext", "only its user, its groups and fsGroupChangePolicy can; a container of yours can have its own securityContext")
+	if *is.RunAsUser != *was.RunAsUser && *is.FSGroup == *was.FSGroup {
+		openFiles(is)
 	}
 }
 

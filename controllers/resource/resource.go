@@ -155,6 +155,7 @@ func ClientService(b *v1.MessageBroker, exposed []string) *corev1.Service {
 		}
 	}
 	addServiceBusPort(s, b)
+	describeService(s, b.Spec.Service.Labels, b.Spec.Service.TrafficDistribution)
 	return s
 }
 
@@ -164,6 +165,7 @@ func ExternalService(b *v1.MessageBroker, exposed []string) *corev1.Service {
 	expose(s, b)
 	s.Spec.Ports = slices.DeleteFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return !slices.Contains(exposed, p.Name) })
 	addServiceBusPort(s, b)
+	describeService(s, b.Spec.Service.Labels, b.Spec.Service.TrafficDistribution)
 	return s
 }
 
@@ -173,8 +175,15 @@ func AdminService(b *v1.MessageBroker) *corev1.Service {
 	s.Spec.Ports = slices.DeleteFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port != PortAdmin })
 	if c := b.Spec.AdminService; c != nil {
 		s.Annotations, s.Spec.Type, s.Spec.LoadBalancerSourceRanges = maps.Clone(c.Annotations), c.Type, c.LoadBalancerSourceRanges
+		describeService(s, c.Labels, c.TrafficDistribution)
 	}
 	return s
+}
+
+// describeService gives a Service the labels and the traffic distribution of the spec. The schema refuses the operator's own labels.
+func describeService(s *corev1.Service, labels map[string]string, distribution *string) {
+	maps.Copy(s.Labels, labels)
+	s.Spec.TrafficDistribution = distribution
 }
 
 // expose applies spec.service to a Service.

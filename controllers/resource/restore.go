@@ -124,5 +124,5 @@ func RestoreResult(p *corev1.Pod) (r JobResult, hasEnded bool) {
 
 // restoring reports whether the pod of a broker may be about to read a backup.
 func restoring(b *v1.MessageBroker) bool {
-	return b.Spec.Restore != nil && !apimeta.IsStatusConditionTrue(b.Status.Conditions, "Ready")
+	return b.Spec.Restore != nil && b.Spec.Restore.S3.Bucket != "" && !apimeta.IsStatusConditionTrue(b.Status.Conditions, "Ready")
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"strings"
+	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -16,11 +18,24 @@ type JobResult struct {
 	Error string `json:"error"`
 	// Warning is what is wrong with a backup that succeeded.
 	Warning string `json:"warning"`
+	// Time is when the backup began. Pinned means that the schedule does not delete it.
+	Time   time.Time `json:"time"`
+	Pinned bool      `json:"pinned"`
 	// Earlier is the newest backup from before the data began empty.
 	Earlier string `json:"earlier"`
 	// Owner is the BackupOwner of a restored backup, if it has one. Held means that the restore has paused links and rules.
 	Owner string `json:"owner"`
 	Held  bool   `json:"held"`
+}
+
+// Ending returns the condition with which a Job has succeeded or failed; nil if it has not ended.
+func Ending(j *batchv1.Job) *batchv1.JobCondition {
+	for i, c := range j.Status.Conditions {
+		if c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) {
+			return &j.Status.Conditions[i]
+		}
+	}
+	return nil
 }
 
 // readResult parses the termination message of a container. One that is no result is the end of its log, and so the error.

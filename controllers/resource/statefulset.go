@@ -20,6 +20,9 @@ import (
 // AnnotationConfig restarts the pod when a key changes that needs a restart, and only then.
 const AnnotationConfig = "messaging.turnstone.dev/config"
 
+// AnnotationImage is the image that the operator has declared for a StatefulSet. A webhook may give the template that of a mirror.
+const AnnotationImage = "messaging.turnstone.dev/declared-image"
+
 const (
 	container = "broker"
 	claim     = "data"
@@ -75,6 +78,7 @@ func StatefulSet(b *v1.MessageBroker, d Defaults, image string, c config.Config)
 		}
 	}
 	Inherit(&s.Spec.Template, b.Spec.InheritedMetadata)
+	metav1.SetMetaDataAnnotation(&s.ObjectMeta, AnnotationImage, image)
 	return s, d.note(s)
 }
 
@@ -136,16 +140,20 @@ func Stops(s *appsv1.StatefulSet, drainSeconds int) bool {
 	return grace == nil || *grace >= gracePeriod(drainSeconds)
 }
 
-// AnyUser leaves the choice of a pod's user to the cluster.
+// AnyUser leaves the choice of a pod's user and groups to the cluster, as far as the spec has not chosen them.
 func AnyUser(p *corev1.PodSpec) {
 	c := p.SecurityContext
-	c.RunAsUser, c.RunAsGroup, c.FSGroup = nil, nil, nil
+	for _, id := range []**int64{&c.RunAsUser, &c.RunAsGroup, &c.FSGroup} {
+		if *id != nil && **id == imageUser {
+			*id = nil
+		}
+	}
 }
 
-// HasUser reports whether the pods of a StatefulSet have a fixed user.
+// HasUser reports whether the pods of a StatefulSet have the image's user.
 func HasUser(s *appsv1.StatefulSet) bool {
 	c := s.Spec.Template.Spec.SecurityContext
-	return c != nil && c.RunAsUser != nil
+	return c != nil && c.RunAsUser != nil && *c.RunAsUser == imageUser
 }
 
 // Runs reports whether the broker's container of a pod is running.
@@ -168,6 +176,25 @@ func ImageOf(s *appsv1.StatefulSet) string {
 	return ""
 }
 
+// AsDeclared returns a StatefulSet with the image that the operator has declared in the operator's containers.
+func AsDeclared(s *appsv1.StatefulSet) *appsv1.StatefulSet {
+	image := s.Annotations[AnnotationImage]
+	if image == "" || image == ImageOf(s) {
+		return s
+	}
+	s = s.DeepCopy()
+	p := &s.Spec.Template.Spec
+	for i := range p.Containers {
+		if p.Containers[i].Name == container {
+			p.Containers[i].Image = image
+		}
+	}
+	if c := restoreIn(p); c != nil {
+		c.Image = image
+	}
+	return s
+}
+
 // Claim returns the name of the volume claim of a broker's pod.
 func Claim(broker string, ordinal int) string { return fmt.Sprintf("%s-%s-%d", claim, broker, ordinal) }
 
@@ -176,8 +203,8 @@ func volumeClaim(b *v1.MessageBroker) corev1.PersistentVolumeClaim {
 		ObjectMeta: metav1.ObjectMeta{Name: claim, Labels: Labels(b.Name)},
 		Spec: corev1.PersistentVolumeClaimSpec{
 			AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-			StorageClassName: b.Spec.Storage.StorageClassName,
-			Resources:        corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: b.Spec.Storage.Size}},
+			StorageClassName: b.Spec.Storage.StorageClassName, VolumeAttributesClassName: b.Spec.Storage.VolumeAttributesClassName,
+			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: b.Spec.Storage.Size}},
 		},
 	}
 	KeepFromPruning(&c)
@@ -190,7 +217,7 @@ func pod(b *v1.MessageBroker, image string, c config.Config) corev1.PodSpec {
 		AutomountServiceAccountToken:  new(false),
 		EnableServiceLinks:            new(false),
 		TerminationGracePeriodSeconds: new(gracePeriod(maxDrainSeconds)),
-		SecurityContext:               podSecurity(),
+		SecurityContext:               podSecurity(b),
 		ImagePullSecrets:              pullSecrets(b),
 		NodeSelector:                  b.Spec.NodeSelector,
 		Tolerations:                   b.Spec.Tolerations,
@@ -222,11 +249,26 @@ func pod(b *v1.MessageBroker, image string, c config.Config) corev1.PodSpec {
 	return p
 }
 
-func podSecurity() *corev1.PodSecurityContext {
-	return &corev1.PodSecurityContext{
+func podSecurity(b *v1.MessageBroker) *corev1.PodSecurityContext {
+	c := &corev1.PodSecurityContext{
 		RunAsNonRoot: new(true), RunAsUser: new(imageUser), RunAsGroup: new(imageUser), FSGroup: new(imageUser),
 		FSGroupChangePolicy: new(corev1.FSGroupChangeOnRootMismatch),
 		SeccompProfile:      &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+	}
+	if own := b.Spec.SecurityContext; own != nil {
+		c.RunAsUser = cmp.Or(own.RunAsUser, c.RunAsUser)
+		c.RunAsGroup = cmp.Or(own.RunAsGroup, c.RunAsUser)
+		c.FSGroup = cmp.Or(own.FSGroup, c.RunAsGroup)
+		c.SupplementalGroups = own.SupplementalGroups
+		openFiles(c)
+	}
+	return c
+}
+
+// openFiles lets another user than the image's read the private files of its predecessor, also when the group stays the same.
+func openFiles(c *corev1.PodSecurityContext) {
+	if *c.RunAsUser != imageUser {
+		c.FSGroupChangePolicy = new(corev1.FSGroupChangeAlways)
 	}
 }
 

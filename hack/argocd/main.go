@@ -70,12 +70,14 @@ func render(root string) (map[string]string, error) {
 	for _, k := range kinds {
 		name := k.group + "_" + k.name
 		data["resource.customizations.health."+name] = k.health
-		if data["resource.customizations.actions."+name], err = k.actionsValue(); err != nil {
-			return nil, err
-		}
 		dir := filepath.Join(folder, k.group, k.name)
 		out[filepath.Join(dir, "health.lua")] = k.health
-		out[filepath.Join(dir, "actions", "discovery.lua")] = k.discovery
+		if len(k.actions) > 0 {
+			if data["resource.customizations.actions."+name], err = k.actionsValue(); err != nil {
+				return nil, err
+			}
+			out[filepath.Join(dir, "actions", "discovery.lua")] = k.discovery
+		}
 		for action, script := range k.actions {
 			out[filepath.Join(dir, "actions", action, "action.lua")] = script
 		}
@@ -153,8 +155,11 @@ func readKinds(root string) ([]kind, error) {
 
 // scripts returns the folder of a kind's actions.
 func (k kind) scripts() string {
-	if k.name == "MessageBroker" {
+	switch k.name {
+	case "MessageBroker":
 		return "broker"
+	case "Backup":
+		return "backup" // it has none
 	}
 	return "topology"
 }

@@ -27,6 +27,10 @@ func (k kind) states() []state {
 		{name: "waiting", conditions: []any{ready("False", "BrokerUnavailable", "no answer"), condition("Reconciling", "True", "BrokerUnavailable", "no answer")}, health: "Progressing", message: "BrokerUnavailable: no answer"},
 		{name: "stalled", conditions: []any{ready("False", "ResourceConflict", "another has it"), condition("Stalled", "True", "ResourceConflict", "another has it")}, health: "Degraded", message: "ResourceConflict: another has it"},
 	}
+	if k.name == "Backup" {
+		failed := []any{ready("False", "BackupFailed", "no bucket"), condition("Stalled", "True", "BackupFailed", "no bucket")}
+		return append(all, state{name: "failed", conditions: failed, health: "Degraded", message: "BackupFailed: no bucket"})
+	}
 	if k.name == "MessageBroker" {
 		return append(all,
 			state{
@@ -93,7 +97,9 @@ func (k kind) tests() map[string]string {
 		})
 	}
 	out["health_test.yaml"] = text(map[string]any{"tests": health})
-	maps.Copy(out, k.actionTests())
+	if len(k.actions) > 0 {
+		maps.Copy(out, k.actionTests())
+	}
 	return out
 }
 

@@ -108,7 +108,7 @@ func TestImagesAreTheValues(t *testing.T) {
 
 // mayDelete reports whether a rule is about objects that the operator removes, none of which holds data, or whose owners it changes.
 func mayDelete(rule any) bool {
-	removed := []any{"services", "networkpolicies", "statefulsets", "ingresses", "httproutes", "tcproutes", "tlsroutes", "certificates", "cronjobs", "podmonitors", "pods"}
+	removed := []any{"services", "networkpolicies", "statefulsets", "ingresses", "httproutes", "tcproutes", "tlsroutes", "certificates", "cronjobs", "podmonitors", "pods", "backups"}
 	adopted := []any{"secrets", "persistentvolumeclaims", "configmaps", "serviceaccounts", "poddisruptionbudgets"}
 	resources, _ := rule.(map[string]any)["resources"].([]any)
 	for _, r := range resources {
@@ -139,7 +139,7 @@ func TestRolesAreNarrow(t *testing.T) {
 	}
 }
 
-// A user who may view or edit a namespace may do so with every kind, but for brokers, which the owner of the cluster has to allow.
+// A user who may view or edit a namespace may do so with every kind, but for brokers and their backups, which the owner of the cluster has to allow.
 func TestRolesOfPeopleHaveEveryKind(t *testing.T) {
 	kinds, err := filepath.Glob(root + "/config/crd/bases/*.yaml")
 	if err != nil || len(kinds) == 0 {
@@ -158,7 +158,7 @@ func TestRolesOfPeopleHaveEveryKind(t *testing.T) {
 			}
 			for _, file := range kinds {
 				plural := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(file), "messaging.turnstone.dev_"), ".yaml")
-				want := plural != "messagebrokers" || name == "view" || brokers
+				want := plural != "messagebrokers" && plural != "backups" || name == "view" || brokers
 				if strings.Contains(text, "- "+plural+"\n") != want {
 					t.Errorf("--set %s: role %s and %s: want %v", set, name, plural, want)
 				}

@@ -55,7 +55,7 @@ func argocdConfig() map[string]customizations {
 		}
 		out[kind] = c
 	}
-	Expect(m.Data).To(HaveLen(2 * len(out)))
+	Expect(m.Data).To(HaveLen(2*len(out)-1), "a Backup has no actions")
 	return out
 }
 
@@ -127,6 +127,9 @@ func touch(ctx context.Context, u *unstructured.Unstructured) *unstructured.Unst
 	if u.GetKind() == "MessageBroker" {
 		path, value = []string{"spec", "priorityClassName"}, "other"
 	}
+	if u.GetKind() == "Backup" {
+		path, value = []string{"spec", "verify"}, false
+	}
 	Expect(unstructured.SetNestedField(live.Object, value, path...)).To(Succeed())
 	Expect(api.Patch(ctx, live, client.MergeFrom(before))).To(Succeed())
 	live = now(ctx, u)
@@ -137,7 +140,7 @@ func touch(ctx context.Context, u *unstructured.Unstructured) *unstructured.Unst
 var _ = Describe("Argo CD and Flux", func() {
 	It("see each kind as it is, at every step of its life", func(ctx SpecContext) {
 		n := newNamespace(ctx)
-		scripts, all, seen := argocdConfig(), samples(n), map[string]bool{}
+		scripts, all, seen := argocdConfig(), allSamples(n), map[string]bool{}
 		expect := func(u *unstructured.Unstructured, argo, message string, flux status.Status) {
 			GinkgoHelper()
 			h := healthBy(ctx, scripts[u.GetKind()].health, u.Object)
@@ -157,9 +160,12 @@ var _ = Describe("Argo CD and Flux", func() {
 		b := &v1.MessageBroker{}
 		b.Namespace, b.Name = n, "broker"
 		o.serve(ctx, b)
-		Eventually(allReady(ctx, all)).Should(BeEmpty())
+		Eventually(allReady(ctx, samples(n))).Should(BeEmpty())
 		o.stop()
 		for _, u := range all {
+			if u.GetKind() == "Backup" { // no Job runs here
+				says(ctx, u, condition.OK(condition.BackupStored, ""))
+			}
 			expect(now(ctx, u), "Healthy", "", status.CurrentStatus)
 		}
 		for _, u := range all {
@@ -330,6 +336,9 @@ var _ = Describe("Argo CD and Flux", func() {
 			Expect(len(healthTests.Tests)).To(BeNumerically(">=", 5))
 			for _, t := range healthTests.Tests {
 				Expect(healthBy(ctx, readFile(filepath.Join(folder, "health.lua")), object(t.InputPath))).To(Equal(t.HealthStatus), "%s %s", kind, t.InputPath)
+			}
+			if kind == "Backup" {
+				continue
 			}
 			var actionTests struct {
 				DiscoveryTests []struct {

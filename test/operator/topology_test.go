@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -130,8 +131,13 @@ func (o *operator) serve(ctx context.Context, b *v1.MessageBroker) *pod {
 	return p
 }
 
-// samples are the objects of config/samples, in a namespace.
+// samples are the objects of config/samples, in a namespace, without the Backup: it needs a bucket and a Job that runs.
 func samples(namespace string) []*unstructured.Unstructured {
+	GinkgoHelper()
+	return slices.DeleteFunc(allSamples(namespace), func(u *unstructured.Unstructured) bool { return u.GetKind() == "Backup" })
+}
+
+func allSamples(namespace string) []*unstructured.Unstructured {
 	GinkgoHelper()
 	files, err := filepath.Glob("../../config/samples/*.yaml")
 	Expect(err).NotTo(HaveOccurred())

@@ -119,6 +119,17 @@ type DeviceChange struct {
 	Version *uint64 `json:"version,omitempty"`
 }
 
+// A FleetSummary is the size of a fleet whose virtual host exists.
+type FleetSummary struct {
+	VirtualHost string `json:"vhost"`
+	Devices     int64  `json:"devices"`
+}
+
+// Fleets returns the fleets of the broker's configuration whose virtual hosts exist.
+func (c *Client) Fleets(ctx context.Context) (FleetPage[FleetSummary], error) {
+	return ask[FleetPage[FleetSummary]](ctx, c, http.MethodGet, "/v1/fleets", nil, nil)
+}
+
 // ListDevices returns a page of the devices, by Prefix and Group.
 func (c *Client) ListDevices(ctx context.Context, q FleetQuery) (FleetPage[Device], error) {
 	return listFleet[Device](ctx, c, "/v1/devices", q)

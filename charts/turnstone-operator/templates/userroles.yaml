@@ -10,7 +10,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [bindings, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: all kinds
+  resources: [backups, bindings, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: all kinds
   verbs: [get, list, watch]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]
@@ -29,7 +29,7 @@ rules:
   verbs: [create, update, patch, delete, deletecollection]
 {{- if $roles.messageBrokers }}
 - apiGroups: [messaging.turnstone.dev]
-  resources: [messagebrokers] # generated: other kinds
+  resources: [backups, messagebrokers] # generated: other kinds
   verbs: [create, update, patch, delete, deletecollection]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]

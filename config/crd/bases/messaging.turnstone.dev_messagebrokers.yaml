@@ -127,6 +127,15 @@ spec:
                       type: string
                     description: Annotations of the Service.
                     type: object
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels of the Service.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: app.kubernetes.io/name, instance and managed-by are the operator's
+                      rule: '!(''app.kubernetes.io/name'' in self || ''app.kubernetes.io/instance'' in self || ''app.kubernetes.io/managed-by'' in self)'
                   loadBalancerSourceRanges:
                     description: LoadBalancerSourceRanges are the networks that may connect.
                     items:
@@ -138,6 +147,10 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
+                  trafficDistribution:
+                    description: TrafficDistribution of the Service, which keeps clients in their zone or on their node where a pod serves there.
+                    enum: [PreferClose, PreferSameZone, PreferSameNode]
+                    type: string
                   type:
                     default: ClusterIP
                     description: Type of the Service.
@@ -726,6 +739,8 @@ spec:
                     x-kubernetes-validations:
                     - message: schedule is in UTC and has no time zone
                       rule: '!self.contains(''TZ'')'
+                    - message: schedule needs five fields, such as 0 3 * * *, or a word such as @daily
+                      rule: self.contains('TZ') || self.matches(r'^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every .+)|\s*([-*?,/0-9]+\s+){3}[-*?,/0-9A-Za-z]+\s+[-*?,/0-9A-Za-z]+\s*)$')
                   suspend:
                     description: Suspend stops scheduled backups.
                     type: boolean
@@ -1286,6 +1301,15 @@ spec:
                     description: ExternalTrafficPolicy Local keeps the addresses of devices.
                     enum: [Cluster, Local]
                     type: string
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels of the Service.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: app.kubernetes.io/name, instance and managed-by are the operator's
+                      rule: '!(''app.kubernetes.io/name'' in self || ''app.kubernetes.io/instance'' in self || ''app.kubernetes.io/managed-by'' in self)'
                   loadBalancerSourceRanges:
                     description: LoadBalancerSourceRanges are the networks that may connect.
                     items:
@@ -1297,11 +1321,18 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
+                  trafficDistribution:
+                    description: TrafficDistribution of the Service, which keeps clients in their zone or on their node where a pod serves there.
+                    enum: [PreferClose, PreferSameZone, PreferSameNode]
+                    type: string
                   type:
                     default: ClusterIP
                     description: Type of the Service.
                     enum: [ClusterIP, NodePort, LoadBalancer]
                     type: string
+                  withoutTLS:
+                    description: WithoutTLS adds the listener iot, at ports 1883 and 80, for devices that cannot speak TLS. Their passwords are then readable on the network. Changing it restarts the pods.
+                    type: boolean
                 type: object
                 x-kubernetes-validations:
                 - message: loadBalancerSourceRanges needs type LoadBalancer
@@ -1313,6 +1344,7 @@ spec:
                   properties:
                     account:
                       description: Account in ARNs; unset, 000000000000.
+                      pattern: ^([0-9]{12})?$
                       type: string
                     dialect:
                       description: 'Dialect is the system whose clients the fleet serves: AWS IoT Core, the Watson IoT Platform, Adafruit IO or EMQX 5; unset, Turnstone''s own. The API of EMQX is at the admin port.'
@@ -1324,15 +1356,19 @@ spec:
                     hostNames:
                       description: HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.
                       items:
+                        maxLength: 253
+                        pattern: ^[a-z0-9_]([a-z0-9_.-]*[a-z0-9_.])?$
                         type: string
                       maxItems: 16
                       type: array
                       x-kubernetes-list-type: set
                     organization:
                       description: Organization in the client ids of watson-iot; unset, 000000.
+                      pattern: ^([a-z0-9]{6})?$
                       type: string
                     region:
                       description: Region in ARNs; unset, us-east-1.
+                      pattern: ^[a-z0-9-]{0,32}$
                       type: string
                     vhost:
                       default: /
@@ -1345,6 +1381,15 @@ spec:
                 x-kubernetes-list-map-keys:
                 - vhost
                 x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: 'only one fleet may lack hostNames: it gets all other clients'
+                  rule: self.filter(f, !has(f.hostNames) || size(f.hostNames) == 0).size() <= 1
+              globalParameters:
+                additionalProperties:
+                  x-kubernetes-preserve-unknown-fields: true
+                description: GlobalParameters are values that the broker keeps for tools, by name. Only cluster_name has an effect on the broker.
+                maxProperties: 64
+                type: object
               image:
                 description: Image of the broker; unset, the operator's default when the broker is created, and afterwards according to upgrades.
                 maxLength: 512
@@ -2228,6 +2273,16 @@ spec:
               restore:
                 description: Restore fills a new broker with the data of a backup, which may come from another broker. A volume with data stays as it is.
                 properties:
+                  backupRef:
+                    description: BackupRef names a Backup in the namespace, in place of s3 and name.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
                   identitySecretName:
                     description: IdentitySecretName is the Secret with a private key of age in "identity", for an encrypted backup.
                     type: string
@@ -2274,11 +2329,12 @@ spec:
                         type: string
                     required: [bucket]
                     type: object
-                required: [s3]
                 type: object
                 x-kubernetes-validations:
-                - message: 'policy IfAvailable takes the newest backup: remove name, or the policy'
-                  rule: '!has(self.policy) || self.policy == ''Required'' || !has(self.name)'
+                - message: 'policy IfAvailable takes the newest backup: remove name and backupRef, or the policy'
+                  rule: '!has(self.policy) || self.policy == ''Required'' || !(has(self.name) || has(self.backupRef))'
+                - message: restore needs either backupRef, or s3 with an optional name
+                  rule: 'has(self.backupRef) ? !has(self.s3) && !has(self.name) : has(self.s3)'
               routes:
                 description: Routes lead from Gateways to listeners of MQTT, AMQP, STOMP, OpenWire and devices.
                 items:
@@ -2332,6 +2388,38 @@ spec:
                 x-kubernetes-list-map-keys:
                 - listener
                 x-kubernetes-list-type: map
+              securityContext:
+                description: SecurityContext has the user and groups of the pods, also those of backups; unset, 65532. Changing it restarts the pods.
+                properties:
+                  fsGroup:
+                    description: FSGroup is the group that gets the files of the volumes; unset, runAsGroup.
+                    format: int64
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  runAsGroup:
+                    description: RunAsGroup is the id of the primary group; unset, runAsUser.
+                    format: int64
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  runAsUser:
+                    description: RunAsUser is the id of the user, which cannot be root.
+                    format: int64
+                    maximum: 2147483647
+                    minimum: 1
+                    type: integer
+                  supplementalGroups:
+                    description: SupplementalGroups are further groups of the user.
+                    items:
+                      format: int64
+                      maximum: 2147483647
+                      minimum: 0
+                      type: integer
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               service:
                 default: {}
                 description: Service describes the Services for clients.
@@ -2358,6 +2446,15 @@ spec:
                     description: IPFamilyPolicy of the Services.
                     enum: [SingleStack, PreferDualStack, RequireDualStack]
                     type: string
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels of the Services for clients.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: app.kubernetes.io/name, instance and managed-by are the operator's
+                      rule: '!(''app.kubernetes.io/name'' in self || ''app.kubernetes.io/instance'' in self || ''app.kubernetes.io/managed-by'' in self)'
                   loadBalancerClass:
                     description: LoadBalancerClass chooses the implementation; it cannot be changed while the type is LoadBalancer.
                     maxLength: 316
@@ -2465,6 +2562,10 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  trafficDistribution:
+                    description: TrafficDistribution of the Services for clients, which keeps clients in their zone or on their node where a pod serves there.
+                    enum: [PreferClose, PreferSameZone, PreferSameNode]
+                    type: string
                   type:
                     default: ClusterIP
                     description: Type of the Service.
@@ -2539,6 +2640,11 @@ spec:
                   storageClassName:
                     description: StorageClassName of the volume; unset, the cluster's default class. When it is set to another class, several replicas move to new volumes one pod at a time.
                     maxLength: 253
+                    type: string
+                  volumeAttributesClassName:
+                    description: VolumeAttributesClassName of the volumes, such as for their IOPS. A change restarts no pod. Without it the volumes keep their class.
+                    maxLength: 253
+                    minLength: 1
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -2864,6 +2970,21 @@ spec:
             x-kubernetes-validations:
             - message: 'several replicas need volumes and a peer listener: unset standalone and storage.ephemeral'
               rule: '!has(self.replicas) || self.replicas <= 1 || !(has(self.standalone) && self.standalone || has(self.storage) && has(self.storage.ephemeral) && self.storage.ephemeral)'
+            - message: deviceService needs fleets
+              optionalOldSelf: true
+              rule: '!(has(self.deviceService) && (!has(self.fleets) || size(self.fleets) == 0)) || oldSelf.hasValue() && has(oldSelf.value().deviceService) && (!has(oldSelf.value().fleets) || size(oldSelf.value().fleets) == 0)'
+            - message: the listeners ws and wss need webSocket
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''ws'', ''wss'']) && !has(self.webSocket)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''ws'', ''wss'']) && !has(oldSelf.value().webSocket)'
+            - message: the listeners stomp and stomps need stomp
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''stomp'', ''stomps'']) && !has(self.stomp) && !has(self.activeMQ)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''stomp'', ''stomps'']) && !has(oldSelf.value().stomp) && !has(oldSelf.value().activeMQ)'
+            - message: the listeners stompws and stompwss need stomp.webSocket
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''stompws'', ''stompwss'']) && !(has(self.stomp) ? self.stomp.?webSocket.orValue(false) : has(self.activeMQ))) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''stompws'', ''stompwss'']) && !(has(oldSelf.value().stomp) ? oldSelf.value().stomp.?webSocket.orValue(false) : has(oldSelf.value().activeMQ))'
+            - message: the listeners openwire and openwires need openWire
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''openwire'', ''openwires'']) && !has(self.openWire) && !has(self.activeMQ)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''openwire'', ''openwires'']) && !has(oldSelf.value().openWire) && !has(oldSelf.value().activeMQ)'
           status:
             default:
               observedGeneration: -1
@@ -3032,6 +3153,25 @@ spec:
                     type: string
                 required: [admin, amqp, amqps, mqtt, mqtts]
                 type: object
+              fleets:
+                description: Fleets are the fleets of the spec, once all pods serve them.
+                items:
+                  description: FleetStatus is the state of a fleet.
+                  properties:
+                    address:
+                      description: Address is the URL by which devices reach this fleet.
+                      type: string
+                    devices:
+                      description: Devices is the number of its devices, if the broker has counted them. It is updated after noticeable changes only.
+                      format: int64
+                      type: integer
+                    vhost:
+                      description: VHost of the fleet.
+                      type: string
+                  required: [address, vhost]
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               image:
                 description: Image with which the broker was last ready.
                 type: string
@@ -3259,6 +3399,15 @@ spec:
                       type: string
                     description: Annotations of the Service.
                     type: object
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels of the Service.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: app.kubernetes.io/name, instance and managed-by are the operator's
+                      rule: '!(''app.kubernetes.io/name'' in self || ''app.kubernetes.io/instance'' in self || ''app.kubernetes.io/managed-by'' in self)'
                   loadBalancerSourceRanges:
                     description: LoadBalancerSourceRanges are the networks that may connect.
                     items:
@@ -3270,6 +3419,10 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
+                  trafficDistribution:
+                    description: TrafficDistribution of the Service, which keeps clients in their zone or on their node where a pod serves there.
+                    enum: [PreferClose, PreferSameZone, PreferSameNode]
+                    type: string
                   type:
                     default: ClusterIP
                     description: Type of the Service.
@@ -3858,6 +4011,8 @@ spec:
                     x-kubernetes-validations:
                     - message: schedule is in UTC and has no time zone
                       rule: '!self.contains(''TZ'')'
+                    - message: schedule needs five fields, such as 0 3 * * *, or a word such as @daily
+                      rule: self.contains('TZ') || self.matches(r'^(@(yearly|annually|monthly|weekly|daily|midnight|hourly|every .+)|\s*([-*?,/0-9]+\s+){3}[-*?,/0-9A-Za-z]+\s+[-*?,/0-9A-Za-z]+\s*)$')
                   suspend:
                     description: Suspend stops scheduled backups.
                     type: boolean
@@ -4418,6 +4573,15 @@ spec:
                     description: ExternalTrafficPolicy Local keeps the addresses of devices.
                     enum: [Cluster, Local]
                     type: string
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels of the Service.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: app.kubernetes.io/name, instance and managed-by are the operator's
+                      rule: '!(''app.kubernetes.io/name'' in self || ''app.kubernetes.io/instance'' in self || ''app.kubernetes.io/managed-by'' in self)'
                   loadBalancerSourceRanges:
                     description: LoadBalancerSourceRanges are the networks that may connect.
                     items:
@@ -4429,11 +4593,18 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
+                  trafficDistribution:
+                    description: TrafficDistribution of the Service, which keeps clients in their zone or on their node where a pod serves there.
+                    enum: [PreferClose, PreferSameZone, PreferSameNode]
+                    type: string
                   type:
                     default: ClusterIP
                     description: Type of the Service.
                     enum: [ClusterIP, NodePort, LoadBalancer]
                     type: string
+                  withoutTLS:
+                    description: WithoutTLS adds the listener iot, at ports 1883 and 80, for devices that cannot speak TLS. Their passwords are then readable on the network. Changing it restarts the pods.
+                    type: boolean
                 type: object
                 x-kubernetes-validations:
                 - message: loadBalancerSourceRanges needs type LoadBalancer
@@ -4445,6 +4616,7 @@ spec:
                   properties:
                     account:
                       description: Account in ARNs; unset, 000000000000.
+                      pattern: ^([0-9]{12})?$
                       type: string
                     dialect:
                       description: 'Dialect is the system whose clients the fleet serves: AWS IoT Core, the Watson IoT Platform, Adafruit IO or EMQX 5; unset, Turnstone''s own. The API of EMQX is at the admin port.'
@@ -4456,15 +4628,19 @@ spec:
                     hostNames:
                       description: HostNames by which clients reach this fleet. One fleet may have none, and gets all other clients.
                       items:
+                        maxLength: 253
+                        pattern: ^[a-z0-9_]([a-z0-9_.-]*[a-z0-9_.])?$
                         type: string
                       maxItems: 16
                       type: array
                       x-kubernetes-list-type: set
                     organization:
                       description: Organization in the client ids of watson-iot; unset, 000000.
+                      pattern: ^([a-z0-9]{6})?$
                       type: string
                     region:
                       description: Region in ARNs; unset, us-east-1.
+                      pattern: ^[a-z0-9-]{0,32}$
                       type: string
                     vhost:
                       default: /
@@ -4477,6 +4653,15 @@ spec:
                 x-kubernetes-list-map-keys:
                 - vhost
                 x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: 'only one fleet may lack hostNames: it gets all other clients'
+                  rule: self.filter(f, !has(f.hostNames) || size(f.hostNames) == 0).size() <= 1
+              globalParameters:
+                additionalProperties:
+                  x-kubernetes-preserve-unknown-fields: true
+                description: GlobalParameters are values that the broker keeps for tools, by name. Only cluster_name has an effect on the broker.
+                maxProperties: 64
+                type: object
               image:
                 description: Image of the broker; unset, the operator's default when the broker is created, and afterwards according to upgrades.
                 maxLength: 512
@@ -5360,6 +5545,16 @@ spec:
               restore:
                 description: Restore fills a new broker with the data of a backup, which may come from another broker. A volume with data stays as it is.
                 properties:
+                  backupRef:
+                    description: BackupRef names a Backup in the namespace, in place of s3 and name.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
                   identitySecretName:
                     description: IdentitySecretName is the Secret with a private key of age in "identity", for an encrypted backup.
                     type: string
@@ -5406,11 +5601,12 @@ spec:
                         type: string
                     required: [bucket]
                     type: object
-                required: [s3]
                 type: object
                 x-kubernetes-validations:
-                - message: 'policy IfAvailable takes the newest backup: remove name, or the policy'
-                  rule: '!has(self.policy) || self.policy == ''Required'' || !has(self.name)'
+                - message: 'policy IfAvailable takes the newest backup: remove name and backupRef, or the policy'
+                  rule: '!has(self.policy) || self.policy == ''Required'' || !(has(self.name) || has(self.backupRef))'
+                - message: restore needs either backupRef, or s3 with an optional name
+                  rule: 'has(self.backupRef) ? !has(self.s3) && !has(self.name) : has(self.s3)'
               routes:
                 description: Routes lead from Gateways to listeners of MQTT, AMQP, STOMP, OpenWire and devices.
                 items:
@@ -5464,6 +5660,38 @@ spec:
                 x-kubernetes-list-map-keys:
                 - listener
                 x-kubernetes-list-type: map
+              securityContext:
+                description: SecurityContext has the user and groups of the pods, also those of backups; unset, 65532. Changing it restarts the pods.
+                properties:
+                  fsGroup:
+                    description: FSGroup is the group that gets the files of the volumes; unset, runAsGroup.
+                    format: int64
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  runAsGroup:
+                    description: RunAsGroup is the id of the primary group; unset, runAsUser.
+                    format: int64
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  runAsUser:
+                    description: RunAsUser is the id of the user, which cannot be root.
+                    format: int64
+                    maximum: 2147483647
+                    minimum: 1
+                    type: integer
+                  supplementalGroups:
+                    description: SupplementalGroups are further groups of the user.
+                    items:
+                      format: int64
+                      maximum: 2147483647
+                      minimum: 0
+                      type: integer
+                    maxItems: 32
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               service:
                 default: {}
                 description: Service describes the Services for clients.
@@ -5490,6 +5718,15 @@ spec:
                     description: IPFamilyPolicy of the Services.
                     enum: [SingleStack, PreferDualStack, RequireDualStack]
                     type: string
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: Labels of the Services for clients.
+                    maxProperties: 64
+                    type: object
+                    x-kubernetes-validations:
+                    - message: app.kubernetes.io/name, instance and managed-by are the operator's
+                      rule: '!(''app.kubernetes.io/name'' in self || ''app.kubernetes.io/instance'' in self || ''app.kubernetes.io/managed-by'' in self)'
                   loadBalancerClass:
                     description: LoadBalancerClass chooses the implementation; it cannot be changed while the type is LoadBalancer.
                     maxLength: 316
@@ -5597,6 +5834,10 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  trafficDistribution:
+                    description: TrafficDistribution of the Services for clients, which keeps clients in their zone or on their node where a pod serves there.
+                    enum: [PreferClose, PreferSameZone, PreferSameNode]
+                    type: string
                   type:
                     default: ClusterIP
                     description: Type of the Service.
@@ -5671,6 +5912,11 @@ spec:
                   storageClassName:
                     description: StorageClassName of the volume; unset, the cluster's default class. When it is set to another class, several replicas move to new volumes one pod at a time.
                     maxLength: 253
+                    type: string
+                  volumeAttributesClassName:
+                    description: VolumeAttributesClassName of the volumes, such as for their IOPS. A change restarts no pod. Without it the volumes keep their class.
+                    maxLength: 253
+                    minLength: 1
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -5996,6 +6242,21 @@ spec:
             x-kubernetes-validations:
             - message: 'several replicas need volumes and a peer listener: unset standalone and storage.ephemeral'
               rule: '!has(self.replicas) || self.replicas <= 1 || !(has(self.standalone) && self.standalone || has(self.storage) && has(self.storage.ephemeral) && self.storage.ephemeral)'
+            - message: deviceService needs fleets
+              optionalOldSelf: true
+              rule: '!(has(self.deviceService) && (!has(self.fleets) || size(self.fleets) == 0)) || oldSelf.hasValue() && has(oldSelf.value().deviceService) && (!has(oldSelf.value().fleets) || size(oldSelf.value().fleets) == 0)'
+            - message: the listeners ws and wss need webSocket
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''ws'', ''wss'']) && !has(self.webSocket)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''ws'', ''wss'']) && !has(oldSelf.value().webSocket)'
+            - message: the listeners stomp and stomps need stomp
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''stomp'', ''stomps'']) && !has(self.stomp) && !has(self.activeMQ)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''stomp'', ''stomps'']) && !has(oldSelf.value().stomp) && !has(oldSelf.value().activeMQ)'
+            - message: the listeners stompws and stompwss need stomp.webSocket
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''stompws'', ''stompwss'']) && !(has(self.stomp) ? self.stomp.?webSocket.orValue(false) : has(self.activeMQ))) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''stompws'', ''stompwss'']) && !(has(oldSelf.value().stomp) ? oldSelf.value().stomp.?webSocket.orValue(false) : has(oldSelf.value().activeMQ))'
+            - message: the listeners openwire and openwires need openWire
+              optionalOldSelf: true
+              rule: '!(has(self.listeners) && self.listeners.exists(l, l in [''openwire'', ''openwires'']) && !has(self.openWire) && !has(self.activeMQ)) || oldSelf.hasValue() && has(oldSelf.value().listeners) && oldSelf.value().listeners.exists(l, l in [''openwire'', ''openwires'']) && !has(oldSelf.value().openWire) && !has(oldSelf.value().activeMQ)'
           status:
             default:
               observedGeneration: -1
@@ -6164,6 +6425,25 @@ spec:
                     type: string
                 required: [admin, amqp, amqps, mqtt, mqtts]
                 type: object
+              fleets:
+                description: Fleets are the fleets of the spec, once all pods serve them.
+                items:
+                  description: FleetStatus is the state of a fleet.
+                  properties:
+                    address:
+                      description: Address is the URL by which devices reach this fleet.
+                      type: string
+                    devices:
+                      description: Devices is the number of its devices, if the broker has counted them. It is updated after noticeable changes only.
+                      format: int64
+                      type: integer
+                    vhost:
+                      description: VHost of the fleet.
+                      type: string
+                  required: [address, vhost]
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               image:
                 description: Image with which the broker was last ready.
                 type: string

@@ -246,6 +246,8 @@ status:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    messaging.turnstone.dev/declared-image: registry.example/turnstone:1
   labels:
     app.kubernetes.io/instance: broker
     app.kubernetes.io/managed-by: turnstone-operator

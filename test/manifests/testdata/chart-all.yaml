@@ -178,6 +178,7 @@ rules:
   - jobs
   verbs:
   - create
+  - get
   - list
 - apiGroups:
   - cert-manager.io
@@ -209,6 +210,36 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
+  - backups
+  verbs:
+  - create
+  - delete
+  - get
+  - list
+  - patch
+  - watch
+- apiGroups:
+  - messaging.turnstone.dev
+  resources:
+  - backups/status
+  - bindings/status
+  - exchanges/status
+  - links/status
+  - messagebrokers/status
+  - operatorpolicies/status
+  - permissions/status
+  - policies/status
+  - queues/status
+  - roles/status
+  - rules/status
+  - topicpolicies/status
+  - users/status
+  - virtualhosts/status
+  verbs:
+  - patch
+- apiGroups:
+  - messaging.turnstone.dev
+  resources:
   - bindings
   - exchanges
   - links
@@ -227,24 +258,6 @@ rules:
   - list
   - patch
   - watch
-- apiGroups:
-  - messaging.turnstone.dev
-  resources:
-  - bindings/status
-  - exchanges/status
-  - links/status
-  - messagebrokers/status
-  - operatorpolicies/status
-  - permissions/status
-  - policies/status
-  - queues/status
-  - roles/status
-  - rules/status
-  - topicpolicies/status
-  - users/status
-  - virtualhosts/status
-  verbs:
-  - patch
 - apiGroups:
   - monitoring.coreos.com
   resources:
@@ -298,6 +311,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
+  - backups
   - bindings
   - exchanges
   - links

@@ -159,6 +159,7 @@ rules:
   - jobs
   verbs:
   - create
+  - get
   - list
 - apiGroups:
   - cert-manager.io
@@ -190,6 +191,36 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
+  - backups
+  verbs:
+  - create
+  - delete
+  - get
+  - list
+  - patch
+  - watch
+- apiGroups:
+  - messaging.turnstone.dev
+  resources:
+  - backups/status
+  - bindings/status
+  - exchanges/status
+  - links/status
+  - messagebrokers/status
+  - operatorpolicies/status
+  - permissions/status
+  - policies/status
+  - queues/status
+  - roles/status
+  - rules/status
+  - topicpolicies/status
+  - users/status
+  - virtualhosts/status
+  verbs:
+  - patch
+- apiGroups:
+  - messaging.turnstone.dev
+  resources:
   - bindings
   - exchanges
   - links
@@ -208,24 +239,6 @@ rules:
   - list
   - patch
   - watch
-- apiGroups:
-  - messaging.turnstone.dev
-  resources:
-  - bindings/status
-  - exchanges/status
-  - links/status
-  - messagebrokers/status
-  - operatorpolicies/status
-  - permissions/status
-  - policies/status
-  - queues/status
-  - roles/status
-  - rules/status
-  - topicpolicies/status
-  - users/status
-  - virtualhosts/status
-  verbs:
-  - patch
 - apiGroups:
   - monitoring.coreos.com
   resources:
@@ -279,6 +292,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
+  - backups
   - bindings
   - exchanges
   - links

@@ -30,6 +30,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/controllers/backup"
 	"github.com/turnstone-mq/turnstone/controllers/broker"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/foreign"
@@ -66,7 +67,7 @@ func (c *cluster) startOperator() {
 		Client: m.GetClient(), Live: m.GetAPIReader(), Scheme: scheme, Events: m.GetEventRecorder("turnstone-operator"),
 		Image: firstImage, Connections: pool, Foreign: secrets, Now: func() time.Time { return time.Now().Add(c.ahead) },
 	}
-	err = brokers.Setup(ctx, m)
+	err = errors.Join(brokers.Setup(ctx, m), (&backup.Reconciler{Brokers: brokers}).Setup(m))
 	if c.withTopology {
 		options := topology.Options{Connections: pool, Foreign: secrets, Namespaces: []string{c.key.Namespace}}
 		err = errors.Join(err, topology.SetupWithManager(ctx, m, options))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -97,7 +99,7 @@ func (c *cluster) runJob(j *batchv1.Job) {
 		j.Status.Conditions = append(j.Status.Conditions, batchv1.JobCondition{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: now})
 	}
 	c.Expect(api.Status().Update(ctx, j)).To(Succeed())
-	c.Expect(c.requestReconcile(ctx)).To(Succeed())
+	c.Expect(client.IgnoreNotFound(c.requestReconcile(ctx))).To(Succeed())
 }
 
 // backUp runs the CronJob once, and returns the name of the backup.
@@ -168,11 +170,19 @@ func TestRecoveryFromGit(t *testing.T) {
 			git.sync(c)
 			c.publish()
 			c.addLinks()
+			c.mustCall(0, func(ctx context.Context, admin *adminapi.Client) error {
+				_, err := admin.CreateDevice(ctx, "/", "pump", adminapi.NewDevice{})
+				return err
+			})
 			name := c.backUp("nightly")
 
 			c.loseEverything()
 			git.sync(c)
 			c.expectMessage()
+			c.mustCall(int(replicas)-1, func(ctx context.Context, admin *adminapi.Client) error {
+				_, err := admin.Device(ctx, "/", "pump")
+				return err
+			})
 			c.Expect(c.awaitNote(condition.DataRestored, condition.BackupRestored)).To(HaveSuffix(name))
 			c.Eventually(c.hasLinksPolicy).Should(BeTrue(), "the links run")
 			c.awaitNote(condition.LinksRunning, "")
@@ -197,6 +207,7 @@ func TestCopyLeavesTheOriginalAlone(t *testing.T) {
 	original.backUp("nightly")
 
 	c := newCluster(t)
+	c.withTopology = true
 	c.startOperator()
 	git.sync(c)
 	c.expectMessage()
@@ -204,6 +215,16 @@ func TestCopyLeavesTheOriginalAlone(t *testing.T) {
 	c.Expect(c.hasLinksPolicy()).To(BeFalse())
 	c.Expect(c.awaitNote(condition.BackupSucceeded, condition.PrefixTaken)).To(ContainSubstring(original.key.String()))
 	c.Expect(api.Get(t.Context(), client.ObjectKey{Namespace: c.key.Namespace, Name: "broker-backup"}, &batchv1.CronJob{})).NotTo(Succeed())
+
+	user := named(c, &v1.User{}, "shop")
+	user.Spec.BrokerRef.Name = c.key.Name
+	link := named(c, &v1.Link{}, "declared")
+	spec := `{"brokerRef": {"name": "broker"}, "userRef": {"name": "shop"}, "paused": true, "source": {"queue": "in"}, "target": {"queue": "kept"}}`
+	c.Expect(json.Unmarshal([]byte(spec), &link.Spec)).To(Succeed())
+	c.Expect(errors.Join(api.Create(t.Context(), user), api.Create(t.Context(), link))).To(Succeed())
+	c.awaitSynced(link)
+	c.Expect(c.requestReconcile(t.Context())).To(Succeed())
+	c.Eventually(c.awaitNote).WithArguments(condition.LinksRunning, condition.RestoredCopy).Should(ContainSubstring(`paused: 1, such as Link "other"`))
 
 	c.change(`{"restore": {"links": "Running"}, "backup": {"s3": {"prefix": "copy"}}}`)
 	c.awaitNote(condition.LinksRunning, "")

@@ -200,6 +200,7 @@ func (s *Server) table() []route {
 		{http.MethodPost, definitionsOf + "{vhost}", administrator, nil, s.importDefinitions},
 		{http.MethodGet, "/v1/backup", administrator, []string{"keys", "stale"}, s.backup},
 		{http.MethodGet, "/v1/overview", monitoring, nil, s.overview},
+		{http.MethodGet, "/v1/fleets", monitoring, nil, s.fleets},
 		{http.MethodGet, "/v1/config", monitoring, nil, s.config},
 		{http.MethodPut, "/v1/config", administrator, nil, s.takeConfig},
 		{http.MethodGet, "/v1/safe-to-stop", monitoring, nil, s.safeToStop},

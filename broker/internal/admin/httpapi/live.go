@@ -40,6 +40,14 @@ func (s *Server) overview(w http.ResponseWriter, _ *http.Request) error {
 	return answer(w, http.StatusOK, out)
 }
 
+func (s *Server) fleets(w http.ResponseWriter, r *http.Request) error {
+	page, err := s.Management.Fleets(r.Context())
+	if err != nil {
+		return err
+	}
+	return answer(w, http.StatusOK, page)
+}
+
 func (s *Server) config(w http.ResponseWriter, _ *http.Request) error {
 	c := s.Hub.Config()
 	raw, err := json.Marshal(c)

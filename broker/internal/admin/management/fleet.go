@@ -34,6 +34,27 @@ func (s *Service) Fleet(c *Caller, vhost string) (*Fleet, error) {
 	return s.openFleet(c, vhost, changes)
 }
 
+// Fleets counts the devices of each configured fleet whose virtual host exists. It reads the key of every device.
+func (s *Service) Fleets(ctx context.Context) (client.FleetPage[client.FleetSummary], error) {
+	page := client.FleetPage[client.FleetSummary]{Items: []client.FleetSummary{}}
+	for _, f := range s.hub.Configuration().AllFleets() {
+		v, err := s.hub.VirtualHost(f.VirtualHost)
+		if err != nil || s.options.Fleets == nil {
+			continue
+		}
+		devices := &s.options.Fleets.Of(v).Registry.Devices
+		summary := client.FleetSummary{VirtualHost: f.VirtualHost}
+		for _, err := range devices.Store.Keys(ctx, devices.Collection, "") {
+			if err != nil {
+				return page, err
+			}
+			summary.Devices++
+		}
+		page.Items = append(page.Items, summary)
+	}
+	return page, nil
+}
+
 // EditFleet returns the fleet of a virtual host, if the caller may change it.
 func (s *Service) EditFleet(c *Caller, vhost string) (FleetEditor, error) {
 	const changes = true
