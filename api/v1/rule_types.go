@@ -209,6 +209,28 @@ type RuleHistory struct {
 	// Value of the point; unset, the statement's result.
 	// +optional
 	Value string `json:"value,omitempty"`
+	// Retention replaces the retention of each series that gets a point. Unset, a series keeps its own.
+	// +optional
+	Retention *RuleRetention `json:"retention,omitempty"`
+}
+
+// RuleRetention limits the points of a series. The oldest points are removed first.
+type RuleRetention struct {
+	// MaxAgeSeconds is how long a point is kept; unset, 30 days.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=3153600000
+	// +optional
+	MaxAgeSeconds int64 `json:"maxAgeSeconds,omitempty"`
+	// MaxPoints is how many points are kept; unset, any number.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1000000000000
+	// +optional
+	MaxPoints int64 `json:"maxPoints,omitempty"`
+	// MaxBytes is the size of the points that are kept; unset, 64 MiB.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1073741824
+	// +optional
+	MaxBytes int64 `json:"maxBytes,omitempty"`
 }
 
 // RuleWebhook sends a request to a web service. Without a body it sends the statement's result.

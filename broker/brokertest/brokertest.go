@@ -13,10 +13,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/awsiot"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
@@ -28,10 +30,14 @@ const (
 	Password = "secret"
 )
 
+// FleetHost is the virtual host that has the dialect aws-iot, once it is created.
+const FleetHost = "things"
+
 // A Broker is a standalone node with its admin API and without listeners.
 type Broker struct {
-	hub *hub.Hub
-	api *httpapi.Server
+	hub    *hub.Hub
+	api    *httpapi.Server
+	fleets *fleet.Service
 }
 
 // Start opens a broker on disk, which may be empty or hold the data of a stopped Broker. The admin API logs to log.
@@ -39,16 +45,18 @@ func Start(t testing.TB, disk *vfs.Memory, log io.Writer) *Broker {
 	t.Helper()
 	c := config.Default()
 	c.Storage.SegmentBytes, c.Storage.Shards, c.Limits.MessageBytes = 4<<20, 2, 1<<20
+	c.Fleets = []config.Fleet{{VirtualHost: FleetHost, Dialect: config.DialectAWSIoT}}
 	h, err := hub.Open(hub.Options{Config: c, FS: disk, Dir: "data", Incarnation: rand.Text(), Logger: digests.Logger(t, disk, nil)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	b := &Broker{hub: h}
+	b.fleets = fleet.New(h, slog.New(slog.DiscardHandler), func(s *fleet.Service, f config.Fleet) fleet.Dialect { return awsiot.New(s, f) })
 	if err := b.declare(context.Background(), object.KindUser, "", object.UserSpec{Password: Password, Tags: []string{"administrator"}}); err != nil {
 		t.Fatal(err)
 	}
 	b.api = httpapi.New(httpapi.Options{
-		Hub: h, Version: "test", Logger: slog.New(slog.NewTextHandler(log, nil)),
+		Hub: h, Fleets: b.fleets, Version: "test", Logger: slog.New(slog.NewTextHandler(log, nil)),
 		Connections: func() []client.ConnectionState { return nil },
 		Pending:     func() ([]string, string, error) { return nil, "", nil },
 		Storage:     func() (int64, int64) { return 0, 0 },
@@ -93,6 +101,16 @@ func (b *Broker) Objects(kind object.Kind) []object.Object {
 		}
 	}
 	return all
+}
+
+// AdmitDevice returns the name of the device that logs in with a token, or why it cannot.
+func (b *Broker) AdmitDevice(ctx context.Context, vhost, token string) (string, error) {
+	f, err := b.fleets.In(vhost)
+	if err != nil {
+		return "", err
+	}
+	d, err := f.Registry.Admit(ctx, auth.Credentials{Password: token})
+	return d.Name, err
 }
 
 // Digest returns the digest of owner's objects of a kind.

@@ -21,7 +21,13 @@ var ownSections = []ownSection{
 	{"turnstone_topic_policies", object.KindTopicPolicy, "topic policy", "nothing limits these topics"},
 	{"turnstone_links", object.KindLink, "link", "no shovel or upstream has its settings, so it moves no messages there"},
 	{"turnstone_rules", object.KindRule, "rule", "nothing handles its messages there"},
+	{"turnstone_device_policies", object.KindDevicePolicy, "device policy", noDevices},
+	{"turnstone_device_groups", object.KindDeviceGroup, "device group", noDevices},
+	{"turnstone_provisioning_templates", object.KindProvisioningTemplate, "provisioning template", noDevices},
+	{"turnstone_devices", object.KindDevice, "device", noDevices},
 }
+
+const noDevices = "there is no registry of devices: give them users"
 
 // An ownObject is an item of an ownSection.
 type ownObject struct {

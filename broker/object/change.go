@@ -17,7 +17,8 @@ type Deletion string
 //
 // A queue is empty without messages and states of groups, and unused without consumers. An exchange is unused when nothing is bound from
 // it, a virtual host and a user without connections, a policy when it applies to no queue and no exchange. A virtual host is empty without
-// messages and Data.
+// messages and Data. A policy of devices is unused when no credential and no group has it, and a group without members and groups below it.
+// DeleteIfEmpty always ends the object and the credential of a device. A device with Data then stays in the registry, undeclared.
 const (
 	DeleteAlways    Deletion = "Always"
 	DeleteIfEmpty   Deletion = "IfEmpty"

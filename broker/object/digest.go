@@ -27,6 +27,8 @@ func canonical[T any](o Object) ([]byte, error) {
 	case *UserSpec:
 		s.Password, s.PasswordHash, s.Scram, s.NoPassword, s.OverlapSeconds, s.Previous = "", "", nil, false, 0, nil
 		s.PrimaryKey, s.SecondaryKey, s.NoKeys, s.SealedKeys = "", "", false, SealedKeys{}
+	case interface{ omitUncompared() }:
+		s.omitUncompared()
 	case interface{ HideSecrets() }:
 		s.HideSecrets()
 	}

@@ -20,6 +20,11 @@ const (
 	KindLink           Kind = "Link"
 	KindRule           Kind = "Rule"
 
+	KindDevicePolicy         Kind = "DevicePolicy"
+	KindDeviceGroup          Kind = "DeviceGroup"
+	KindProvisioningTemplate Kind = "ProvisioningTemplate"
+	KindDevice               Kind = "Device"
+
 	KindGlobalParameter Kind = "GlobalParameter"
 	KindBan             Kind = "Ban"
 	KindTrace           Kind = "Trace"
@@ -39,6 +44,7 @@ const (
 	global     trait = 1 << iota // its objects belong to no virtual host
 	secret                       // see Kind.HasSecrets
 	passing                      // see Kind.IsPassing
+	ofFleet                      // see Kind.IsOfFleet
 	brokerOnly                   // Kubernetes does not have it
 )
 
@@ -56,6 +62,10 @@ var kindRows = []kindRow{
 	{KindBinding, canonical[BindingSpec], 0, nil},
 	{KindLink, canonical[LinkSpec], secret, nil},
 	{KindRule, canonical[RuleSpec], secret, nil},
+	{KindDevicePolicy, canonical[DevicePolicySpec], ofFleet | brokerOnly, []Deletion{DeleteIfUnused}},
+	{KindDeviceGroup, canonical[DeviceGroupSpec], ofFleet | brokerOnly, []Deletion{DeleteIfUnused}},
+	{KindProvisioningTemplate, canonical[ProvisioningTemplateSpec], ofFleet | brokerOnly, nil},
+	{KindDevice, canonical[DeviceSpec], ofFleet | brokerOnly, []Deletion{DeleteIfEmpty}},
 	{KindGlobalParameter, canonical[GlobalParameterSpec], global | brokerOnly, nil},
 	{KindBan, canonical[BanSpec], global | passing | brokerOnly, []Deletion{DeleteIfExpired}},
 	{KindTrace, canonical[TraceSpec], passing | brokerOnly, nil},
@@ -92,6 +102,9 @@ func (k Kind) HasSecrets() bool { return k.row().traits&secret != 0 }
 
 // IsPassing reports whether the objects of a kind concern the running broker for a while, and are no part of its declared state.
 func (k Kind) IsPassing() bool { return k.row().traits&passing != 0 }
+
+// IsOfFleet reports whether the objects of a kind appear in the registry of devices.
+func (k Kind) IsOfFleet() bool { return k.row().traits&ofFleet != 0 }
 
 // Rank returns the place of a kind in dependency order; kinds that do not exist rank last.
 func (k Kind) Rank() int {

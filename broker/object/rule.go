@@ -140,6 +140,25 @@ type RuleHistory struct {
 	Key string `json:"key"`
 	// Value is empty for the statement's result.
 	Value string `json:"value,omitempty"`
+	// Retention, unless it is nil, replaces the retention of each series that gets a point.
+	Retention *RuleRetention `json:"retention,omitempty"`
+}
+
+// RuleRetention limits the points of a series. The oldest points are removed first.
+type RuleRetention struct {
+	MaxAgeSeconds int64 `json:"maxAgeSeconds,omitempty"` // zero is 30 days
+	MaxPoints     int64 `json:"maxPoints,omitempty"`     // zero is no limit
+	MaxBytes      int64 `json:"maxBytes,omitempty"`      // zero is 64 MiB
+}
+
+// The longest and the largest retention of a series.
+const (
+	MaxRetentionSeconds = 100 * 365 * 24 * 60 * 60
+	MaxRetentionBytes   = 1 << 30
+)
+
+func (r *RuleRetention) isValid() bool {
+	return min(r.MaxAgeSeconds, r.MaxPoints, r.MaxBytes) >= 0 && r.MaxAgeSeconds <= MaxRetentionSeconds && r.MaxBytes <= MaxRetentionBytes
 }
 
 // RuleWebhook sends a request to a web service. Its body is the statement's result unless it has a template. It has no batches.
@@ -259,6 +278,8 @@ func (a *RuleAction) check(source string) error {
 		return AsWebhookError(w.End().check())
 	case a.History != nil && a.History.Key == "":
 		return errors.New("key is required")
+	case a.History != nil && a.History.Retention != nil && !a.History.Retention.isValid():
+		return errors.New("retention must not be negative, longer than 100 years or larger than 1 GiB")
 	case a.Document != nil && a.Document.Device == "":
 		return errors.New("device is required")
 	}

@@ -32,9 +32,14 @@ type fleetDialect struct {
 	usesOrdinaryListeners bool
 }
 
-// startFleets starts the registries, documents and jobs of devices, with the dialects of the configured fleets.
-func (s *Server) startFleets(ctx context.Context) error {
+// openFleets makes the registries of devices, with the dialects of the configured fleets. Definitions may declare objects in them.
+func (s *Server) openFleets(context.Context) error {
 	s.fleets = fleet.New(s.hub, s.logger, newDialect)
+	return nil
+}
+
+// startFleets starts the work of the fleets, such as their jobs.
+func (s *Server) startFleets(ctx context.Context) error {
 	s.deviceAPI = &deviceapi.Handler{Fleets: s.fleets, Logger: s.logger, Audit: s.audit.Load()}
 	s.runBeforeHubStops(ctx, s.fleets.Run)
 	for _, f := range s.options.Config.AllFleets() {

@@ -131,6 +131,7 @@ func TestAFleetWithoutItsVirtualHostIsLogged(t *testing.T) {
 	var log strings.Builder
 	s := withHub(t)
 	s.logger, s.options.Config.Fleets = slog.New(slog.NewTextHandler(&log, nil)), []config.Fleet{{}, {VirtualHost: "missing"}}
+	check(t, s.openFleets(t.Context()))
 	check(t, s.startFleets(t.Context()))
 	check(t, s.stop())
 	if strings.Count(log.String(), "are refused") != 1 || !strings.Contains(log.String(), "vhost=missing") {

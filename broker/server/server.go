@@ -260,6 +260,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.holdLinks,
 		s.provisioner.bootstrap,
 		s.passwords.open,
+		s.openFleets,
 		s.provisioner.loadDefinitions,
 		s.provisioner.loadDeclared,
 		s.provisioner.loadDynamicSecurity,

@@ -100,7 +100,7 @@ func sample(t *testing.T) []object.Object {
 			Actions: []object.RuleAction{
 				{Name: "again", Republish: &object.RuleRepublish{Topic: "out/${t}", QoS: new(uint8(0)), Properties: object.RuleProperties{Keep: true}}},
 				{Document: &object.RuleDocument{Device: "${topic(2)}"}}, {Webhook: &object.RuleWebhook{URL: "https://far.example", Username: "u"}},
-				{History: &object.RuleHistory{Key: "${topic()}", Value: "${t}"}},
+				{History: &object.RuleHistory{Key: "${topic()}", Value: "${t}", Retention: &object.RuleRetention{MaxAgeSeconds: 60, MaxPoints: 5, MaxBytes: 1000}}},
 			},
 			ErrorAction: &object.RuleAction{Queue: &object.RuleEnqueue{Name: "dead"}}, Disabled: true, MaxAttempts: 2, MaxHops: 3, Concurrency: 4,
 			Annotations: map[string]string{"a": "b"},

@@ -171,6 +171,8 @@ type DeviceGroup struct {
 	Description string            `json:"description,omitempty"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
 	Policies    []string          `json:"policies,omitempty"`
+	// Members is the number of its own devices. A list leaves it out.
+	Members int `json:"members,omitempty"`
 	// Version counts the changes of its description and attributes, from 1.
 	Version  uint64    `json:"version"`
 	Created  time.Time `json:"created"`

@@ -36,9 +36,11 @@ func (h *Hub) SetDialects(d Dialects) {
 type Fleets interface {
 	// Count counts the documents that are data, with all that were committed before the call.
 	Count(ctx context.Context, v *VirtualHost) (object.Data, error)
+	// Apply is Hub.Apply for changes of which some concern fleets. It checks those, and passes all that it does not refuse to a function.
+	Apply(ctx context.Context, owner string, changes []object.Change, dryRun bool, next func([]object.Change) ([]object.Result, error)) ([]object.Result, error)
 }
 
-// SetFleets is called once. Without it, every document is data.
+// SetFleets is called once. Without it, every document is data, and no object of a fleet can change.
 func (h *Hub) SetFleets(f Fleets) { h.fleets.Store(&f) }
 
 // earlyCalls wait for SetDialects.

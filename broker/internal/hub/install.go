@@ -64,6 +64,9 @@ func (r runtime) installChange(c catalog.Change, policies pendingPolicies) error
 		return err
 	}
 	v.objects.Add(storedSize(c.After) - storedSize(c.Before))
+	if o.Kind.IsOfFleet() {
+		v.documents.Declare(o.Key, c.After)
+	}
 	switch o.Kind {
 	case object.KindExchange:
 		v.directory.follow(c)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/metadata"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -30,27 +31,44 @@ func (h *Hub) HoldLinks(ctx context.Context) error { return h.metadata.HoldLinks
 // Apply brings objects to their wanted state, and returns the result of each, in the order of changes. When it returns, they are
 // durable and in force. The error concerns all of them. It is one change of the metadata unless it is large; see portion.go.
 func (h *Hub) Apply(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
+	if !slices.ContainsFunc(changes, func(c object.Change) bool { return c.Kind.IsOfFleet() }) || catalog.IsAtomic(changes) { // see atomicKinds
+		return h.editor().applyChecked(ctx, owner, changes, o)
+	}
+	fleets := h.fleets.Load()
+	if fleets == nil {
+		return nil, errcode.Errorf(errcode.Unavailable, "the registries of devices have not started: try again")
+	}
+	if err := h.node.AwaitLease(ctx); err != nil { // for the objects that this node has
+		return nil, err
+	}
+	return (*fleets).Apply(ctx, owner, changes, o.DryRun, func(checked []object.Change) ([]object.Result, error) {
+		return h.editor().applyChecked(ctx, owner, checked, o)
+	})
+}
+
+// applyChecked is Hub.Apply behind the checks of Fleets.
+func (h editor) applyChecked(ctx context.Context, owner string, changes []object.Change, o ApplyOptions) ([]object.Result, error) {
 	changes, err := h.Secrets().prepare(changes)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(changes, isUser) {
-		if changes, err = (keyring{h}).seal(changes); err != nil {
+		if changes, err = (keyring{h.Hub}).seal(changes); err != nil {
 			return nil, err
 		}
 	}
 	r := metadata.Request{Owner: owner, Changes: changes, DryRun: o.DryRun, IfEmpty: o.IfEmpty}
 	var results []object.Result
 	if !o.DryRun && (slices.ContainsFunc(changes, isUser) || changesOnlyGuest(changes)) {
-		results, err = h.editor().applyToUsers(ctx, r, o.KeepGuest)
+		results, err = h.applyToUsers(ctx, r, o.KeepGuest)
 	} else {
-		results, err = h.editor().applyInPortions(ctx, r)
+		results, err = h.applyInPortions(ctx, r)
 	}
 	if err == nil && !o.DryRun {
-		err = h.editor().bindVirtualTopics(ctx, results)
+		err = h.bindVirtualTopics(ctx, results)
 	}
 	if err == nil && !o.DryRun {
-		err = h.editor().awaitPolicyRounds(ctx, results)
+		err = h.awaitPolicyRounds(ctx, results)
 	}
 	return results, err
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
@@ -37,11 +38,23 @@ var _ interface {
 	dialect.Presence
 	devicedoc.Notifier
 	job.Notifier
+	fleet.Languages
 } = (*Dialect)(nil)
 
 // New returns the dialect for an entry of config.Config.AllFleets.
 func New(fleets *fleet.Service, settings config.Fleet) *Dialect {
 	return &Dialect{fleets: fleets, settings: settings, issuing: rate.NewLimiter(certificatesPerSecond, certificateBurst)}
+}
+
+// ParsePolicy implements fleet.Languages.
+func (d *Dialect) ParsePolicy(text string) ([]devicepolicy.Statement, error) {
+	return ParsePolicy(text, d.settings)
+}
+
+// CheckTemplate implements fleet.Languages.
+func (*Dialect) CheckTemplate(body string) error {
+	_, err := parseTemplate(body)
+	return err
 }
 
 const (

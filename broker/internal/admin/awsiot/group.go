@@ -56,8 +56,12 @@ func describeGroup(r *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	names, err := r.registry.AncestorsOf(g)
+	if err != nil {
+		return nil, err
+	}
 	var ancestors []any
-	for _, name := range g.Ancestors {
+	for _, name := range names {
 		ancestors = append(ancestors, r.groupReference(name))
 	}
 	return fields{
@@ -96,8 +100,16 @@ func deleteGroup(r *call) (any, error) {
 func listGroups(r *call) (any, error) {
 	parent, prefix := r.query.Get("parentGroup"), r.query.Get("namePrefixFilter")
 	recursive := !r.query.Has("recursive") || r.flag("recursive")
+	var family []string
+	if recursive && parent != "" {
+		var err error
+		if family, err = r.registry.Descendants(r.ctx, nil, parent); err != nil {
+			return nil, err
+		}
+	}
 	return page(r, "thingGroups", listingOf(r, r.registry.Groups.All), func(g *registry.Group) (string, any) {
-		below := g.Parent == parent || recursive && (parent == "" || slices.Contains(g.Ancestors, parent))
+		_, isBelow := slices.BinarySearch(family, g.Parent)
+		below := g.Parent == parent || recursive && (parent == "" || isBelow)
 		return g.Name, only(below && strings.HasPrefix(g.Name, prefix), r.groupReference(g.Name))
 	})
 }

@@ -129,14 +129,14 @@ var errOwnership = &exception{
 }
 
 func (d *Dialect) provision(ctx context.Context, f *fleet.Fleet, name string, in provisioningCall) (fields, error) {
-	t, err := templatesOf(f).Get(ctx, name)
+	t, err := f.Registry.Templates.Get(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	if !t.Enabled {
 		return nil, invalid("template %q is not enabled", name)
 	}
-	v, err := t.version(t.Current)
+	v, err := t.Version(t.Current)
 	if err != nil {
 		return nil, err
 	}

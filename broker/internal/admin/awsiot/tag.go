@@ -43,7 +43,7 @@ func (r *call) tagsOf(arn string, change func(*registry.Meta)) (map[string]strin
 	case kindRule:
 		return r.tagsOfRule(name, change)
 	case kindTemplate:
-		return tagsIn(r, templatesOf(r.Fleet), name, func(t *storedTemplate) *registry.Meta { return &t.Meta }, change)
+		return tagsIn(r, &r.registry.Templates, name, func(t *registry.Template) *registry.Meta { return &t.Meta }, change)
 	}
 	return nil, invalid("%.300q is no ARN of a group or type of things, a policy, a job, a rule or a provisioning template", arn)
 }

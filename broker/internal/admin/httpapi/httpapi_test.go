@@ -218,9 +218,9 @@ func TestWrongRequests(t *testing.T) {
 		{"POST", "/v1/apply", js, `{} {}`, 400, `{"error":"body: unexpected data after the request"}`},
 		{"POST", "/v1/apply", js, `{"changes":[` + strings.Repeat("{},", maxChanges) + `{}]}`, 413, `{"error":"20001 changes are more than 20000: send fewer at a time"}`},
 		{"POST", "/v1/apply", js, `{"owner":"` + strings.Repeat("x", maxBody) + `"}`, 413, `{"error":"body is longer than 67108864 bytes: send fewer changes at a time"}`},
-		{"GET", "/v1/objects?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding Link Rule GlobalParameter Ban Trace]"}`},
+		{"GET", "/v1/objects?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding Link Rule DevicePolicy DeviceGroup ProvisioningTemplate Device GlobalParameter Ban Trace]"}`},
 		{"GET", "/v1/watch?since=x", "", "", 400, `{"error":"since: \"x\" is not a revision"}`},
-		{"GET", "/v1/digest?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding Link Rule GlobalParameter Ban Trace]"}`},
+		{"GET", "/v1/digest?kind=Shelf", "", "", 400, `{"error":"kind \"Shelf\" does not exist; there are [VirtualHost User Permission Role TopicPolicy Policy OperatorPolicy Exchange Queue Binding Link Rule DevicePolicy DeviceGroup ProvisioningTemplate Device GlobalParameter Ban Trace]"}`},
 		{"GET", "/v1/objects?buckets=3", "", "", 400, `{"error":"buckets requires a kind, such as kind=Queue"}`},
 		{"GET", "/v1/objects?kind=Queue&buckets=3,256", "", "", 400, `{"error":"buckets: \"256\" is not a number from 0 to 255"}`},
 		{"GET", "/v1/objects?revision=x", "", "", 400, `{"error":"revision: \"x\" is not a revision"}`},
@@ -539,6 +539,8 @@ func TestOpenAPI(t *testing.T) {
 		"RuleHistory": fieldsOf[object.RuleHistory](), "Series": fieldsOf[client.Series](), "Retention": fieldsOf[client.Retention](),
 		"Point": fieldsOf[client.Point](), "Interval": fieldsOf[client.Interval](),
 		"RuleSample": fieldsOf[client.RuleSample](), "RuleOutcome": fieldsOf[client.RuleOutcome](), "RuleEffect": fieldsOf[client.RuleEffect](),
+		"DeclaredDevicePolicySpec": fieldsOf[object.DevicePolicySpec](), "DeviceGroupSpec": fieldsOf[object.DeviceGroupSpec](),
+		"ProvisioningTemplateSpec": fieldsOf[object.ProvisioningTemplateSpec](), "DeviceSpec": fieldsOf[object.DeviceSpec](),
 		"TraceSpec": fieldsOf[object.TraceSpec](), "TraceRecord": fieldsOf[object.TraceRecord](), "TracePage": fieldsOf[client.TracePage](),
 	} {
 		var has []string

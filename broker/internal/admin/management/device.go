@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 func describeDevice(d *registry.Device) (string, client.Device) {
@@ -96,6 +97,11 @@ func (e FleetEditor) DeleteDevice(ctx context.Context, name string, how client.D
 	if err := registry.CheckVersion(how.Version, d.Version); err != nil {
 		return err
 	}
+	if how.Credentials || len(d.Credentials) == 0 {
+		if isDeclared, err := e.undeclare(ctx, object.KindDevice, name, object.DeleteAlways); isDeclared {
+			return err
+		}
+	}
 	for i := 0; how.Credentials && i < len(d.Credentials); i++ {
 		if err := e.takeCredential(ctx, name, d.Credentials[i]); err != nil {
 			return err
@@ -137,6 +143,9 @@ func (f *Fleet) Group(ctx context.Context, name string) (client.DeviceGroup, err
 		return client.DeviceGroup{}, err
 	}
 	_, out := describeGroup(g)
+	if out.Members, err = f.fleet.Registry.CountMembers(ctx, name); err != nil {
+		return client.DeviceGroup{}, err
+	}
 	return counted(f, out)
 }
 
@@ -154,6 +163,9 @@ func (e FleetEditor) PutGroup(ctx context.Context, name string, c client.DeviceG
 
 // DeleteGroup takes the devices out of a group, and deletes it.
 func (e FleetEditor) DeleteGroup(ctx context.Context, name string) error {
+	if isDeclared, err := e.undeclare(ctx, object.KindDeviceGroup, name, object.DeleteIfUnused); isDeclared {
+		return err
+	}
 	if err := e.fleet.Registry.DeleteGroup(ctx, name, nil); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // listPolicy describes a policy without its statements.
@@ -55,6 +56,9 @@ func (e FleetEditor) PutPolicy(ctx context.Context, name string, spec client.Dev
 
 // DeletePolicy deletes a policy that no credential and no group has.
 func (e FleetEditor) DeletePolicy(ctx context.Context, name string) error {
+	if isDeclared, err := e.undeclare(ctx, object.KindDevicePolicy, name, object.DeleteIfUnused); isDeclared {
+		return err
+	}
 	if err := e.fleet.Registry.Policies.Delete(ctx, name, nil); err != nil {
 		return err
 	}

@@ -12,10 +12,12 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // A Fleet is the devices, documents and jobs of a virtual host, for one request of a caller who may read them.
@@ -23,6 +25,7 @@ type Fleet struct {
 	fleet   *fleet.Fleet
 	caller  *Caller
 	cluster *Cluster
+	service *Service
 }
 
 // A FleetEditor changes a fleet, for one request of a caller who may do so.
@@ -67,7 +70,7 @@ func (s *Service) openFleet(c *Caller, vhost string, changes bool) (*Fleet, erro
 	if err != nil {
 		return nil, err
 	}
-	if !c.local {
+	if !c.Has(Administrator) { // an administrator can declare any device, so a permission would protect nothing
 		access, err := c.in(v.Name())
 		if err != nil {
 			return nil, err
@@ -79,7 +82,23 @@ func (s *Service) openFleet(c *Caller, vhost string, changes bool) (*Fleet, erro
 	if s.options.Fleets == nil {
 		return nil, errcode.Errorf(errcode.NotFound, "this broker has no fleets")
 	}
-	return &Fleet{fleet: s.options.Fleets.Of(v), caller: c, cluster: s.Cluster}, nil
+	return &Fleet{fleet: s.options.Fleets.Of(v), caller: c, cluster: s.Cluster, service: s}, nil
+}
+
+// undeclare deletes an object of the catalogue for an administrator, and reports whether it has tried to. Its owner sees that as drift.
+func (e FleetEditor) undeclare(ctx context.Context, kind object.Kind, name string, how object.Deletion) (isDeclared bool, _ error) {
+	k := object.Key{Kind: kind, VirtualHost: e.fleet.Host.Name(), Name: name}
+	if _, exists := e.service.hub.Catalog().Get(k); !exists || !e.caller.Has(Administrator) {
+		return false, nil
+	}
+	results, err := e.service.Apply(ctx, e.caller, AnyOwner, []object.Change{{Object: object.Object{Key: k}, Delete: how}}, hub.ApplyOptions{})
+	if err != nil {
+		return true, err
+	}
+	if results[0].Reason == object.ReasonInUse {
+		return true, errcode.Errorf(errcode.Precondition, "%s", results[0].Message)
+	}
+	return true, RefusalIn(results)
 }
 
 // record writes a change to the audit log. The details must have no secret, and no body of a document.

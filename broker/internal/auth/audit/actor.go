@@ -158,5 +158,11 @@ func detailsOf(c object.Change) []any {
 			details = append(details, "password", "set")
 		}
 	}
+	if c.Kind == object.KindDevice {
+		d, _ := object.Decode[object.DeviceSpec](c.Object) // as Canonical has
+		if d.DeviceCredential != (object.DeviceCredential{}) {
+			details = append(details, "credential", "set")
+		}
+	}
 	return append(details, "spec", json.RawMessage(spec))
 }

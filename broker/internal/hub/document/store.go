@@ -23,6 +23,8 @@ type Store struct {
 	totals  *Totals
 	writers syncs.KeyLocks      // by owner: the transactions of one node do not conflict with each other
 	large   *semaphore.Weighted // a small request can cause a large transaction, on each of many connections
+
+	declared declarations
 }
 
 // maxPause is the longest wait between two attempts that conflict. The second attempt does not wait, since it has its turn.
@@ -152,7 +154,11 @@ func (s *Store) keys(ctx context.Context, prefix, first string) iter.Seq2[Key, e
 				return
 			}
 			for _, key := range keys {
-				if !yield(ParseKey(key), nil) {
+				k := ParseKey(key)
+				if cover, found := s.declared.cover(k); cover.by != nil && !found {
+					continue
+				}
+				if !yield(k, nil) {
 					return
 				}
 			}
@@ -167,16 +173,23 @@ func (s *Store) keys(ctx context.Context, prefix, first string) iter.Seq2[Key, e
 // readKeys returns the next keys of all shards, up to the first key behind which a shard may have more.
 func (s *Store) readKeys(prefix, from string, limit int) (all []string, isLast bool, err error) {
 	var end string
+	add := func(keys []string) {
+		all = append(all, keys...)
+		if len(keys) == limit && (end == "" || keys[limit-1] < end) {
+			end = keys[limit-1]
+		}
+	}
 	for _, shard := range s.host.State.Store().Shards() {
 		keys, err := s.host.State.DocumentsIn(shard).Keys(prefix, from, limit)
 		if err != nil {
 			return nil, false, err
 		}
-		if all = append(all, keys...); len(keys) == limit && (end == "" || keys[limit-1] < end) {
-			end = keys[limit-1]
-		}
+		add(keys)
 	}
-	if slices.Sort(all); end == "" {
+	add(s.declared.keys(prefix, from, limit))
+	slices.Sort(all)
+	all = slices.Compact(all)
+	if end == "" {
 		return all, true, nil
 	}
 	i, _ := slices.BinarySearch(all, end)
@@ -194,14 +207,16 @@ func (s *Store) Owners(ctx context.Context, collection, after string) iter.Seq2[
 	}
 }
 
-// Count returns the number of documents in each collection that begins with a prefix. It reads all their keys.
+// Count returns the number of documents in each collection that begins with a prefix, without those of objects. It reads all their keys.
 func (s *Store) Count(ctx context.Context, prefix string) (map[string]int, error) {
 	counts := make(map[string]int)
 	for key, err := range s.keys(ctx, prefix, prefix) {
 		if err != nil {
 			return nil, err
 		}
-		counts[key.Collection]++
+		if s.Declarer(key) == nil {
+			counts[key.Collection]++
+		}
 	}
 	return counts, nil
 }
@@ -216,12 +231,18 @@ func (s *Store) IsEmpty(ctx context.Context, collection string) (bool, error) {
 
 // Peek returns a document as this node's replica has it, for a caller that has caught up, as Keys does.
 func (s *Store) Peek(k Key) (d Document, found bool, err error) {
+	if cover, found := s.declared.cover(k); cover.by != nil {
+		return Document{Key: k, Body: cover.body}, found, nil
+	}
 	d, _, found, err = read(s.host.State.DocumentsOf(k.Owner), k)
 	return d, found, err
 }
 
 // Has is Peek without reading the document.
 func (s *Store) Has(k Key) (bool, error) {
+	if cover, found := s.declared.cover(k); cover.by != nil {
+		return found, nil
+	}
 	absent, err := s.host.State.DocumentsOf(k.Owner).Hold([]shardrpc.Condition{{Key: k.String()}})
 	return !absent, err
 }

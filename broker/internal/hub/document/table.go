@@ -2,7 +2,9 @@ package document
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -117,6 +119,9 @@ func (t *Table[T]) Create(ctx context.Context, name string, v T) (created *T, er
 
 // Update has a function change the value of a name, as in Store.Update, and returns the result.
 func (t *Table[T]) Update(ctx context.Context, name string, change func(v *T) error) (after *T, err error) {
+	if err := t.CheckUndeclared(name); err != nil {
+		return nil, err
+	}
 	err = t.Store.Update(ctx, t.ownerOf(name), func(tx *Tx) error {
 		before, err := t.load(tx, name)
 		if err != nil {
@@ -135,6 +140,9 @@ func (t *Table[T]) Update(ctx context.Context, name string, change func(v *T) er
 
 // Delete removes the value of a name, unless a function, which may be nil, refuses that.
 func (t *Table[T]) Delete(ctx context.Context, name string, check func(v *T) error) error {
+	if err := t.CheckUndeclared(name); err != nil {
+		return err
+	}
 	return t.Store.Update(ctx, t.ownerOf(name), func(tx *Tx) error {
 		before, err := t.load(tx, name)
 		if err == nil && check != nil {
@@ -145,6 +153,36 @@ func (t *Table[T]) Delete(ctx context.Context, name string, check func(v *T) err
 		}
 		tx.SetEssential()
 		return t.store(ctx, tx, before, nil)
+	})
+}
+
+// CheckUndeclared is Store.CheckUndeclared for a name.
+func (t *Table[T]) CheckUndeclared(name string) error { return t.Store.CheckUndeclared(t.Key(name)) }
+
+// Documents returns the documents that a value would have, for Translator.Translate.
+func (t *Table[T]) Documents(name string, v *T) []Document {
+	body, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("%s %q is not plain data: %v", t.Collection, name, err))
+	}
+	all := []Document{{Key: t.Key(name), Body: body}}
+	for _, index := range t.indexesOf(v) {
+		all = append(all, Document{Key: Key{Collection: index, Owner: t.ownerOf(name)}})
+	}
+	return all
+}
+
+// Uncover stores a value, or for nil nothing, as what a name has when no object covers it any more. Stored is the result of Store.Stored.
+func (t *Table[T]) Uncover(ctx context.Context, stored *Store, name string, v *T) error {
+	below := *t
+	below.Store, below.Prepare = stored, nil
+	if has, err := stored.Has(t.Key(name)); err != nil || !has && v == nil {
+		return err
+	}
+	return stored.Update(ctx, t.ownerOf(name), func(tx *Tx) error {
+		before, _ := below.load(tx, name) // nil for none
+		tx.SetEssential()
+		return below.store(ctx, tx, before, v)
 	})
 }
 

@@ -34,8 +34,9 @@ type Tx struct {
 // An entry is a document as the transaction has it.
 type entry struct {
 	Document
-	exists bool
-	write  int // its index in the edit's writes, plus one; zero for none
+	exists    bool
+	isCovered bool // by an object
+	write     int  // its index in the edit's writes, plus one; zero for none
 }
 
 // Owner returns the owner of the transaction's documents.
@@ -60,7 +61,9 @@ func (tx *Tx) entry(collection, name string) *entry {
 		return e
 	}
 	e := &entry{Document: Document{Key: key}}
-	if tx.err == nil {
+	if cover, found := tx.store.declared.cover(key); cover.by != nil {
+		e.Body, e.exists, e.isCovered = cover.body, found, true
+	} else if tx.err == nil {
 		var condition shardrpc.Condition
 		e.Document, condition, e.exists, tx.err = read(tx.shard, key)
 		tx.edit.Conditions = append(tx.edit.Conditions, condition)
@@ -135,6 +138,9 @@ func (tx *Tx) Mark(collection, name string, on bool) {
 }
 
 func (tx *Tx) write(e *entry, w shardrpc.DocumentWrite) {
+	if e.isCovered { // without a condition, so that it must not be written even if the object has just gone
+		tx.Fail(cmp.Or(tx.store.CheckUndeclared(e.Key), error(shardrpc.ErrConflict)))
+	}
 	if e.write == 0 {
 		tx.edit.Writes = append(tx.edit.Writes, w)
 		e.write = len(tx.edit.Writes)

@@ -24,6 +24,9 @@ func differences(before *object.Object, wanted object.Object) []object.Differenc
 	if wanted.Kind == object.KindUser && before != nil && Stored[object.UserSpec](before).SealedKeys != Stored[object.UserSpec](&wanted).SealedKeys {
 		out = append(out, object.Difference{Field: "keys", Old: `"(one)"`, New: `"(another)"`})
 	}
+	if wanted.Kind == object.KindDevice && before != nil && Stored[object.DeviceSpec](before).DeviceCredential != Stored[object.DeviceSpec](&wanted).DeviceCredential {
+		out = append(out, object.Difference{Field: "credential", Old: `"(one)"`, New: `"(another)"`})
+	}
 	if wanted.Kind.HasSecrets() && before != nil && len(out) == 0 && !bytes.Equal(before.Spec, wanted.Spec) {
 		out = append(out, object.Difference{Field: "secrets", Old: `"(one)"`, New: `"(another)"`})
 	}
@@ -43,8 +46,8 @@ func pristine(o *object.Object) bool {
 	return o.Kind == object.KindVirtualHost && o.Name == object.DefaultVirtualHost && string(o.Spec) == "{}"
 }
 
-// differs returns the conflict with an existing object that has no owner and other settings.
-func differs(before *object.Object, differ []object.Difference) object.Result {
+// Differs returns the conflict with an existing object that has no owner and other settings.
+func Differs(before *object.Object, differ []object.Difference) object.Result {
 	message := fmt.Sprintf("%s already exists without an owner and with different settings: %s", before.Key, differ[0])
 	if more := len(differ) - 1; more > 0 {
 		message += fmt.Sprintf(" (and %d more fields)", more)

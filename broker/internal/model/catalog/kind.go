@@ -20,6 +20,8 @@ type kindRow struct {
 	parents func([]object.Key, *object.Object) []object.Key
 	// admit returns why a valid object cannot be stored in a draft.
 	admit func(*Draft, *object.Object) error
+	// complete adds to a wanted object what the broker sets, and what stays of the present object, which may be nil.
+	complete func(d *Draft, before, wanted *object.Object)
 	// counter is the field that counts the objects which are lost with their virtual host; see CountData.
 	counter func(*object.Data) *int
 	// places bounds the objects of all virtual hosts together, as budget.HasPlace describes.
@@ -58,12 +60,31 @@ func init() { // the functions in the rows read the table
 		object.KindLink: {
 			specCheck: by(checkLink), memory: linkSize, admit: (*Draft).admitLink, places: 2000,
 			counter: func(d *object.Data) *int { return &d.Links },
-			fields:  map[string]feature.Level{"asClient": feature.Fates, "standbyFor": feature.Fates, "dropWhileAway": feature.Fates, "sealed": feature.Fates},
+			fields:  map[string]feature.Level{"asClient": feature.Fates, "standbyFor": feature.Fates, "dropWhileAway": feature.Fates, "sealed": feature.Fates, "held": feature.Fates},
 		},
 		object.KindRule: {
 			specCheck: by(checkRule), memory: ruleSize, admit: (*Draft).admitRule, places: 2000,
 			counter: func(d *object.Data) *int { return &d.Rules },
-			fields:  map[string]feature.Level{"dropFailed": feature.Fates, "sealed": feature.Fates},
+			fields: map[string]feature.Level{
+				"dropFailed": feature.Fates, "sealed": feature.Fates, "held": feature.Fates,
+				"actions.history.retention": feature.Fates, "errorAction.history.retention": feature.Fates,
+			},
+		},
+		object.KindDevicePolicy: {
+			specCheck: by(checkedByFleet[object.DevicePolicySpec]), memory: fleetSize, complete: stamp(keepOfDevicePolicy), level: feature.Fates,
+			counter: func(d *object.Data) *int { return &d.DevicePolicies },
+		},
+		object.KindDeviceGroup: {
+			specCheck: by(checkDeviceGroup), memory: fleetSize, complete: stamp(keepOfDeviceGroup), level: feature.Fates,
+			counter: func(d *object.Data) *int { return &d.DeviceGroups },
+		},
+		object.KindProvisioningTemplate: {
+			specCheck: by(checkedByFleet[object.ProvisioningTemplateSpec]), memory: fleetSize, complete: stamp(keepOfTemplate), level: feature.Fates,
+			counter: func(d *object.Data) *int { return &d.Templates },
+		},
+		object.KindDevice: {
+			specCheck: by(checkDevice), memory: fleetSize, complete: stamp(keepOfDevice), level: feature.Fates,
+			counter: func(d *object.Data) *int { return &d.Devices },
 		},
 		object.KindGlobalParameter: {specCheck: namedBy(CheckGlobalParameter), memory: fixedSize(0)},
 		object.KindBan:             {specCheck: by(checkBan), memory: decodedSize, name: nameBySpec[object.BanSpec], admit: (*Draft).admitBan},

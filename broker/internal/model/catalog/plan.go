@@ -195,6 +195,9 @@ func (d *Draft) want(c object.Change) (object.Result, error) {
 		return refused(o.Key, object.ReasonUnavailable, "%v", err), nil
 	}
 	before := d.get(o.Key)
+	if complete := kinds[o.Kind].complete; complete != nil {
+		complete(d, before, &wanted)
+	}
 	if before == nil || d.hidden(o.Key) {
 		return d.create(wanted, up)
 	}
@@ -305,7 +308,7 @@ func (d *Draft) update(before *object.Object, wanted object.Object, how object.A
 	}
 	if adopted && how == "" && !pristine(before) {
 		if differ := differences(compared, wanted); len(differ) > 0 {
-			return differs(before, differ), nil
+			return Differs(before, differ), nil
 		}
 	}
 	if r, refuses := d.refuseLockout(before, &wanted); refuses {

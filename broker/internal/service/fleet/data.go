@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -45,11 +46,22 @@ func counterOf(d *object.Data, collection string) *int {
 
 // Count implements hub.Fleets.
 func (s *Service) Count(ctx context.Context, v *hub.VirtualHost) (d object.Data, _ error) {
-	counts, err := v.Documents().Count(ctx, "")
+	counts, err := s.Of(v).Host.Documents().Count(ctx, "") // the fleet knows which documents are covered
 	for collection, n := range counts {
 		if counter := counterOf(&d, collection); counter != nil {
 			*counter += n
 		}
 	}
+	return d, err
+}
+
+// dataOf counts what clear would delete.
+func (f *Fleet) dataOf(ctx context.Context, device string) (d object.Data, err error) {
+	const most = 10_000
+	err = f.Host.Documents().View(ctx, device, func(tx *document.Tx) error {
+		count := func(collection string) int { return len(tx.Names(collection, "", most)) }
+		d = object.Data{Documents: count("document"), Executions: count("job-of"), LastValues: count("last-value")}
+		return nil
+	})
 	return d, err
 }

@@ -343,3 +343,18 @@ func TestHistoryRefusesWhatIsBeyondItsLimits(t *testing.T) {
 		}
 	})
 }
+
+func TestAppendSetsTheRetention(t *testing.T) {
+	withSite(t, func(s *site) {
+		for i, step := range []struct {
+			most int64
+			want int
+		}{{2, 1}, {2, 2}, {2, 2}, {10, 3}, {1, 1}} {
+			a := history.Append{Key: "k", Points: []history.Point{{Value: "v"}}, Retention: &history.Retention{MaxPoints: step.most}}
+			must(s.History.Append(s.Context(), a))
+			if got := must(s.History.Get(s.Context(), "k")); got.Points != int64(step.want) || got.MaxPoints != step.most {
+				s.Errorf("step %d: %+v", i, got)
+			}
+		}
+	})
+}

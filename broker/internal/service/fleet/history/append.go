@@ -26,6 +26,8 @@ type Append struct {
 	Points []Point
 	// Settings are for a series that does not exist yet. They may be nil.
 	Settings *Settings
+	// Retention, unless it is nil, replaces that of the series.
+	Retention *Retention
 	// Notify may publish messages in the transaction, with the points as they are stored. It may be nil, and may run several times.
 	Notify func(send Sender, settings Settings, stored []Point)
 }
@@ -126,7 +128,7 @@ func (h *History) release(group []*waiter) {
 func (h *History) commit(ctx context.Context, group []*waiter) error {
 	err := h.run(ctx, h.store.Update, group[0].Key, func(s *series) error {
 		for i, w := range group {
-			if s.mustTrimBefore(w.Points) && !s.trim() && i == 0 { // later ones may meet an excess that only this attempt has
+			if (s.mustTrimBefore(w.Points) || w.changesRetention(s)) && !s.trim() && i == 0 { // later ones may meet an excess that only this attempt has
 				return errUntrimmed
 			}
 			if err := s.append(w); err != nil {
@@ -148,9 +150,20 @@ func (h *History) commit(ctx context.Context, group []*waiter) error {
 	return err
 }
 
+func (a *Append) changesRetention(s *series) bool {
+	return a.Retention != nil && *a.Retention != s.settings.Retention
+}
+
 func (s *series) append(w *waiter) error {
 	if !s.exists() && w.Settings != nil {
 		if err := s.configure(*w.Settings); err != nil {
+			return err
+		}
+	}
+	if w.changesRetention(s) {
+		changed := s.settings
+		changed.Retention = *w.Retention
+		if err := s.configure(changed); err != nil {
 			return err
 		}
 	}

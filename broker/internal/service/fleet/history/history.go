@@ -27,6 +27,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // The collections of documents.
@@ -41,8 +42,8 @@ const (
 	DefaultMaxBytes = 64 << 20
 	MaxValueBytes   = 100 << 10
 
-	longestAge        = 100 * 365 * 24 * time.Hour
-	largestSeries     = 1 << 30
+	longestAge        = object.MaxRetentionSeconds * time.Second
+	largestSeries     = object.MaxRetentionBytes
 	maxKeyBytes       = 512
 	maxAttributeBytes = 256
 	maxSettingsBytes  = 2 << 10

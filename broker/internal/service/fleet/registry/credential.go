@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 // A Credential is a certificate, a token or a password by which devices log in.
@@ -57,14 +59,11 @@ var Statuses = []Status{Active, Inactive, Revoked, Pending}
 // maxDevices is how many devices can share a credential.
 const maxDevices = 1000
 
-// TokenPrefix begins every token, and tells it from a user's password.
-const TokenPrefix = "tsd_"
-
 // NewToken returns a random token. It has too many bits to be guessed, so a plain hash protects it.
-func NewToken() string { return TokenPrefix + rand.Text() + rand.Text() }
+func NewToken() string { return object.DeviceTokenPrefix + rand.Text() + rand.Text() }
 
 // IsToken reports whether a password has the form of a token.
-func IsToken(password string) bool { return strings.HasPrefix(password, TokenPrefix) }
+func IsToken(password string) bool { return strings.HasPrefix(password, object.DeviceTokenPrefix) }
 
 // NewPassword returns an active credential for a secret that a person has chosen. That may be weak, and other devices may have it too. So it
 // gets a salt and a slow hash, and only AdmitAs finds it.
@@ -131,10 +130,11 @@ func (r *Registry) SetStatus(ctx context.Context, id string, s Status) error {
 
 // Attach gives a device a credential.
 func (r *Registry) Attach(ctx context.Context, device, id string, exclusive bool) error {
-	if _, err := r.Devices.Get(ctx, device); err != nil {
+	_, err := r.Devices.Get(ctx, device)
+	if err := cmp.Or(err, r.Devices.CheckUndeclared(device)); err != nil {
 		return err
 	}
-	_, err := r.Credentials.Update(ctx, id, func(c *Credential) error {
+	_, err = r.Credentials.Update(ctx, id, func(c *Credential) error {
 		c.Devices = append(Without(c.Devices, device), device)
 		c.Exclusive = exclusive || c.Certificate == nil || c.Exclusive && len(c.Devices) > 1
 		return nil

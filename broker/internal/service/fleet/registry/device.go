@@ -72,7 +72,9 @@ func (d *Device) checkDetached() error {
 
 // DeleteDevice deletes a device without credentials, with its documents and its executions of jobs. The version may be nil.
 func (r *Registry) DeleteDevice(ctx context.Context, name string, version *uint64) error {
-	check := func(d *Device) error { return cmp.Or(CheckVersion(version, d.Version), d.checkDetached()) }
+	check := func(d *Device) error {
+		return cmp.Or(r.Devices.CheckUndeclared(name), CheckVersion(version, d.Version), d.checkDetached())
+	}
 	d, err := r.Devices.Get(ctx, name)
 	if err == nil {
 		err = check(d)

@@ -16,7 +16,7 @@ import (
 type Group struct {
 	Name string `json:"name"`
 	Meta
-	// Parent is set at the creation, and the registry then lists the Ancestors, from the root to the parent.
+	// Parent changes only for a declared group. Ancestors has the result of AncestorsOf at the creation, for members of the previous release.
 	Parent      string            `json:"parent,omitempty"`
 	Ancestors   []string          `json:"ancestors,omitempty"`
 	Description string            `json:"description,omitempty"`
@@ -26,7 +26,8 @@ type Group struct {
 	Policies []string `json:"policies,omitempty"`
 }
 
-const maxGroupDepth = 7
+// MaxGroupDepth is how many levels groups can have.
+const MaxGroupDepth = 7
 
 func (g *Group) indexes() []string {
 	return append(prefixed(groupsWith, g.Policies...), prefixed(childrenOf, g.Parent)...)
@@ -47,18 +48,35 @@ func (r *Registry) prepareGroup(ctx context.Context, tx *document.Tx, before, g 
 		return Invalid("group %q cannot get another parent", g.Name)
 	}
 	if before == nil && g.Parent != "" {
-		parent, err := r.Groups.Get(ctx, g.Parent)
+		_, err := r.Groups.Get(ctx, g.Parent)
+		if err == nil {
+			g.Ancestors, err = r.AncestorsOf(g)
+		}
 		if err != nil {
 			return err
 		}
-		if g.Ancestors = append(parent.Ancestors, parent.Name); len(g.Ancestors) >= maxGroupDepth {
-			return Invalid("groups can have at most %d levels", maxGroupDepth)
+		if len(g.Ancestors) >= MaxGroupDepth {
+			return Invalid("groups can have at most %d levels", MaxGroupDepth)
 		}
 	}
 	if err := cmp.Or(CheckName(groups, g.Name), CheckDescription(g.Description), CheckPairs("attributes", g.Attributes), g.Touch(tx)); err != nil {
 		return err
 	}
 	return checkReferences(ctx, &r.Policies, old.Policies, &g.Policies, maxPolicies)
+}
+
+// AncestorsOf returns the names of a group's ancestors as this node's replicas have them, from the root to the parent.
+func (r *Registry) AncestorsOf(g *Group) (names []string, _ error) {
+	for name := g.Parent; name != "" && !slices.Contains(names, name); {
+		parent, err := r.Groups.Peek(name)
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, name)
+		name = orZero(parent).Parent
+	}
+	slices.Reverse(names)
+	return names, nil
 }
 
 func (r *Registry) checkChildless(ctx context.Context, name string) error {
@@ -71,8 +89,13 @@ func (r *Registry) DeleteGroup(ctx context.Context, name string, version *uint64
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(CheckVersion(version, g.Version), r.checkChildless(ctx, name)); err != nil {
+	if err := cmp.Or(r.Groups.CheckUndeclared(name), CheckVersion(version, g.Version), r.checkChildless(ctx, name)); err != nil {
 		return err
+	}
+	for device, err := range r.Members(ctx, name, "") { // before the first member leaves
+		if err := cmp.Or(err, r.Devices.CheckUndeclared(device)); err != nil {
+			return err
+		}
 	}
 	err = Each(r.Members(ctx, name, ""), func(device string) error { return IgnoreAbsence(r.Leave(ctx, device, name)) })
 	if err != nil {
@@ -104,9 +127,20 @@ func (r *Registry) Members(ctx context.Context, group, after string) iter.Seq2[s
 	return r.o.Store.Owners(ctx, membersOf+group, after)
 }
 
+// CountMembers returns the number of a group's own devices.
+func (r *Registry) CountMembers(ctx context.Context, group string) (n int, _ error) {
+	for _, err := range r.Members(ctx, group, "") {
+		if err != nil {
+			return 0, err
+		}
+		n++
+	}
+	return n, nil
+}
+
 // Descendants returns some groups together with all groups below them. It adds what decides about their members to a watch, which may be nil.
 func (r *Registry) Descendants(ctx context.Context, w *document.Watch, roots ...string) ([]string, error) {
-	all := slices.Clone(roots)
+	all, seen := slices.Clone(roots), make(map[string]bool)
 	for i := 0; i < len(all); i++ {
 		if w != nil {
 			w.Add(document.Key{Collection: childrenOf + all[i]})
@@ -116,7 +150,10 @@ func (r *Registry) Descendants(ctx context.Context, w *document.Watch, roots ...
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, child)
+			if !seen[child] { // two declarations at one moment can close a circle
+				seen[child] = true
+				all = append(all, child)
+			}
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(all))), nil

@@ -52,8 +52,7 @@ func (p *Policy) Revision(number int) *Revision {
 
 func (r *Registry) preparePolicy(ctx context.Context, tx *document.Tx, before, p *Policy) error {
 	if p == nil {
-		const attached = "policy %q is still attached to %s: detach it first"
-		return cmp.Or(r.checkUnused(ctx, holdersOf+before.Name, attached, before.Name, "credentials"), r.checkUnused(ctx, groupsWith+before.Name, attached, before.Name, "groups"))
+		return r.checkUnattached(ctx, before.Name)
 	}
 	if len(p.Revisions) > MaxRevisions {
 		return errcode.Errorf(errcode.TooMany, "policy %q has %d revisions already: delete one first", p.Name, MaxRevisions)
@@ -73,6 +72,11 @@ func (r *Registry) preparePolicy(ctx context.Context, tx *document.Tx, before, p
 		v.Created = cmp.Or(v.Created, tx.Now())
 	}
 	return cmp.Or(CheckName(policies, p.Name), p.Touch(tx))
+}
+
+func (r *Registry) checkUnattached(ctx context.Context, name string) error {
+	const attached = "policy %q is still attached to %s: detach it first"
+	return cmp.Or(r.checkUnused(ctx, holdersOf+name, attached, name, "credentials"), r.checkUnused(ctx, groupsWith+name, attached, name, "groups"))
 }
 
 // Holders yields the credentials with a policy, behind an ID.

@@ -1,5 +1,6 @@
 // Package registry has the devices of a virtual host with their credentials, groups, types and policies, and admits devices by them. All of
-// these are documents, so a device costs only its keys in memory, and a change of one concerns no other client.
+// these are documents, so a device costs only its keys in memory, and a change of one concerns no other client. Objects of the catalogue
+// appear among them; see declared.go.
 //
 // A transaction covers one object. References to others are checked when they are added, and one that has lost its object grants nothing.
 // A login with a lost policy is refused, since that policy may have denied something.
@@ -26,8 +27,10 @@ type Registry struct {
 	Groups      document.Table[Group]
 	Types       document.Table[Type]
 	Policies    document.Table[Policy]
+	Templates   document.Table[Template]
 
 	o        Options
+	stored   *document.Store // see document.Store.Stored
 	policies policyCache
 }
 
@@ -49,6 +52,7 @@ const (
 	groups      = "group"
 	types       = "type"
 	policies    = "policy"
+	templates   = "template"
 
 	// Indexes, each followed by a name.
 	membersOf     = "member/"      // devices, by group
@@ -61,7 +65,7 @@ const (
 
 // New returns the registry of a virtual host.
 func New(o Options) *Registry {
-	r := &Registry{o: o}
+	r := &Registry{o: o, stored: o.Store.Stored()}
 	r.Devices = document.Table[Device]{Store: o.Store, Collection: devices, Indexes: (*Device).indexes, Prepare: r.prepareDevice}
 	r.Credentials = document.Table[Credential]{
 		Store: o.Store, Collection: credentials, Indexes: (*Credential).indexes, Prepare: r.prepareCredential, Until: (*Credential).until,
@@ -70,6 +74,8 @@ func New(o Options) *Registry {
 	r.Groups = document.Table[Group]{Store: o.Store, Collection: groups, Indexes: (*Group).indexes, Prepare: r.prepareGroup}
 	r.Types = document.Table[Type]{Store: o.Store, Collection: types, Prepare: r.prepareType}
 	r.Policies = document.Table[Policy]{Store: o.Store, Collection: policies, Prepare: r.preparePolicy}
+	r.Templates = document.Table[Template]{Store: o.Store, Collection: templates, Prepare: prepareTemplate}
+	o.Store.SetTranslator(translator{r})
 	return r
 }
 

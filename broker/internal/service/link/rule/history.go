@@ -13,7 +13,7 @@ func countForOneSeries(tasks []*task) (n int) {
 	const maxPoints, maxValueBytes = history.MaxAppendPoints, history.MaxAppendBytes / 2 // the rest is for what points count beside their values
 	for bytes := 0; n < min(len(tasks), maxPoints); n++ {
 		k := tasks[n]
-		if bytes += len(k.Payload); k.action.History == nil || k.Target != tasks[0].Target || bytes > maxValueBytes {
+		if bytes += len(k.Payload); k.action.History == nil || k.action != tasks[0].action && k.action.History.Retention != nil || k.Target != tasks[0].Target || bytes > maxValueBytes {
 			break
 		}
 	}
@@ -29,6 +29,7 @@ func (t *target) appendPoints(ctx context.Context, tasks []*task) error {
 	for i, k := range tasks {
 		points[i].Millis, points[i].Value = t.senderOf(k.message).Time, string(k.Payload)
 	}
-	_, err := t.Fleets.Of(t.client.Host()).History.Append(ctx, history.Append{Key: tasks[0].Target, Points: points})
+	a := history.Append{Key: tasks[0].Target, Points: points, Retention: (*history.Retention)(tasks[0].action.History.Retention)}
+	_, err := t.Fleets.Of(t.client.Host()).History.Append(ctx, a)
 	return err
 }
