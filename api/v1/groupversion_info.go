@@ -40,6 +40,10 @@ func AddToScheme(s *runtime.Scheme) error {
 		&Role{}, &RoleList{},
 		&Link{}, &LinkList{},
 		&Rule{}, &RuleList{},
+		&DevicePolicy{}, &DevicePolicyList{},
+		&DeviceGroup{}, &DeviceGroupList{},
+		&ProvisioningTemplate{}, &ProvisioningTemplateList{},
+		&Device{}, &DeviceList{},
 	)
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/awsiot"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -55,8 +56,10 @@ func Start(t testing.TB, disk *vfs.Memory, log io.Writer) *Broker {
 	if err := b.declare(context.Background(), object.KindUser, "", object.UserSpec{Password: Password, Tags: []string{"administrator"}}); err != nil {
 		t.Fatal(err)
 	}
+	logger := slog.New(slog.NewTextHandler(log, nil))
 	b.api = httpapi.New(httpapi.Options{
-		Hub: h, Fleets: b.fleets, Version: "test", Logger: slog.New(slog.NewTextHandler(log, nil)),
+		Hub: h, Version: "test", Logger: logger,
+		Management:  management.New(management.Options{Hub: h, Logger: logger, Version: "test", Fleets: b.fleets}),
 		Connections: func() []client.ConnectionState { return nil },
 		Pending:     func() ([]string, string, error) { return nil, "", nil },
 		Storage:     func() (int64, int64) { return 0, 0 },

@@ -53,6 +53,72 @@ metadata:
         },
         {
           "apiVersion": "messaging.turnstone.dev/v1",
+          "kind": "Device",
+          "metadata": {
+            "name": "gateway-1"
+          },
+          "spec": {
+            "attributes": {
+              "site": "north"
+            },
+            "brokerRef": {
+              "name": "broker"
+            },
+            "groups": [
+              "gateways"
+            ]
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1",
+          "kind": "DeviceGroup",
+          "metadata": {
+            "name": "gateways"
+          },
+          "spec": {
+            "brokerRef": {
+              "name": "broker"
+            },
+            "policies": [
+              "own-topics"
+            ]
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1",
+          "kind": "DevicePolicy",
+          "metadata": {
+            "name": "own-topics"
+          },
+          "spec": {
+            "brokerRef": {
+              "name": "broker"
+            },
+            "statements": [
+              {
+                "actions": [
+                  "connect"
+                ],
+                "resources": [
+                  "${device}"
+                ]
+              },
+              {
+                "actions": [
+                  "publish",
+                  "subscribe",
+                  "receive"
+                ],
+                "resources": [
+                  "telemetry/${device}/*",
+                  "$devices/${device}/*"
+                ]
+              }
+            ]
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Exchange",
           "metadata": {
             "name": "orders"
@@ -152,6 +218,19 @@ metadata:
             },
             "pattern": "^orders",
             "priority": 10
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1",
+          "kind": "ProvisioningTemplate",
+          "metadata": {
+            "name": "factory"
+          },
+          "spec": {
+            "body": "{\"Parameters\": {\"Serial\": {\"Type\": \"String\"}},\n \"Resources\": {\n   \"thing\": {\"Type\": \"AWS::IoT::Thing\", \"Properties\": {\"ThingName\": {\"Ref\": \"Serial\"}, \"ThingGroups\": [\"gateways\"]}},\n   \"certificate\": {\"Type\": \"AWS::IoT::Certificate\", \"Properties\": {\"CertificateId\": {\"Ref\": \"AWS::IoT::Certificate::Id\"}, \"Status\": \"Active\"}}}}\n",
+            "brokerRef": {
+              "name": "broker"
+            }
           }
         },
         {
@@ -327,6 +406,42 @@ spec:
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
       version: v1
+    - description: DeviceGroup gives policies to its devices, and to the devices of
+        the groups below it.
+      displayName: DeviceGroup
+      kind: DeviceGroup
+      name: devicegroups.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1
+    - description: DevicePolicy says what the devices may do whose credentials or
+        groups have it.
+      displayName: DevicePolicy
+      kind: DevicePolicy
+      name: devicepolicies.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1
+    - description: Device is a device with one credential, and a Secret with which
+        it connects. It is for gateways and tests, not for a large fleet.
+      displayName: Device
+      kind: Device
+      name: devices.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1
     - description: Exchange is an AMQP exchange.
       displayName: Exchange
       kind: Exchange
@@ -391,6 +506,18 @@ spec:
       displayName: Policy
       kind: Policy
       name: policies.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1
+    - description: ProvisioningTemplate says what a fleet with the dialect aws-iot
+        registers for a device that asks for it.
+      displayName: ProvisioningTemplate
+      kind: ProvisioningTemplate
+      name: provisioningtemplates.messaging.turnstone.dev
       statusDescriptors:
       - description: Current state of the object.
         displayName: Conditions
@@ -727,12 +854,16 @@ spec:
           resources:
           - backups/status
           - bindings/status
+          - devicegroups/status
+          - devicepolicies/status
+          - devices/status
           - exchanges/status
           - links/status
           - messagebrokers/status
           - operatorpolicies/status
           - permissions/status
           - policies/status
+          - provisioningtemplates/status
           - queues/status
           - roles/status
           - rules/status
@@ -745,12 +876,16 @@ spec:
           - messaging.turnstone.dev
           resources:
           - bindings
+          - devicegroups
+          - devicepolicies
+          - devices
           - exchanges
           - links
           - messagebrokers
           - operatorpolicies
           - permissions
           - policies
+          - provisioningtemplates
           - queues
           - roles
           - rules

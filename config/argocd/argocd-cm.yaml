@@ -28,6 +28,87 @@ data:
       actions["plan"] = {["disabled"] = planned}
       actions["apply"] = {["disabled"] = not planned}
       return actions
+  resource.customizations.actions.messaging.turnstone.dev_Device: |
+    definitions:
+    - action.lua: |
+        -- An empty table would be taken for an empty list and so for no change: the annotations go with the last of them.
+        if obj.metadata.annotations ~= nil then
+          obj.metadata.annotations["messaging.turnstone.dev/plan"] = nil
+          if next(obj.metadata.annotations) == nil then
+            obj.metadata.annotations = nil
+          end
+        end
+        return obj
+      name: apply
+    - action.lua: |
+        -- The operator lists its planned changes in status.plan, and applies none.
+        if obj.metadata.annotations == nil then
+          obj.metadata.annotations = {}
+        end
+        obj.metadata.annotations["messaging.turnstone.dev/plan"] = "true"
+        return obj
+      name: plan
+    discovery.lua: |
+      -- Actions on an object that lives in a broker.
+      local planned = (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true"
+      local actions = {}
+      actions["plan"] = {["disabled"] = planned}
+      actions["apply"] = {["disabled"] = not planned}
+      return actions
+  resource.customizations.actions.messaging.turnstone.dev_DeviceGroup: |
+    definitions:
+    - action.lua: |
+        -- An empty table would be taken for an empty list and so for no change: the annotations go with the last of them.
+        if obj.metadata.annotations ~= nil then
+          obj.metadata.annotations["messaging.turnstone.dev/plan"] = nil
+          if next(obj.metadata.annotations) == nil then
+            obj.metadata.annotations = nil
+          end
+        end
+        return obj
+      name: apply
+    - action.lua: |
+        -- The operator lists its planned changes in status.plan, and applies none.
+        if obj.metadata.annotations == nil then
+          obj.metadata.annotations = {}
+        end
+        obj.metadata.annotations["messaging.turnstone.dev/plan"] = "true"
+        return obj
+      name: plan
+    discovery.lua: |
+      -- Actions on an object that lives in a broker.
+      local planned = (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true"
+      local actions = {}
+      actions["plan"] = {["disabled"] = planned}
+      actions["apply"] = {["disabled"] = not planned}
+      return actions
+  resource.customizations.actions.messaging.turnstone.dev_DevicePolicy: |
+    definitions:
+    - action.lua: |
+        -- An empty table would be taken for an empty list and so for no change: the annotations go with the last of them.
+        if obj.metadata.annotations ~= nil then
+          obj.metadata.annotations["messaging.turnstone.dev/plan"] = nil
+          if next(obj.metadata.annotations) == nil then
+            obj.metadata.annotations = nil
+          end
+        end
+        return obj
+      name: apply
+    - action.lua: |
+        -- The operator lists its planned changes in status.plan, and applies none.
+        if obj.metadata.annotations == nil then
+          obj.metadata.annotations = {}
+        end
+        obj.metadata.annotations["messaging.turnstone.dev/plan"] = "true"
+        return obj
+      name: plan
+    discovery.lua: |
+      -- Actions on an object that lives in a broker.
+      local planned = (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true"
+      local actions = {}
+      actions["plan"] = {["disabled"] = planned}
+      actions["apply"] = {["disabled"] = not planned}
+      return actions
   resource.customizations.actions.messaging.turnstone.dev_Exchange: |
     definitions:
     - action.lua: |
@@ -187,6 +268,33 @@ data:
       actions["apply"] = {["disabled"] = not planned}
       return actions
   resource.customizations.actions.messaging.turnstone.dev_Policy: |
+    definitions:
+    - action.lua: |
+        -- An empty table would be taken for an empty list and so for no change: the annotations go with the last of them.
+        if obj.metadata.annotations ~= nil then
+          obj.metadata.annotations["messaging.turnstone.dev/plan"] = nil
+          if next(obj.metadata.annotations) == nil then
+            obj.metadata.annotations = nil
+          end
+        end
+        return obj
+      name: apply
+    - action.lua: |
+        -- The operator lists its planned changes in status.plan, and applies none.
+        if obj.metadata.annotations == nil then
+          obj.metadata.annotations = {}
+        end
+        obj.metadata.annotations["messaging.turnstone.dev/plan"] = "true"
+        return obj
+      name: plan
+    discovery.lua: |
+      -- Actions on an object that lives in a broker.
+      local planned = (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true"
+      local actions = {}
+      actions["plan"] = {["disabled"] = planned}
+      actions["apply"] = {["disabled"] = not planned}
+      return actions
+  resource.customizations.actions.messaging.turnstone.dev_ProvisioningTemplate: |
     definitions:
     - action.lua: |
         -- An empty table would be taken for an empty list and so for no change: the annotations go with the last of them.
@@ -433,6 +541,177 @@ data:
     end
     return answer("Healthy", why)
   resource.customizations.health.messaging.turnstone.dev_Binding: |
+    -- The health of every kind of messaging.turnstone.dev, from the conditions that the operator writes (docs/reference/conditions.md).
+    local function condition(kind)
+      for _, c in ipairs((obj.status or {}).conditions or {}) do
+        if c.type == kind then
+          return c
+        end
+      end
+    end
+
+    local function is(kind)
+      local c = condition(kind)
+      return c ~= nil and c.status == "True"
+    end
+
+    local function answer(status, message)
+      return {status = status, message = message}
+    end
+
+    local ready = condition("Ready")
+    local why = ""
+    if ready ~= nil then
+      why = ready.reason
+      if (ready.message or "") ~= "" then
+        why = why .. ": " .. ready.message
+      end
+    end
+
+    if obj.metadata.deletionTimestamp ~= nil then
+      return answer("Progressing", "Is being deleted. " .. why)
+    end
+    if is("Paused") then
+      return answer("Suspended", "Paused: the operator writes nothing until the annotation messaging.turnstone.dev/paused is gone")
+    end
+    if (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true" then
+      return answer("Suspended", "Plan only: status.plan says what would be done. " .. why)
+    end
+    if ready == nil then
+      return answer("Progressing", "The operator has not reconciled it yet")
+    end
+    -- The status of an older generation does not apply to this one.
+    if (ready.observedGeneration or 0) < (obj.metadata.generation or 0) then
+      return answer("Progressing", "The operator has not reconciled the last change yet")
+    end
+    if ready.reason == "Hibernated" then
+      return answer("Suspended", why)
+    end
+    if is("Stalled") then
+      return answer("Degraded", why)
+    end
+    if ready.status ~= "True" then
+      return answer("Progressing", why)
+    end
+    if is("Drifted") then
+      return answer("Healthy", "Drifted: " .. (condition("Drifted").message or ""))
+    end
+    return answer("Healthy", why)
+  resource.customizations.health.messaging.turnstone.dev_Device: |
+    -- The health of every kind of messaging.turnstone.dev, from the conditions that the operator writes (docs/reference/conditions.md).
+    local function condition(kind)
+      for _, c in ipairs((obj.status or {}).conditions or {}) do
+        if c.type == kind then
+          return c
+        end
+      end
+    end
+
+    local function is(kind)
+      local c = condition(kind)
+      return c ~= nil and c.status == "True"
+    end
+
+    local function answer(status, message)
+      return {status = status, message = message}
+    end
+
+    local ready = condition("Ready")
+    local why = ""
+    if ready ~= nil then
+      why = ready.reason
+      if (ready.message or "") ~= "" then
+        why = why .. ": " .. ready.message
+      end
+    end
+
+    if obj.metadata.deletionTimestamp ~= nil then
+      return answer("Progressing", "Is being deleted. " .. why)
+    end
+    if is("Paused") then
+      return answer("Suspended", "Paused: the operator writes nothing until the annotation messaging.turnstone.dev/paused is gone")
+    end
+    if (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true" then
+      return answer("Suspended", "Plan only: status.plan says what would be done. " .. why)
+    end
+    if ready == nil then
+      return answer("Progressing", "The operator has not reconciled it yet")
+    end
+    -- The status of an older generation does not apply to this one.
+    if (ready.observedGeneration or 0) < (obj.metadata.generation or 0) then
+      return answer("Progressing", "The operator has not reconciled the last change yet")
+    end
+    if ready.reason == "Hibernated" then
+      return answer("Suspended", why)
+    end
+    if is("Stalled") then
+      return answer("Degraded", why)
+    end
+    if ready.status ~= "True" then
+      return answer("Progressing", why)
+    end
+    if is("Drifted") then
+      return answer("Healthy", "Drifted: " .. (condition("Drifted").message or ""))
+    end
+    return answer("Healthy", why)
+  resource.customizations.health.messaging.turnstone.dev_DeviceGroup: |
+    -- The health of every kind of messaging.turnstone.dev, from the conditions that the operator writes (docs/reference/conditions.md).
+    local function condition(kind)
+      for _, c in ipairs((obj.status or {}).conditions or {}) do
+        if c.type == kind then
+          return c
+        end
+      end
+    end
+
+    local function is(kind)
+      local c = condition(kind)
+      return c ~= nil and c.status == "True"
+    end
+
+    local function answer(status, message)
+      return {status = status, message = message}
+    end
+
+    local ready = condition("Ready")
+    local why = ""
+    if ready ~= nil then
+      why = ready.reason
+      if (ready.message or "") ~= "" then
+        why = why .. ": " .. ready.message
+      end
+    end
+
+    if obj.metadata.deletionTimestamp ~= nil then
+      return answer("Progressing", "Is being deleted. " .. why)
+    end
+    if is("Paused") then
+      return answer("Suspended", "Paused: the operator writes nothing until the annotation messaging.turnstone.dev/paused is gone")
+    end
+    if (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true" then
+      return answer("Suspended", "Plan only: status.plan says what would be done. " .. why)
+    end
+    if ready == nil then
+      return answer("Progressing", "The operator has not reconciled it yet")
+    end
+    -- The status of an older generation does not apply to this one.
+    if (ready.observedGeneration or 0) < (obj.metadata.generation or 0) then
+      return answer("Progressing", "The operator has not reconciled the last change yet")
+    end
+    if ready.reason == "Hibernated" then
+      return answer("Suspended", why)
+    end
+    if is("Stalled") then
+      return answer("Degraded", why)
+    end
+    if ready.status ~= "True" then
+      return answer("Progressing", why)
+    end
+    if is("Drifted") then
+      return answer("Healthy", "Drifted: " .. (condition("Drifted").message or ""))
+    end
+    return answer("Healthy", why)
+  resource.customizations.health.messaging.turnstone.dev_DevicePolicy: |
     -- The health of every kind of messaging.turnstone.dev, from the conditions that the operator writes (docs/reference/conditions.md).
     local function condition(kind)
       for _, c in ipairs((obj.status or {}).conditions or {}) do
@@ -775,6 +1054,63 @@ data:
     end
     return answer("Healthy", why)
   resource.customizations.health.messaging.turnstone.dev_Policy: |
+    -- The health of every kind of messaging.turnstone.dev, from the conditions that the operator writes (docs/reference/conditions.md).
+    local function condition(kind)
+      for _, c in ipairs((obj.status or {}).conditions or {}) do
+        if c.type == kind then
+          return c
+        end
+      end
+    end
+
+    local function is(kind)
+      local c = condition(kind)
+      return c ~= nil and c.status == "True"
+    end
+
+    local function answer(status, message)
+      return {status = status, message = message}
+    end
+
+    local ready = condition("Ready")
+    local why = ""
+    if ready ~= nil then
+      why = ready.reason
+      if (ready.message or "") ~= "" then
+        why = why .. ": " .. ready.message
+      end
+    end
+
+    if obj.metadata.deletionTimestamp ~= nil then
+      return answer("Progressing", "Is being deleted. " .. why)
+    end
+    if is("Paused") then
+      return answer("Suspended", "Paused: the operator writes nothing until the annotation messaging.turnstone.dev/paused is gone")
+    end
+    if (obj.metadata.annotations or {})["messaging.turnstone.dev/plan"] == "true" then
+      return answer("Suspended", "Plan only: status.plan says what would be done. " .. why)
+    end
+    if ready == nil then
+      return answer("Progressing", "The operator has not reconciled it yet")
+    end
+    -- The status of an older generation does not apply to this one.
+    if (ready.observedGeneration or 0) < (obj.metadata.generation or 0) then
+      return answer("Progressing", "The operator has not reconciled the last change yet")
+    end
+    if ready.reason == "Hibernated" then
+      return answer("Suspended", why)
+    end
+    if is("Stalled") then
+      return answer("Degraded", why)
+    end
+    if ready.status ~= "True" then
+      return answer("Progressing", why)
+    end
+    if is("Drifted") then
+      return answer("Healthy", "Drifted: " .. (condition("Drifted").message or ""))
+    end
+    return answer("Healthy", why)
+  resource.customizations.health.messaging.turnstone.dev_ProvisioningTemplate: |
     -- The health of every kind of messaging.turnstone.dev, from the conditions that the operator writes (docs/reference/conditions.md).
     local function condition(kind)
       for _, c in ipairs((obj.status or {}).conditions or {}) do

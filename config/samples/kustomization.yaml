@@ -14,3 +14,6 @@ resources:
 - permission.yaml
 - link.yaml
 - rule.yaml
+- devicepolicy.yaml
+- devicegroup.yaml
+- device.yaml

@@ -15,6 +15,9 @@ import (
 // brokerState is the known state of one broker and of the objects that name it. The index's lock guards it, except for the
 // part of the reconcile: there is never more than one reconcile of a broker at a time.
 type brokerState struct {
+	// overtaken has the revisions at which the secrets of taken records have changed in the broker. It is guarded by the index.
+	overtaken map[*record]uint64
+
 	// The records and the broker's resources, with their indexes.
 
 	key     types.NamespacedName
@@ -61,20 +64,21 @@ type brokerState struct {
 
 // reconcileState is the part of a brokerState that belongs to the broker's reconcile, except for state, which the index reads under its lock.
 type reconcileState struct {
-	state      reachability
-	proven     *admin.Client // the last one that got a response of a broker
-	since      time.Time     // when the broker stopped answering
-	failures   int           // in a row
-	next       time.Time     // when it is called again
-	err        error         // the error of the last call
-	errorClass string        // the reported form of that error, see errorClass
-	verifyAt   time.Time     // when the digests are compared again
-	depthsAt   time.Time     // when the queues are read again
-	changing   []*record     // queues whose statistics must be written, those that changed most first
-	knowsLinks bool          // its version has the kind
-	knowsRules bool          // the same
-	linksAt    time.Time     // when the links are read or written again
-	links      []linkReading // those that are not written yet
+	state        reachability
+	proven       *admin.Client // the last one that got a response of a broker
+	since        time.Time     // when the broker stopped answering
+	failures     int           // in a row
+	next         time.Time     // when it is called again
+	err          error         // the error of the last call
+	errorClass   string        // the reported form of that error, see errorClass
+	verifyAt     time.Time     // when the digests are compared again
+	depthsAt     time.Time     // when the queues are read again
+	changing     []*record     // queues whose statistics must be written, those that changed most first
+	knowsLinks   bool          // its version has the kind
+	knowsRules   bool          // the same
+	knowsDevices bool
+	linksAt      time.Time     // when the links are read or written again
+	links        []linkReading // those that are not written yet
 }
 
 // reachability is the result of the last attempt to reach a broker.

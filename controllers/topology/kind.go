@@ -9,8 +9,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links;rules,verbs=get;list;watch;patch
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status;rules/status,verbs=patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links;rules;devicepolicies;devicegroups;provisioningtemplates;devices,verbs=get;list;watch;patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status;rules/status;devicepolicies/status;devicegroups/status;provisioningtemplates/status;devices/status,verbs=patch
 
 // kind is the part of the common reconciler that differs between Kubernetes kinds.
 type kind struct {
@@ -36,6 +36,10 @@ var kinds = []kind{
 	{object.KindBinding, "bindings", &v1.Binding{}, &v1.BindingList{}, binding},
 	{object.KindLink, "links", &v1.Link{}, &v1.LinkList{}, link},
 	{object.KindRule, "rules", &v1.Rule{}, &v1.RuleList{}, rule},
+	{object.KindDevicePolicy, "devicepolicies", &v1.DevicePolicy{}, &v1.DevicePolicyList{}, devicePolicy},
+	{object.KindDeviceGroup, "devicegroups", &v1.DeviceGroup{}, &v1.DeviceGroupList{}, deviceGroup},
+	{object.KindProvisioningTemplate, "provisioningtemplates", &v1.ProvisioningTemplate{}, &v1.ProvisioningTemplateList{}, provisioningTemplate},
+	{object.KindDevice, "devices", &v1.Device{}, &v1.DeviceList{}, device},
 }
 
 // kindIndex returns the index of a kind in kinds; -1 if Kubernetes has no objects of it.

@@ -311,7 +311,7 @@ func driftPolicyOf(o v1.Topology) v1.DriftPolicy {
 // awaitLinkSupport keeps links and rules from a broker that does not know their kind, which might refuse their whole batch.
 func (s *scope) awaitLinkSupport() {
 	for _, e := range s.entries {
-		if m := s.brokerState; !e.decided && (e.kind.name == object.KindLink && !m.knowsLinks || e.kind.name == object.KindRule && !m.knowsRules) {
+		if m := s.brokerState; !e.decided && (e.kind.name == object.KindLink && !m.knowsLinks || e.kind.name == object.KindRule && !m.knowsRules || e.kind.name.IsOfFleet() && !m.knowsDevices) {
 			e.released = e.deleting
 			e.decide(condition.Waiting(condition.BrokerUnavailable, "this version of the broker has no "+e.kind.plural+": upgrade it"))
 		}

@@ -223,7 +223,11 @@ func (x *index) done(s *scope, refresh time.Duration) {
 			continue // it is gone
 		}
 		x.settle(m, e, now, refresh)
+		if revision, ok := m.overtaken[r]; ok {
+			m.secretsChanged(r, revision)
+		}
 	}
+	clear(m.overtaken)
 }
 
 func (x *index) settle(m *brokerState, e *entry, now time.Time, refresh time.Duration) {

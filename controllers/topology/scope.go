@@ -56,7 +56,9 @@ type entry struct {
 	secret  secret          // of a user; a link has only the version
 	link    json.RawMessage // the spec of a link with the values of its Secrets
 
-	accessKey accessKey // of a user
+	accessKey  accessKey        // of a user
+	credential deviceCredential // of a device
+	members    *int32           // of a group; nil unless they were counted
 
 	// The decisions of the reconcile's steps.
 

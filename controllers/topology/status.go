@@ -165,6 +165,7 @@ func (r *Reconciler) eventOfState(e *entry, before metav1.Condition) {
 // details writes the status fields of a single kind.
 func (e *entry) details(o v1.Topology) {
 	o.Common().Plan = e.plan
+	e.fleetDetails(o)
 	switch o := o.(type) {
 	case *v1.User:
 		if !e.state.Ready {

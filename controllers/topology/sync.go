@@ -204,6 +204,8 @@ func (e *entry) newSecrets() bool {
 	switch o := e.object.(type) {
 	case *v1.User:
 		return o.Status.PasswordVersion != e.passwordVersion() || e.accessKey.removed
+	case *v1.Device:
+		return o.Status.CredentialID != e.credential.id
 	case v1.Runner:
 		return o.Progress().SecretsVersion != e.secret.version
 	}
@@ -316,6 +318,8 @@ func (e *entry) change() (c object.Change, ask bool, err error) {
 	c.Adopt = e.adoption()
 	if e.link != nil {
 		c.Spec = e.link
+	} else if e.credential.id != "" {
+		c.Spec, err = e.withCredential()
 	} else if e.secret != (secret{}) {
 		c.Spec, err = e.withPassword()
 	}

@@ -182,6 +182,7 @@ var steps = []step{
 	decide((*scope).translateObjects),
 	(*Reconciler).loadPasswords,
 	(*Reconciler).loadLinkSecrets,
+	(*Reconciler).loadDeviceCredentials,
 	decide((*scope).findPasswordConflicts),
 	(*Reconciler).addFinalizers,
 	decide((*scope).keepPredecessors),
@@ -190,6 +191,7 @@ var steps = []step{
 	(*Reconciler).abandonBlockedDeletions,
 	decide((*scope).copyOwnerState),
 	decide((*scope).keepPlannedDeletions),
+	(*Reconciler).describeFleets,
 
 	(*Reconciler).writeBindings,
 	(*Reconciler).removeFinalizers,

@@ -448,8 +448,9 @@ func (e *entry) withPassword() (json.RawMessage, error) {
 	return json.Marshal(spec)
 }
 
-// secretNames returns the Secrets that a user or a link reads, and a user's binding.
+// secretNames returns the Secrets that an object reads, and the binding of a user or a device.
 func secretNames(o v1.Topology) (names []string) {
+	names = deviceSecretNames(o)
 	for _, ref := range SecretsOf(o) {
 		names = append(names, ref.Name)
 	}

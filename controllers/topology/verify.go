@@ -35,6 +35,7 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 	s.revision = digests.Revision
 	_, m.knowsLinks = digests.Kinds[object.KindLink]
 	_, m.knowsRules = digests.Kinds[object.KindRule]
+	_, m.knowsDevices = digests.Kinds[object.KindDevice]
 	r.index.begin(m, digests.Incarnation)
 	s.incarnation = digests.Incarnation
 	for i, d := range r.index.differing(m, digests) {
@@ -55,7 +56,7 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 		isUser := int(u.id.kind) == userKind
 		isUnseen := !wasWatched && !isUser && hasSecrets(int(u.id.kind)) && !u.taken
 		u.resend = u.resend || isUnseen
-		return isUser && !u.taken || isUnseen
+		return (isUser || isRefreshed(int(u.id.kind))) && !u.taken || isUnseen
 	})
 	return nil
 }
@@ -249,9 +250,8 @@ func (x *index) observe(m *brokerState, e admin.Event) {
 	} else {
 		o = nil
 	}
-	if first := m.byKey[key]; first != nil && hasSecrets(kind) && !first.taken && e.Revision > first.at && have == first.have && have == first.wanted {
-		first.resend = true // only its secrets can have changed
-		m.touch(first)
+	if first := m.byKey[key]; first != nil && hasSecrets(kind) && e.Revision > first.at && have == first.have && have == first.wanted {
+		m.secretsChanged(first, e.Revision)
 	}
 	x.saw(m, kind, key, have, e.Revision, o)
 	for _, d := range m.dirty {
@@ -260,6 +260,19 @@ func (x *index) observe(m *brokerState, e admin.Event) {
 			return
 		}
 	}
+}
+
+// secretsChanged has the secrets of a record sent again. During a reconcile the change may be that reconcile's own, which its result shows.
+func (m *brokerState) secretsChanged(r *record, revision uint64) {
+	if !r.taken {
+		r.resend = true
+		m.touch(r)
+		return
+	}
+	if m.overtaken == nil {
+		m.overtaken = make(map[*record]uint64)
+	}
+	m.overtaken[r] = revision
 }
 
 // result handles the result of an applied change.
@@ -280,6 +293,9 @@ func (x *index) result(m *brokerState, e *entry, result object.Result, revision 
 	default:
 		return
 	}
+	if at >= m.overtaken[e.record] {
+		delete(m.overtaken, e.record)
+	}
 	m.learn(int(e.record.id.kind), e.wanted.Key.Sum(), have, at)
 	delete(m.found, e.wanted.Key.Sum())
 }
@@ -288,11 +304,11 @@ func (x *index) result(m *brokerState, e *entry, result object.Result, revision 
 var userKind = kindIndex(object.KindUser)
 
 // hasSecrets reports whether the objects of a kind have secrets, which digests do not include.
-func hasSecrets(kind int) bool { return kind == userKind || isRunner(kind) }
+func hasSecrets(kind int) bool { return kind == userKind || kind == deviceKind || isRunner(kind) }
 
 // needs returns the keys of the objects that must exist in the broker before an object.
 func needs(o object.Object) []object.Sum {
-	var out []object.Sum
+	out := needsInFleet(o)
 	add := func(k object.Kind, vhost, name string) {
 		out = append(out, object.Key{Kind: k, VirtualHost: vhost, Name: name}.Sum())
 	}

@@ -60,6 +60,9 @@ func Export(sources []Source, t Target) (out []v1.Topology, skipped []admin.Skip
 				skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()) + " secrets", Why: why})
 			}
 		}
+		if s.Kind == object.KindDevice && s.Ref == "" { // otherwise it has a Secret already
+			skipped = append(skipped, admin.Skipped{What: cmp.Or(s.At, s.Key.String()) + " credential", Why: lostCredential})
+		}
 		out = append(out, made)
 	}
 	return out, skipped
@@ -134,7 +137,7 @@ func same(o, back object.Object) error {
 }
 
 // sameMeaning returns an object as its manifest states it: a policy with its default, a queue with its type, and a virtual host without
-// its protection from deletion, which is the manifest's deletionPolicy.
+// its protection from deletion, which is the manifest's deletionPolicy. No manifest holds a link or a rule.
 func sameMeaning(o object.Object) object.Object {
 	switch o.Kind {
 	case object.KindVirtualHost:
@@ -142,7 +145,11 @@ func sameMeaning(o object.Object) object.Object {
 	case object.KindQueue:
 		return edited(o, func(s *object.QueueSpec) { s.TypeIsDefault = false })
 	case object.KindLink:
-		return edited(o, func(s *object.LinkSpec) { s.Federation.Sets = slices.Sorted(slices.Values(s.Federation.Sets)) })
+		return edited(o, func(s *object.LinkSpec) {
+s.Held, s.Federation.Sets = false, slices.Sorted(slices.Values(s.Federation.Sets))
+})
+	case object.KindRule:
+		return edited(o, func(s *object.RuleSpec) { s.Held = false })
 	case object.KindPolicy, object.KindOperatorPolicy:
 		return edited(o, func(s *object.PolicySpec) { s.ApplyTo = appliesTo(o.Kind, s.ApplyTo) })
 	}

@@ -38,6 +38,8 @@ func make2(t *testing.T, kind object.Kind, vhost, name string, spec any) object.
 func sample(t *testing.T) []object.Object {
 	t.Helper()
 	qos, no := uint8(1), false
+	pump := make2(t, object.KindDevice, "/", "Pump:1", object.DeviceSpec{Type: "pump", Attributes: map[string]string{"a": "b"}, Groups: []string{"pumps"}, Policies: []string{"own"}, Disabled: true})
+	pump.Ref = "n/pump"
 	return []object.Object{
 		make2(t, object.KindVirtualHost, "", "/", object.VirtualHostSpec{}),
 		make2(t, object.KindVirtualHost, "", "Tenant A", object.VirtualHostSpec{Description: "first", MaxConnections: 5, MaxQueues: 6, NoConnections: true, NoQueues: true, Events: []object.EventKind{object.EventConnected},
@@ -106,6 +108,14 @@ func sample(t *testing.T) []object.Object {
 			Annotations: map[string]string{"a": "b"},
 		}),
 		make2(t, object.KindRule, "/", "drain", object.RuleSpec{User: "admin", SQL: "SELECT *", Queue: "orders", DropFailed: true}),
+		make2(t, object.KindDevicePolicy, "/", "aws", object.DevicePolicySpec{Document: `{"Statement":{"Effect":"Allow","Action":"iot:*","Resource":"*"}}`}),
+		make2(t, object.KindDevicePolicy, "/", "own", object.DevicePolicySpec{Statements: []object.DeviceStatement{{
+			Deny: true, Actions: []string{"connect"}, Resources: []string{"${device}"},
+			Conditions: []object.DeviceCondition{{Variable: "address", Operator: "in-network", Values: []string{"10.0.0.0/8"}, Not: true, IfAbsent: true}},
+		}}}),
+		make2(t, object.KindDeviceGroup, "/", "pumps", object.DeviceGroupSpec{Parent: "all", Description: "Pumps", Attributes: map[string]string{"a": "b"}, Policies: []string{"own"}}),
+		make2(t, object.KindProvisioningTemplate, "/", "factory", object.ProvisioningTemplateSpec{Body: "{}", Description: "Line 1", Disabled: true}),
+		pump,
 	}
 }
 
@@ -117,12 +127,16 @@ func TestSampleIsWhole(t *testing.T) {
 		object.KindRole: reflect.TypeFor[object.RoleSpec](), object.KindPolicy: reflect.TypeFor[object.PolicySpec](), object.KindOperatorPolicy: reflect.TypeFor[object.PolicySpec](),
 		object.KindExchange: reflect.TypeFor[object.ExchangeSpec](), object.KindQueue: reflect.TypeFor[object.QueueSpec](),
 		object.KindBinding: reflect.TypeFor[object.BindingSpec](), object.KindLink: reflect.TypeFor[object.LinkSpec](),
-		object.KindRule: reflect.TypeFor[object.RuleSpec](),
+		object.KindRule:                 reflect.TypeFor[object.RuleSpec](),
+		object.KindDevicePolicy:         reflect.TypeFor[object.DevicePolicySpec](),
+		object.KindDeviceGroup:          reflect.TypeFor[object.DeviceGroupSpec](),
+		object.KindProvisioningTemplate: reflect.TypeFor[object.ProvisioningTemplateSpec](),
+		object.KindDevice:               reflect.TypeFor[object.DeviceSpec](),
 	}
 	secret := []string{ // of a user: nothing that export writes
 		"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous", "primaryKey", "secondaryKey", "noKeys", "sealedKeys",
 	}
-	ownTests := []string{"noAccess", "sealed", "standbyFor", "typeIsDefault"}
+	ownTests := []string{"held", "noAccess", "sealed", "standbyFor", "typeIsDefault"}
 	had := make(map[object.Kind]map[string]any)
 	for _, kind := range object.Kinds {
 		if specs[kind] == nil {
@@ -139,7 +153,7 @@ func TestSampleIsWhole(t *testing.T) {
 	for kind, spec := range specs {
 		for i := range spec.NumField() {
 			name, _, _ := strings.Cut(spec.Field(i).Tag.Get("json"), ",")
-			if _, ok := had[kind][name]; !ok && !(kind == object.KindUser && slices.Contains(secret, name)) && !slices.Contains(ownTests, name) {
+			if _, ok := had[kind][name]; !ok && !spec.Field(i).Anonymous && !(kind == object.KindUser && slices.Contains(secret, name)) && !slices.Contains(ownTests, name) {
 				t.Errorf("no sample of %s has %s", kind, name)
 			}
 		}
@@ -158,6 +172,20 @@ func TestDefaultTypeOfAQueueIsExported(t *testing.T) {
 	made, skipped := Export(sources([]object.Object{queue}), Target{Namespace: "n", Broker: "b"})
 	if text, err := json.Marshal(made); err != nil || !bytes.Contains(text, []byte(`"x-queue-type":"quorum"`)) {
 		t.Errorf("made %s, and skipped %v: %v", text, skipped, err)
+	}
+}
+
+func TestCredentialOfADeviceIsReported(t *testing.T) {
+	pump := make2(t, object.KindDevice, "/", "pump", object.DeviceSpec{})
+	if made, skipped := Export(sources([]object.Object{pump}), Target{}); len(made) != 1 || len(skipped) != 1 {
+		t.Errorf("made %v, and skipped %v", made, skipped)
+	}
+}
+
+func TestHeldRuleIsExported(t *testing.T) {
+	held := make2(t, object.KindRule, "/", "r", object.RuleSpec{User: "app", SQL: "SELECT *", Queue: "q", Held: true})
+	if made, skipped := Export(sources([]object.Object{held}), Target{}); len(made) != 1 || len(skipped) != 0 {
+		t.Errorf("made %v, and skipped %v", made, skipped)
 	}
 }
 

@@ -19,18 +19,22 @@ import (
 // kinds has a function for each kind that returns the Kubernetes object for an object of a broker, without its metadata, its broker and
 // its name. They are the reverse of the operator's translation.
 var kinds = map[object.Kind]func(object.Object) (v1.Topology, error){
-	object.KindVirtualHost:    from(virtualHost),
-	object.KindUser:           from(user),
-	object.KindPermission:     from(permission),
-	object.KindRole:           from(role),
-	object.KindTopicPolicy:    from(topicPolicy),
-	object.KindPolicy:         from(policy),
-	object.KindOperatorPolicy: from(policy),
-	object.KindExchange:       from(exchange),
-	object.KindQueue:          from(queue),
-	object.KindBinding:        from(binding),
-	object.KindLink:           from(link),
-	object.KindRule:           from(rule),
+	object.KindVirtualHost:          from(virtualHost),
+	object.KindUser:                 from(user),
+	object.KindPermission:           from(permission),
+	object.KindRole:                 from(role),
+	object.KindTopicPolicy:          from(topicPolicy),
+	object.KindPolicy:               from(policy),
+	object.KindOperatorPolicy:       from(policy),
+	object.KindExchange:             from(exchange),
+	object.KindQueue:                from(queue),
+	object.KindBinding:              from(binding),
+	object.KindLink:                 from(link),
+	object.KindRule:                 from(rule),
+	object.KindDevicePolicy:         from(devicePolicy),
+	object.KindDeviceGroup:          from(deviceGroup),
+	object.KindProvisioningTemplate: from(provisioningTemplate),
+	object.KindDevice:               from(device),
 }
 
 func from[S any](f func(object.Object, S) (v1.Topology, error)) func(object.Object) (v1.Topology, error) {

@@ -102,6 +102,28 @@ spec:
                           description: Key names the series, which is created if necessary.
                           minLength: 1
                           type: string
+                        retention:
+                          description: Retention replaces the retention of each series that gets a point. Unset, a series keeps its own.
+                          properties:
+                            maxAgeSeconds:
+                              description: MaxAgeSeconds is how long a point is kept; unset, 30 days.
+                              format: int64
+                              maximum: 3153600000
+                              minimum: 1
+                              type: integer
+                            maxBytes:
+                              description: MaxBytes is the size of the points that are kept; unset, 64 MiB.
+                              format: int64
+                              maximum: 1073741824
+                              minimum: 1
+                              type: integer
+                            maxPoints:
+                              description: MaxPoints is how many points are kept; unset, any number.
+                              format: int64
+                              maximum: 1000000000000
+                              minimum: 1
+                              type: integer
+                          type: object
                         value:
                           description: Value of the point; unset, the statement's result.
                           type: string
@@ -441,6 +463,28 @@ spec:
                         description: Key names the series, which is created if necessary.
                         minLength: 1
                         type: string
+                      retention:
+                        description: Retention replaces the retention of each series that gets a point. Unset, a series keeps its own.
+                        properties:
+                          maxAgeSeconds:
+                            description: MaxAgeSeconds is how long a point is kept; unset, 30 days.
+                            format: int64
+                            maximum: 3153600000
+                            minimum: 1
+                            type: integer
+                          maxBytes:
+                            description: MaxBytes is the size of the points that are kept; unset, 64 MiB.
+                            format: int64
+                            maximum: 1073741824
+                            minimum: 1
+                            type: integer
+                          maxPoints:
+                            description: MaxPoints is how many points are kept; unset, any number.
+                            format: int64
+                            maximum: 1000000000000
+                            minimum: 1
+                            type: integer
+                        type: object
                       value:
                         description: Value of the point; unset, the statement's result.
                         type: string
@@ -996,6 +1040,28 @@ spec:
                           description: Key names the series, which is created if necessary.
                           minLength: 1
                           type: string
+                        retention:
+                          description: Retention replaces the retention of each series that gets a point. Unset, a series keeps its own.
+                          properties:
+                            maxAgeSeconds:
+                              description: MaxAgeSeconds is how long a point is kept; unset, 30 days.
+                              format: int64
+                              maximum: 3153600000
+                              minimum: 1
+                              type: integer
+                            maxBytes:
+                              description: MaxBytes is the size of the points that are kept; unset, 64 MiB.
+                              format: int64
+                              maximum: 1073741824
+                              minimum: 1
+                              type: integer
+                            maxPoints:
+                              description: MaxPoints is how many points are kept; unset, any number.
+                              format: int64
+                              maximum: 1000000000000
+                              minimum: 1
+                              type: integer
+                          type: object
                         value:
                           description: Value of the point; unset, the statement's result.
                           type: string
@@ -1335,6 +1401,28 @@ spec:
                         description: Key names the series, which is created if necessary.
                         minLength: 1
                         type: string
+                      retention:
+                        description: Retention replaces the retention of each series that gets a point. Unset, a series keeps its own.
+                        properties:
+                          maxAgeSeconds:
+                            description: MaxAgeSeconds is how long a point is kept; unset, 30 days.
+                            format: int64
+                            maximum: 3153600000
+                            minimum: 1
+                            type: integer
+                          maxBytes:
+                            description: MaxBytes is the size of the points that are kept; unset, 64 MiB.
+                            format: int64
+                            maximum: 1073741824
+                            minimum: 1
+                            type: integer
+                          maxPoints:
+                            description: MaxPoints is how many points are kept; unset, any number.
+                            format: int64
+                            maximum: 1000000000000
+                            minimum: 1
+                            type: integer
+                        type: object
                       value:
                         description: Value of the point; unset, the statement's result.
                         type: string

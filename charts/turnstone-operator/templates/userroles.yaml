@@ -10,7 +10,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [backups, bindings, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: all kinds
+  resources: [backups, bindings, devicegroups, devicepolicies, devices, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: all kinds
   verbs: [get, list, watch]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]
@@ -25,7 +25,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [bindings, exchanges, links, operatorpolicies, permissions, policies, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: kinds inside brokers
+  resources: [bindings, devicegroups, devicepolicies, devices, exchanges, links, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: kinds inside brokers
   verbs: [create, update, patch, delete, deletecollection]
 {{- if $roles.messageBrokers }}
 - apiGroups: [messaging.turnstone.dev]

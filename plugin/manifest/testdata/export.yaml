@@ -485,6 +485,10 @@ spec:
       username: u
   - history:
       key: ${topic()}
+      retention:
+        maxAgeSeconds: 60
+        maxBytes: 1000
+        maxPoints: 5
       value: ${t}
   annotations:
     a: b
@@ -505,4 +509,81 @@ spec:
   sql: SELECT t FROM 's/+'
   userRef:
     name: app
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1
+kind: DevicePolicy
+metadata:
+  name: aws
+spec:
+  brokerRef:
+    name: broker
+  document: '{"Statement":{"Effect":"Allow","Action":"iot:*","Resource":"*"}}'
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1
+kind: DevicePolicy
+metadata:
+  name: own
+spec:
+  brokerRef:
+    name: broker
+  statements:
+  - actions:
+    - connect
+    conditions:
+    - ifAbsent: true
+      not: true
+      operator: in-network
+      values:
+      - 10.0.0.0/8
+      variable: address
+    deny: true
+    resources:
+    - ${device}
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1
+kind: DeviceGroup
+metadata:
+  name: pumps
+spec:
+  attributes:
+    a: b
+  brokerRef:
+    name: broker
+  description: Pumps
+  parent: all
+  policies:
+  - own
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1
+kind: ProvisioningTemplate
+metadata:
+  name: factory
+spec:
+  body: '{}'
+  brokerRef:
+    name: broker
+  description: Line 1
+  disabled: true
+  vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1
+kind: Device
+metadata:
+  name: pump
+spec:
+  attributes:
+    a: b
+  brokerRef:
+    name: broker
+  disabled: true
+  groups:
+  - pumps
+  name: Pump:1
+  policies:
+  - own
+  type: pump
   vhost: /

@@ -1,0 +1,13 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: Device
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  attributes:
+    site: north
+  brokerRef:
+    name: broker
+  groups:
+  - gateways

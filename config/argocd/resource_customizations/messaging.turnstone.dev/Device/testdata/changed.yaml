@@ -1,0 +1,22 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: Device
+metadata:
+  generation: 2
+  name: example
+  namespace: default
+spec:
+  attributes:
+    site: north
+  brokerRef:
+    name: broker
+  groups:
+  - gateways
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: ""
+    observedGeneration: 1
+    reason: Synced
+    status: "True"
+    type: Ready
+  observedGeneration: 1

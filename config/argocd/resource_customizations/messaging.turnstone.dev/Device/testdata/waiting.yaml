@@ -1,0 +1,28 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: Device
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  attributes:
+    site: north
+  brokerRef:
+    name: broker
+  groups:
+  - gateways
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: no answer
+    observedGeneration: 1
+    reason: BrokerUnavailable
+    status: "False"
+    type: Ready
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: no answer
+    observedGeneration: 1
+    reason: BrokerUnavailable
+    status: "True"
+    type: Reconciling
+  observedGeneration: 1

@@ -1,0 +1,13 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: DeviceGroup
+metadata:
+  annotations:
+    messaging.turnstone.dev/plan: "true"
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  policies:
+  - own-topics

@@ -1,0 +1,36 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: DevicePolicy
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  statements:
+  - actions:
+    - connect
+    resources:
+    - ${device}
+  - actions:
+    - publish
+    - subscribe
+    - receive
+    resources:
+    - telemetry/${device}/*
+    - $devices/${device}/*
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: another has it
+    observedGeneration: 1
+    reason: ResourceConflict
+    status: "False"
+    type: Ready
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: another has it
+    observedGeneration: 1
+    reason: ResourceConflict
+    status: "True"
+    type: Stalled
+  observedGeneration: 1

@@ -1,0 +1,23 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: ProvisioningTemplate
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  body: |
+    {"Parameters": {"Serial": {"Type": "String"}},
+     "Resources": {
+       "thing": {"Type": "AWS::IoT::Thing", "Properties": {"ThingName": {"Ref": "Serial"}, "ThingGroups": ["gateways"]}},
+       "certificate": {"Type": "AWS::IoT::Certificate", "Properties": {"CertificateId": {"Ref": "AWS::IoT::Certificate::Id"}, "Status": "Active"}}}}
+  brokerRef:
+    name: broker
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: ""
+    observedGeneration: 1
+    reason: Synced
+    status: "True"
+    type: Ready
+  observedGeneration: 1

@@ -1,0 +1,123 @@
+package topology
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/broker/object"
+)
+
+// deviceKind and deviceGroupKind are indexes in kinds.
+var deviceKind, deviceGroupKind = kindIndex(object.KindDevice), kindIndex(object.KindDeviceGroup)
+
+// isRefreshed reports whether the objects of a kind are reconciled with every comparison of digests, which cover neither the Secret of a
+// device nor the members of a group.
+func isRefreshed(kind int) bool { return kind == deviceKind || kind == deviceGroupKind }
+
+func devicePolicy(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.DevicePolicy).Spec
+	spec := object.DevicePolicySpec{Document: s.Document}
+	for _, given := range s.Statements {
+		statement := object.DeviceStatement{Deny: given.Deny, Actions: given.Actions, Resources: given.Resources}
+		for _, c := range given.Conditions {
+			statement.Conditions = append(statement.Conditions, object.DeviceCondition(c))
+		}
+		spec.Statements = append(spec.Statements, statement)
+	}
+	return object.New(object.KindDevicePolicy, s.VHost, o.NameInBroker(), spec)
+}
+
+func deviceGroup(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.DeviceGroup).Spec
+	return object.New(object.KindDeviceGroup, s.VHost, o.NameInBroker(), object.DeviceGroupSpec{
+		Parent: s.Parent, Description: s.Description, Attributes: attributesOf(s.Attributes), Policies: slices.Sorted(slices.Values(s.Policies)),
+	})
+}
+
+func provisioningTemplate(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.ProvisioningTemplate).Spec
+	spec := object.ProvisioningTemplateSpec{Body: s.Body, Description: s.Description, Disabled: s.Disabled}
+	return object.New(object.KindProvisioningTemplate, s.VHost, o.NameInBroker(), spec)
+}
+
+func device(o v1.Topology, _ *scope) (object.Object, error) {
+	s := o.(*v1.Device).Spec
+	return object.New(object.KindDevice, s.VHost, o.NameInBroker(), object.DeviceSpec{
+		Type: s.Type, Attributes: attributesOf(s.Attributes), Disabled: s.Disabled,
+		Groups: slices.Sorted(slices.Values(s.Groups)), Policies: slices.Sorted(slices.Values(s.Policies)),
+	})
+}
+
+func attributesOf(given map[string]v1.DeviceAttribute) map[string]string {
+	out := make(map[string]string, len(given))
+	for key, value := range given {
+		out[key] = string(value)
+	}
+	return out
+}
+
+// needsInFleet returns the keys of the groups and policies that an object refers to.
+func needsInFleet(o object.Object) (keys []object.Sum) {
+	var groups, policies []string
+	switch o.Kind {
+	case object.KindDevice:
+		s, _ := object.Decode[object.DeviceSpec](o) // it is the result of a translation
+		groups, policies = s.Groups, s.Policies
+	case object.KindDeviceGroup:
+		s, _ := object.Decode[object.DeviceGroupSpec](o)
+		policies = s.Policies
+		if s.Parent != "" {
+			groups = []string{s.Parent}
+		}
+	}
+	for kind, names := range map[object.Kind][]string{object.KindDeviceGroup: groups, object.KindDevicePolicy: policies} {
+		for _, name := range names {
+			keys = append(keys, object.Key{Kind: kind, VirtualHost: o.VirtualHost, Name: name}.Sum())
+		}
+	}
+	return keys
+}
+
+// describeFleets reads the members of the groups that the broker has, and has a device say that no listener leads to it. After an error
+// the groups keep their numbers until the next reading.
+func (r *Reconciler) describeFleets(ctx context.Context, s *scope) {
+	ctx, cancel := context.WithTimeout(ctx, linksTimeout)
+	defer cancel()
+	for _, e := range s.entries {
+		if !e.state.Ready || e.deleting || s.admin == nil {
+			continue
+		}
+		switch o := e.object.(type) {
+		case *v1.Device:
+			if !s.hasFleetIn(o.Spec.VHost) && e.state.Message == "" {
+				e.state.Message = fmt.Sprintf("the device cannot connect: add a fleet for vhost %q to spec.fleets of the MessageBroker", o.Spec.VHost)
+			}
+		case *v1.DeviceGroup:
+			g, err := s.admin.DeviceGroup(ctx, o.Spec.VHost, o.NameInBroker())
+			if err == nil {
+				e.members = new(int32(min(g.Members, math.MaxInt32)))
+			} else {
+				log.FromContext(ctx).V(1).Info("cannot count the members of a group", "group", e.ref(), "error", err)
+			}
+		}
+	}
+}
+
+// fleetDetails writes the status fields of a device or a group.
+func (e *entry) fleetDetails(o v1.Topology) {
+	switch o := o.(type) {
+	case *v1.Device:
+		if e.state.Ready && e.credential.id != "" {
+			o.Status.CredentialID, o.Status.Binding = e.credential.id, &v1.LocalReference{Name: DeviceSecret(o.Name)}
+		}
+	case *v1.DeviceGroup:
+		if e.members != nil {
+			o.Status.Members = e.members
+		}
+	}
+}
