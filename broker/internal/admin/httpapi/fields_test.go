@@ -9,10 +9,10 @@ import (
 // fieldsOf are the names of a type's fields in JSON, sorted.
 func fieldsOf[T any]() []string {
 	var out []string
-	typ := reflect.TypeFor[T]()
-	for i := range typ.NumField() {
-		name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ",")
-		out = append(out, name)
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); !f.Anonymous {
+			out = append(out, name)
+		}
 	}
 	slices.Sort(out)
 	return out

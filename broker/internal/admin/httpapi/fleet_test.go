@@ -45,8 +45,10 @@ func TestFleetNeedsTagAndPermission(t *testing.T) {
 		{"policymaker", &object.PermissionSpec{Read: `^\$devices$`}, true, false},
 		{"monitoring", &all, true, false},
 		{"management", &all, true, false},
-		{"administrator", &others, false, false},
-		{"administrator", nil, false, false},
+		{"policymaker", &others, false, false},
+		{"policymaker", nil, false, false},
+		{"administrator", &others, true, true},
+		{"administrator", nil, true, true},
 	} {
 		user := fmt.Sprint(c.tag, i)
 		a.want(t, object.KindUser, "", user, object.UserSpec{PasswordHash: passwordHash(), Tags: []string{c.tag}})
