@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/bucket"
+	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 )
 
 const place = "s3://" + bucket.Name + "/shop"
@@ -147,14 +147,9 @@ func TestPinnedBackupStays(t *testing.T) {
 // The backup is not encrypted, so the copy cannot read the link's password.
 func TestCopyHoldsItsLinksAndLeavesTheBackups(t *testing.T) {
 	store := useBucket(t)
-	peer, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer peer.Close()
 	original := serveSmall(t, t.TempDir())
 	link, _ := object.New(object.KindLink, "/", "in", object.LinkSpec{
-		User: "root", Source: object.LinkEnd{URLs: []string{"amqp://" + peer.Addr().String()}, Username: "far", Password: "s3cret", Queue: "orders"}, Target: object.LinkEnd{Queue: "orders"},
+		User: "root", Source: object.LinkEnd{URLs: []string{"amqp://" + closedport.Address()}, Username: "far", Password: "s3cret", Queue: "orders"}, Target: object.LinkEnd{Queue: "orders"},
 	})
 	if r, err := original.api("root", "secret").Apply(t.Context(), client.ApplyRequest{Owner: "test", Changes: []object.Change{{Object: link}}}); err != nil || r.Results[0].Outcome != object.Created {
 		t.Fatalf("%#v, %v", r, err)

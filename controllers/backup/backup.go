@@ -67,6 +67,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, err
 	}
 	before := s.backup.DeepCopy()
+	if stored, isStored := resource.NotedStored(s.backup); isStored && s.backup.Status.Name == "" {
+		s.backup.Status.S3 = &stored.S3
+		s.noteStored(stored.Result)
+	}
 	advance := s.advance
 	if isDeleted {
 		advance = s.delete
@@ -121,10 +125,6 @@ func (s *scope) getBroker(ctx context.Context) error {
 // advance stores the backup, and verifies it if the spec says so.
 func (s *scope) advance(ctx context.Context) (condition.State, error) {
 	st := &s.backup.Status
-	if said, isScheduled := resource.ScheduledResult(s.backup); isScheduled && st.Name == "" {
-		st.S3 = s.backup.Spec.S3
-		s.noteStored(said)
-	}
 	if st.Name == "" {
 		if state, err := s.store(ctx); err != nil || !state.Ready {
 			return state, err
@@ -167,9 +167,23 @@ func (s *scope) store(ctx context.Context) (condition.State, error) {
 		if !said.Pinned {
 			said.Warning = join(said.Warning, "the broker's image cannot pin a backup, so the schedule may delete it")
 		}
-		s.noteStored(said)
+		if err = s.annotateStored(ctx, said); err == nil {
+			s.noteStored(said)
+		}
 	}
 	return state, err
+}
+
+// annotateStored patches a copy of the Backup, since the answer would undo the changes of the status.
+func (s *scope) annotateStored(ctx context.Context, said resource.JobResult) error {
+	next := s.backup.DeepCopy()
+	if err := resource.NoteStored(next, resource.Stored{Result: said, S3: *s.backup.Status.S3}); err != nil {
+		return err
+	}
+	if err := s.Client.Patch(ctx, next, client.MergeFrom(s.backup), broker.Owner); err != nil {
+		return fmt.Errorf("record the stored backup: %w", err)
+	}
+	return nil
 }
 
 func join(first, second string) string {

@@ -42,7 +42,11 @@ func backups(ctx context.Context, s *scope) (wait, error) {
 		return wait{}, err
 	}
 	if no != nil {
-		s.note(condition.BackupSucceeded, metav1.ConditionFalse, no.reason, no.message)
+		status := metav1.ConditionFalse
+		if no.reason == condition.Restoring { // nothing has failed
+			status = metav1.ConditionUnknown
+		}
+		s.note(condition.BackupSucceeded, status, no.reason, no.message)
 		s.again(no.after)
 		return wait{}, nil
 	}

@@ -150,12 +150,10 @@ func (s *scope) createUnlessListed(ctx context.Context, o *v1.Backup, name strin
 	return client.IgnoreAlreadyExists(s.Client.Create(ctx, o, Owner))
 }
 
-// storedName returns the name of a Backup in its store, which one of the schedule has before it has a status.
+// storedName returns the name of a Backup in its store; empty while it is not there.
 func storedName(o *v1.Backup) string {
-	if said, isScheduled := resource.ScheduledResult(o); isScheduled {
-		return said.Name
-	}
-	return o.Status.Name
+	stored, _ := resource.NotedStored(o)
+	return stored.Result.Name
 }
 
 // trimmedBy returns the Backups of the schedule that --keep has deleted after a new one: the oldest of the same data in the same place.
@@ -166,8 +164,7 @@ func trimmedBy(newest *v1.Backup, all []v1.Backup, keep int) []v1.Backup {
 		return data + " " + resource.Place(&v1.MessageBroker{}, *o.Spec.S3)
 	}
 	all = slices.DeleteFunc(all, func(o v1.Backup) bool {
-		_, isScheduled := resource.ScheduledResult(&o)
-		return !isScheduled || dataOf(&o) != dataOf(newest) || storedName(&o) > storedName(newest)
+		return !resource.IsScheduled(&o) || dataOf(&o) != dataOf(newest) || storedName(&o) > storedName(newest)
 	})
 	slices.SortFunc(all, func(a, b v1.Backup) int { return strings.Compare(storedName(&a), storedName(&b)) })
 	return all[:max(0, len(all)-keep)]

@@ -91,25 +91,44 @@ func TaskPolicies(o *v1.Backup, t Task, b *v1.MessageBroker) []*networkingv1.Net
 	return []*networkingv1.NetworkPolicy{out, in}
 }
 
-// The annotations by which the controller of brokers tells that of Backups what the CronJobs have done.
+// The annotations of Backups.
 const (
-	annotationScheduled = "messaging.turnstone.dev/scheduled" // the JobResult of the backup
-	AnnotationVerified  = "messaging.turnstone.dev/verified"  // when the nightly Job has restored it
+	// annotationStored is a Stored. Unlike the status, it survives a tool that restores the object, which would otherwise ask for a new backup.
+	annotationStored = "messaging.turnstone.dev/stored"
+	// AnnotationVerified is when the nightly Job has restored the backup.
+	AnnotationVerified = "messaging.turnstone.dev/verified"
 )
+
+// Stored is the backup for which a Backup stands.
+type Stored struct {
+	Result JobResult `json:"result"`
+	S3     v1.S3     `json:"s3"`
+}
+
+// NoteStored records in a Backup for which backup it stands.
+func NoteStored(o *v1.Backup, s Stored) error {
+	text, err := json.Marshal(s)
+	metav1.SetMetaDataAnnotation(&o.ObjectMeta, annotationStored, string(text))
+	return err
+}
+
+// NotedStored returns the record of NoteStored, and reports whether there is one.
+func NotedStored(o *v1.Backup) (s Stored, isStored bool) {
+	err := json.Unmarshal([]byte(o.Annotations[annotationStored]), &s)
+	return s, err == nil && s.Result.Name != ""
+}
 
 // ScheduledBackup returns the Backup for the result of a Job of the schedule. It has no owner, since it outlasts its broker.
 func ScheduledBackup(b *v1.MessageBroker, job string, r JobResult) (*v1.Backup, error) {
-	text, err := json.Marshal(r)
 	o := &v1.Backup{ObjectMeta: meta(b, job), Spec: v1.BackupSpec{BrokerRef: v1.LocalReference{Name: b.Name}}}
 	o.Spec.S3 = StoreOf(o, b)
-	o.Annotations = map[string]string{annotationScheduled: string(text)}
 	KeepFromPruning(o)
 	Inherit(o, b.Spec.InheritedMetadata)
-	return o, err
+	return o, NoteStored(o, Stored{r, *o.Spec.S3})
 }
 
-// ScheduledResult returns the result that ScheduledBackup has put into a Backup, and reports whether there is one.
-func ScheduledResult(o *v1.Backup) (r JobResult, isScheduled bool) {
-	err := json.Unmarshal([]byte(o.Annotations[annotationScheduled]), &r)
-	return r, err == nil && r.Name != "" && o.Spec.S3 != nil
+// IsScheduled reports whether ScheduledBackup has made a Backup.
+func IsScheduled(o *v1.Backup) bool {
+	s, isStored := NotedStored(o)
+	return isStored && !s.Result.Pinned && o.Labels[LabelManagedBy] == ManagedBy && o.Spec.S3 != nil
 }

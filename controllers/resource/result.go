@@ -15,17 +15,17 @@ import (
 type JobResult struct {
 	Name  string `json:"name"`
 	Bytes int64  `json:"bytes"`
-	Error string `json:"error"`
+	Error string `json:"error,omitempty"`
 	// Warning is what is wrong with a backup that succeeded.
-	Warning string `json:"warning"`
+	Warning string `json:"warning,omitempty"`
 	// Time is when the backup began. Pinned means that the schedule does not delete it.
 	Time   time.Time `json:"time"`
-	Pinned bool      `json:"pinned"`
+	Pinned bool      `json:"pinned,omitempty"`
 	// Earlier is the newest backup from before the data began empty.
-	Earlier string `json:"earlier"`
+	Earlier string `json:"earlier,omitempty"`
 	// Owner is the BackupOwner of a restored backup, if it has one. Held means that the restore has paused links and rules.
-	Owner string `json:"owner"`
-	Held  bool   `json:"held"`
+	Owner string `json:"owner,omitempty"`
+	Held  bool   `json:"held,omitempty"`
 }
 
 // Ending returns the condition with which a Job has succeeded or failed; nil if it has not ended.

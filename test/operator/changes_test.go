@@ -97,7 +97,7 @@ var _ = Describe("A change of a MessageBroker", func() {
 	},
 		Entry("configuration", `"configuration": {"additional": {"limitz": {"a": 1}}}`, "limitz.*the former spec.configuration stays in force", true),
 		Entry("inheritedMetadata", Label("long"), `"inheritedMetadata": {"labels": {"a b": "c"}}`, "the former spec.inheritedMetadata stays in force", true),
-		Entry("listeners", Label("long"), `"listeners": ["ws"]`, "ws needs spec.webSocket", false),
+		Entry("listeners", Label("long"), `"listeners": ["mqtt"], "serviceBus": {}`, "needs amqp or amqps among spec.listeners", false),
 		Entry("podTemplate", Label("long"), `"podTemplate": {"spec": {"hostPID": true}}`, "hostPID", false),
 		Entry("a value that the API server refuses", `"resources": {"requests": {"cpu": 2}, "limits": {"cpu": 1}}`, "less than or equal to cpu limit", false),
 	)

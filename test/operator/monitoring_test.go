@@ -239,6 +239,10 @@ var _ = Describe("Monitoring", func() {
 		Expect(api.Create(ctx, r)).To(Succeed())
 		Eventually(func() string { return reread(ctx, r).Status.State }).Should(Equal("running"))
 
+		backup := &v1.Backup{Spec: v1.BackupSpec{BrokerRef: v1.LocalReference{Name: b.Name}}}
+		backup.Namespace, backup.Name = n, "measured"
+		Expect(api.Create(ctx, backup)).To(Succeed())
+
 		o.makeLargeBacklog(ctx, b)
 
 		change(ctx, b, func(s *v1.MessageBrokerSpec) { s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", S3: store} })

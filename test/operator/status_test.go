@@ -74,7 +74,10 @@ var _ = Describe("The status of a MessageBroker", func() {
 		Expect(b.emitted()).To(HaveEach(HavePrefix("Normal")))
 
 		By("losing the pod while the spec is invalid")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = []string{"ws"} })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+			s.Listeners = []string{"mqtt"}
+			s.ServiceBus = &v1.ServiceBus{}
+		})
 		Expect(available(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		crash(ctx, o)
 		Expect(available(b.settle(ctx, o))).To(because(metav1.ConditionFalse, condition.BrokerUnavailable))
@@ -82,7 +85,7 @@ var _ = Describe("The status of a MessageBroker", func() {
 		Expect(b.emitted()).To(ContainElement("Warning BrokerUnavailable pod broker-0: container broker waits: CrashLoopBackOff"))
 
 		By("hibernating and pausing")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners, s.Replicas = nil, new(int32(0)) })
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners, s.ServiceBus, s.Replicas = nil, nil, new(int32(0)) })
 		b.settle(ctx, o)
 		ended(ctx, setOf(ctx, o))
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Hibernated))

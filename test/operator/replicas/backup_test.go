@@ -74,6 +74,10 @@ func TestBackupIsStoredVerifiedAndRestored(t *testing.T) {
 	c.Expect(git.store.Keys()).To(ConsistOf("shop/"+o.Status.Name, "shop/"+o.Status.Name+".pinned", "shop/"+newest), "keep is 1")
 
 	c.loseEverything()
+	saved := named(c, &v1.Backup{Spec: v1.BackupSpec{BrokerRef: o.Spec.BrokerRef}}, "as-velero-restores-it")
+	saved.Annotations = o.Annotations
+	c.Expect(api.Create(t.Context(), saved)).To(Succeed())
+	c.Expect(c.awaitBackup(saved, condition.BackupStored)).To(HaveSuffix(o.Status.Name))
 	git.spec["restore"] = v1.Restore{BackupRef: &v1.LocalReference{Name: o.Name}}
 	git.sync(c)
 	c.expectMessage()

@@ -213,6 +213,9 @@ func TestCopyLeavesTheOriginalAlone(t *testing.T) {
 	c.expectMessage()
 	c.Expect(c.awaitNote(condition.LinksRunning, condition.RestoredCopy)).To(ContainSubstring("paused: 2"))
 	c.Expect(c.hasLinksPolicy()).To(BeFalse())
+	hasTried := ContainElement(ContainSubstring("connect to " + peerURL))
+	c.Expect(read(&original.mu, &original.history)).To(hasTried)
+	c.Expect(read(&c.mu, &c.history)).NotTo(hasTried)
 	c.Expect(c.awaitNote(condition.BackupSucceeded, condition.PrefixTaken)).To(ContainSubstring(original.key.String()))
 	c.Expect(api.Get(t.Context(), client.ObjectKey{Namespace: c.key.Namespace, Name: "broker-backup"}, &batchv1.CronJob{})).NotTo(Succeed())
 
@@ -229,6 +232,7 @@ func TestCopyLeavesTheOriginalAlone(t *testing.T) {
 	c.change(`{"restore": {"links": "Running"}, "backup": {"s3": {"prefix": "copy"}}}`)
 	c.awaitNote(condition.LinksRunning, "")
 	c.Eventually(c.hasLinksPolicy).Should(BeTrue())
+	c.Eventually(func() []string { return read(&c.mu, &c.history) }).Should(hasTried)
 	c.awaitReady()
 	c.backUp("own")
 	c.Expect(c.startedPods()).To(HaveLen(1))
