@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,6 +32,8 @@ type archived struct {
 	Time  time.Time `json:"time"`  // of the backup
 	// Warning is what is wrong with a backup that succeeded.
 	Warning string `json:"warning,omitempty"`
+	// Oldest is the oldest backup of the same data that --keep has counted and left.
+	Oldest string `json:"oldest,omitempty"`
 	// Pinned means that --keep leaves the backup alone.
 	Pinned bool `json:"pinned,omitempty"`
 	// Earlier is the newest backup in the bucket from before --began.
@@ -267,6 +270,9 @@ func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archiv
 		return done, err
 	}
 	all, err := place.List(ctx)
+	if i := slices.IndexFunc(all, func(o s3.Object) bool { return !o.Damaged && !o.Pinned && backup.IsOf(o.Name, b.Incarnation) }); i >= 0 {
+		done.Oldest = all[i].Name
+	}
 	if n := len(all); n > 0 && !all[n-1].Damaged && all[n-1].Name > stored.Name {
 		done.addWarning(all[n-1].Name + " has a later time, so a restore of the newest backup takes that one: check the clocks, and delete it")
 	}

@@ -166,6 +166,9 @@ func trimmedBy(newest *v1.Backup, all []v1.Backup, keep int) []v1.Backup {
 	all = slices.DeleteFunc(all, func(o v1.Backup) bool {
 		return !resource.IsScheduled(&o) || dataOf(&o) != dataOf(newest) || storedName(&o) > storedName(newest)
 	})
+	if stored, _ := resource.NotedStored(newest); stored.Result.Oldest != "" { // Jobs that ended while the operator was away have no Backups
+		return slices.DeleteFunc(all, func(o v1.Backup) bool { return storedName(&o) >= stored.Result.Oldest })
+	}
 	slices.SortFunc(all, func(a, b v1.Backup) int { return strings.Compare(storedName(&a), storedName(&b)) })
 	return all[:max(0, len(all)-keep)]
 }

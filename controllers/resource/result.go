@@ -21,6 +21,8 @@ type JobResult struct {
 	// Time is when the backup began. Pinned means that the schedule does not delete it.
 	Time   time.Time `json:"time"`
 	Pinned bool      `json:"pinned,omitempty"`
+	// Oldest is the oldest backup of the same data that the schedule has left; empty from an older image.
+	Oldest string `json:"oldest,omitempty"`
 	// Earlier is the newest backup from before the data began empty.
 	Earlier string `json:"earlier,omitempty"`
 	// Owner is the BackupOwner of a restored backup, if it has one. Held means that the restore has paused links and rules.

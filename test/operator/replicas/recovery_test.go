@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -77,6 +78,9 @@ func (c *cluster) loseEverything() {
 	}
 }
 
+// jobsEnded keeps the ends of Jobs apart, since their times have whole seconds.
+var jobsEnded atomic.Int64
+
 // runJob runs the pod of a Job, and ends the Job.
 func (c *cluster) runJob(j *batchv1.Job) {
 	c.t.Helper()
@@ -88,7 +92,7 @@ func (c *cluster) runJob(j *batchv1.Job) {
 	c.Expect(err).NotTo(HaveOccurred())
 	p.Status.ContainerStatuses = []corev1.ContainerStatus{status}
 	c.Expect(api.Status().Update(ctx, p)).To(Succeed())
-	now := metav1.Now()
+	now := metav1.NewTime(time.Now().Add(time.Duration(jobsEnded.Add(1)) * time.Second))
 	j.Status.StartTime = &now
 	kinds := []batchv1.JobConditionType{batchv1.JobFailureTarget, batchv1.JobFailed}
 	if status.State.Terminated.ExitCode == 0 {
