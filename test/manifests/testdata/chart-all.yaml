@@ -223,12 +223,16 @@ rules:
   resources:
   - backups/status
   - bindings/status
+  - devicegroups/status
+  - devicepolicies/status
+  - devices/status
   - exchanges/status
   - links/status
   - messagebrokers/status
   - operatorpolicies/status
   - permissions/status
   - policies/status
+  - provisioningtemplates/status
   - queues/status
   - roles/status
   - rules/status
@@ -241,12 +245,16 @@ rules:
   - messaging.turnstone.dev
   resources:
   - bindings
+  - devicegroups
+  - devicepolicies
+  - devices
   - exchanges
   - links
   - messagebrokers
   - operatorpolicies
   - permissions
   - policies
+  - provisioningtemplates
   - queues
   - roles
   - rules
@@ -313,12 +321,16 @@ rules:
   resources:
   - backups
   - bindings
+  - devicegroups
+  - devicepolicies
+  - devices
   - exchanges
   - links
   - messagebrokers
   - operatorpolicies
   - permissions
   - policies
+  - provisioningtemplates
   - queues
   - roles
   - rules
@@ -349,11 +361,15 @@ rules:
   - messaging.turnstone.dev
   resources:
   - bindings
+  - devicegroups
+  - devicepolicies
+  - devices
   - exchanges
   - links
   - operatorpolicies
   - permissions
   - policies
+  - provisioningtemplates
   - queues
   - roles
   - rules

@@ -204,12 +204,16 @@ rules:
   resources:
   - backups/status
   - bindings/status
+  - devicegroups/status
+  - devicepolicies/status
+  - devices/status
   - exchanges/status
   - links/status
   - messagebrokers/status
   - operatorpolicies/status
   - permissions/status
   - policies/status
+  - provisioningtemplates/status
   - queues/status
   - roles/status
   - rules/status
@@ -222,12 +226,16 @@ rules:
   - messaging.turnstone.dev
   resources:
   - bindings
+  - devicegroups
+  - devicepolicies
+  - devices
   - exchanges
   - links
   - messagebrokers
   - operatorpolicies
   - permissions
   - policies
+  - provisioningtemplates
   - queues
   - roles
   - rules
@@ -294,12 +302,16 @@ rules:
   resources:
   - backups
   - bindings
+  - devicegroups
+  - devicepolicies
+  - devices
   - exchanges
   - links
   - messagebrokers
   - operatorpolicies
   - permissions
   - policies
+  - provisioningtemplates
   - queues
   - roles
   - rules
@@ -330,11 +342,15 @@ rules:
   - messaging.turnstone.dev
   resources:
   - bindings
+  - devicegroups
+  - devicepolicies
+  - devices
   - exchanges
   - links
   - operatorpolicies
   - permissions
   - policies
+  - provisioningtemplates
   - queues
   - roles
   - rules

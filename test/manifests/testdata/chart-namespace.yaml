@@ -205,12 +205,16 @@ rules:
   resources:
   - backups/status
   - bindings/status
+  - devicegroups/status
+  - devicepolicies/status
+  - devices/status
   - exchanges/status
   - links/status
   - messagebrokers/status
   - operatorpolicies/status
   - permissions/status
   - policies/status
+  - provisioningtemplates/status
   - queues/status
   - roles/status
   - rules/status
@@ -223,12 +227,16 @@ rules:
   - messaging.turnstone.dev
   resources:
   - bindings
+  - devicegroups
+  - devicepolicies
+  - devices
   - exchanges
   - links
   - messagebrokers
   - operatorpolicies
   - permissions
   - policies
+  - provisioningtemplates
   - queues
   - roles
   - rules

@@ -76,3 +76,20 @@ func TestFieldsAreFoundInLists(t *testing.T) {
 		}
 	}
 }
+
+func TestNewKindsAndFieldsNeedTheirLevel(t *testing.T) {
+	for _, c := range []struct {
+		kind object.Kind
+		spec string
+		want feature.Level
+	}{
+		{object.KindDevice, `{}`, feature.Fates},
+		{object.KindRule, `{"actions":[{"history":{"key":"k"}}]}`, feature.Oldest},
+		{object.KindRule, `{"actions":[{},{"history":{"key":"k","retention":{}}}]}`, feature.Fates},
+		{object.KindQueue, `{"durable":true}`, feature.Oldest},
+	} {
+		if got, _ := levelOf(&object.Object{Key: object.Key{Kind: c.kind}, Spec: []byte(c.spec)}); got != c.want {
+			t.Errorf("%s %s has level %d, want %d", c.kind, c.spec, got, c.want)
+		}
+	}
+}
