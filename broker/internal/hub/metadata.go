@@ -53,7 +53,7 @@ func (h editor) applyChecked(ctx context.Context, owner string, changes []object
 		return nil, err
 	}
 	if slices.ContainsFunc(changes, isUser) {
-		if changes, err = (keyring{h.Hub}).seal(changes); err != nil {
+		if changes, err = keyring(h).seal(changes); err != nil {
 			return nil, err
 		}
 	}
