@@ -42,7 +42,9 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/lease"
 	"github.com/turnstone-mq/turnstone/controllers/metrics"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/controllers/undecodable"
 )
 
 // version and commit are set by the linker.
@@ -135,6 +137,7 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	config.QPS = -1                  // the API server's own fairness bounds us better than a number
 	config.UserAgent = "turnstone-operator/" + version
 	config.Wrap(metrics.Kubernetes)
+	config.Wrap(undecodable.Guard)
 	metrics.Build(version, commit)
 	lock := &lease.Lock{}
 	m, err := ctrl.NewManager(config, ctrl.Options{
@@ -166,12 +169,13 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 // caches hold our own objects only, without unused fields: the operator's memory does not grow with the cluster.
 func caches(namespaces string) cache.Options {
 	ours := cache.ByObject{Label: labels.SelectorFromSet(labels.Set{resource.LabelManagedBy: resource.ManagedBy})}
+	parts := cache.ByObject{Label: subscription.PartsSelector()} // package topology reads all of them in a way of its own
 	o := cache.Options{
 		DefaultTransform: cache.TransformStripManagedFields(),
 		ByObject: map[client.Object]cache.ByObject{
 			&corev1.Secret{}: ours, &corev1.ConfigMap{}: ours, &corev1.Service{}: ours, &corev1.ServiceAccount{}: ours,
 			&appsv1.StatefulSet{}: ours, &networkingv1.NetworkPolicy{}: ours, &policyv1.PodDisruptionBudget{}: ours,
-			&corev1.PersistentVolumeClaim{}: ours,
+			&corev1.PersistentVolumeClaim{}: ours, &v1.Queue{}: parts, &v1.Binding{}: parts,
 		},
 	}
 	for _, n := range list(namespaces) {
@@ -295,6 +299,9 @@ func addControllers(ctx context.Context, m ctrl.Manager, o options) error {
 	}
 	if err := topology.SetupWithManager(ctx, m, lives); err != nil {
 		return fmt.Errorf("topology controller: %w", err)
+	}
+	if err := subscription.Setup(ctx, m); err != nil {
+		return fmt.Errorf("controller of Subscription: %w", err)
 	}
 	return metrics.Objects(m)
 }

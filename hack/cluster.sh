@@ -24,7 +24,6 @@ helm() { in_cluster "$tool" helm "$@"; }
 
 # deploy OPERATOR-IMAGE BROKER-IMAGE: install the chart, or bring it to these images; back when the operator is ready.
 deploy() {
-  kube apply --server-side --force-conflicts -f charts/turnstone-operator/crds >/dev/null   # helm leaves CRDs that exist as they are
   helm upgrade --install turnstone-operator charts/turnstone-operator --namespace turnstone-system --create-namespace \
     --set "image.repository=${1%:*},image.tag=${1##*:}" --set "brokerImage.repository=${2%:*},brokerImage.tag=${2##*:}" \
     --wait --timeout 3m >/dev/null

@@ -315,10 +315,11 @@ step_operator-replicas-long() { ## all tests with replicas, and eight random seq
 step_topology() { ## the API types, the controllers' packages and the plugin, without the specs that have the label "long"
   with_api_server in_product -short ./api/... ./controllers/... ./plugin/...
 }
-step_topology-long() { ## the same with all specs, and 200 random orders of deletion
+step_topology-long() { ## the same with all specs, 200 random orders of deletion, and 200 random sequences of edits
   with_api_server in_product ./api/... ./controllers/... ./plugin/...
   with_api_server in_product ./controllers/topology -ginkgo.focus "Deletion in random order" \
     -args -deletion.seed $((${TEST_SEED:-1} + 40)) -deletion.seeds 160
+  with_api_server in_product -timeout 1h ./controllers/topology -ginkgo.focus "Random edits" -args -sequence.seeds 200
 }
 step_kubernetes() { ## on a Kubernetes of three nodes: the samples, and a broker with three pods that loses one
   hack/e2e -ginkgo.label-filter gate

@@ -198,7 +198,7 @@ func (d *collector) secrets(ctx context.Context) error {
 	name := d.broker.Name
 	wanted := []string{resource.AdminSecret(name), resource.DefaultUserSecret(name), resource.AuthoritySecret(name), resource.ServerSecret(name)}
 	for _, u := range d.users {
-		wanted = append(wanted, topology.CredentialsSecret(u.Name))
+		wanted = append(wanted, u.SecretTemplate().Name)
 		if r := u.Spec.PasswordSecretRef; r != nil {
 			wanted = append(wanted, r.Name)
 		}

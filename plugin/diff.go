@@ -149,7 +149,7 @@ func diffObject(o v1.Topology, users map[string]*v1.User, has map[object.Key]obj
 			d.Message = "its deletion is not finished"
 		}
 		return d, false, nil
-	case !ok && completed(o):
+	case !ok && (completed(o) || topology.HasExpired(o)):
 		return d, true, nil
 	case !ok:
 		d.What = "missing"
@@ -180,7 +180,7 @@ func leftOver(broker string, o object.Object) differing {
 	switch o.Owner {
 	case "":
 	case topology.DefaultOwner:
-		d.What, d.Message = "extra", "it belongs to "+o.Ref+", which is gone or retained it"
+		d.What, d.Message = "extra", "it belongs to "+topology.ObjectOf(o.Ref)+", which is gone or retained it"
 	default:
 		d.Message = fmt.Sprintf("%q owns it", o.Owner)
 	}

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -69,7 +70,7 @@ func (p *plugin) exportCommand() *cobra.Command {
 func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (out []manifest.Source) {
 	for _, o := range objects {
 		in := o.VirtualHost == vhost || o.Kind == object.KindVirtualHost && o.Name == vhost
-		if vhost != "" && !in || unmanaged && o.Owner != "" || o.Kind.IsPassing() {
+		if vhost != "" && !in || unmanaged && o.Owner != "" || o.Kind.IsPassing() && o.Owner == "" {
 			continue
 		}
 		out = append(out, manifest.Source{Object: o})
@@ -79,7 +80,7 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 
 // declaredLink returns the Link or the Rule that a broker's object belongs to; nil for other objects, and if it cannot be read.
 func declaredLink(ctx context.Context, c *cluster.Cluster, o object.Object) v1.Runner {
-	namespace, name, ok := strings.Cut(o.Ref, "/")
+	namespace, name, ok := strings.Cut(topology.ObjectOf(o.Ref), "/")
 	l := map[object.Kind]v1.Runner{object.KindLink: &v1.Link{}, object.KindRule: &v1.Rule{}}[o.Kind]
 	if l == nil || !ok || c.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, l) != nil {
 		return nil

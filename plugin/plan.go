@@ -151,16 +151,18 @@ func (p *planner) applied(ctx context.Context) error {
 func (p *planner) load(docs []manifest.Document) error {
 	var others []string
 	for _, d := range docs {
-		o, err := d.Topology(cluster.Scheme, p.cluster.Namespace)
+		objects, err := d.Topology(cluster.Scheme, p.cluster.Namespace)
 		if err != nil {
 			return err
 		}
-		if o == nil {
+		if len(objects) == 0 {
 			others = append(others, d.Kind+" "+d.Name)
-			continue
 		}
-		manifest.Default(o)
-		p.rows = append(p.rows, &planned{Broker: o.GetNamespace() + "/" + o.BrokerName(), Kind: d.Kind, Name: o.GetName(), source: o})
+		for _, o := range objects {
+			manifest.Default(o)
+			kind := o.GetObjectKind().GroupVersionKind().Kind
+			p.rows = append(p.rows, &planned{Broker: o.GetNamespace() + "/" + o.BrokerName(), Kind: kind, Name: o.GetName(), source: o})
+		}
 	}
 	if len(others) > 0 {
 		fmt.Fprintf(p.Err, "note: skipped %s outside the broker topology: %s\n", plural(len(others), "object", "objects"), strings.Join(others, ", "))
@@ -393,7 +395,7 @@ func compare(ctx context.Context, a *cluster.Admin, rows []*planned) error {
 			return err
 		}
 		switch {
-		case r.Action == actionCreate && len(r.Fields) == 0 && o.Owner == topology.DefaultOwner && o.Ref == r.wanted.Ref: // see ask
+		case (r.Action == actionCreate || r.Action == actionUpdate) && len(r.Fields) == 0 && standsFor(o, r.wanted): // see ask
 			r.Action, r.Message = actionUnchanged, ""
 		case r.Action == actionCreate:
 			r.Action = actionUpdate
@@ -411,6 +413,11 @@ func compare(ctx context.Context, a *cluster.Admin, rows []*planned) error {
 	return nil
 }
 
+// standsFor reports whether a broker's resource is the operator's for the object that wants it.
+func standsFor(there, wanted object.Object) bool {
+	return there.Owner == topology.DefaultOwner && topology.ObjectOf(there.Ref) == wanted.Ref
+}
+
 func byKey(objects []object.Object) map[object.Key]object.Object {
 	out := make(map[object.Key]object.Object, len(objects))
 	for _, o := range objects {
@@ -424,7 +431,7 @@ func ownerChange(o object.Object) string {
 	if o.Owner == "" {
 		return "adopted, had no owner"
 	}
-	return "stands for " + o.Ref + " until now"
+	return "stands for " + topology.ObjectOf(o.Ref) + " until now"
 }
 
 // differences returns the fields in which the existing object differs from the wanted one.

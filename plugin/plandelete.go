@@ -77,6 +77,16 @@ func askDeletion(ctx context.Context, a *cluster.Admin, rows []*planned, users m
 	if len(asked) == 0 {
 		return nil
 	}
+	there, err := a.Objects(ctx, "", "")
+	if err != nil {
+		return err
+	}
+	has := byKey(there.Objects)
+	for i, c := range changes {
+		if o := has[c.Key]; standsFor(o, c.Object) {
+			changes[i].Ref = o.Ref
+		}
+	}
 	return dryRun(ctx, a, changes, asked, (*planned).takeDeletion)
 }
 

@@ -54,7 +54,7 @@ func parse(namespace, text string) (out []v1.Topology) {
 	for _, d := range docs {
 		o, err := d.Topology(cluster.Scheme, namespace)
 		Expect(err).NotTo(HaveOccurred())
-		out = append(out, o)
+		out = append(out, o...)
 	}
 	return out
 }

@@ -5,13 +5,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// BindingSpec is the wanted state of a Binding.
+// BindingSpec is the wanted state of a Binding. All fields but brokerRef can change: the new binding is made before the former is deleted.
 // +kubebuilder:validation:XValidation:rule="self.brokerRef == oldSelf.brokerRef",message="brokerRef cannot be changed: delete and recreate the object"
-// +kubebuilder:validation:XValidation:rule="self.vhost == oldSelf.vhost",message="vhost cannot be changed: delete and recreate the object"
-// +kubebuilder:validation:XValidation:rule="self.source == oldSelf.source",message="source cannot be changed: delete and recreate the object"
-// +kubebuilder:validation:XValidation:rule="self.destination == oldSelf.destination",message="destination cannot be changed: delete and recreate the object"
-// +kubebuilder:validation:XValidation:rule="self.destinationType == oldSelf.destinationType",message="destinationType cannot be changed: delete and recreate the object"
-// +kubebuilder:validation:XValidation:rule="(has(self.routingKey) ? [self.routingKey] : []) == (has(oldSelf.routingKey) ? [oldSelf.routingKey] : [])",message="routingKey cannot be changed: delete and recreate the object"
 type BindingSpec struct {
 	// BrokerRef names the broker.
 	BrokerRef  BrokerReference `json:"brokerRef"`

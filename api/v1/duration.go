@@ -27,3 +27,13 @@ func (d Duration) Parse() (time.Duration, error) {
 	}
 	return length, nil
 }
+
+// ProgressDeadline returns how long a broker, and an object in it, may wait before it is Stalled. The broker may be nil.
+func (b *MessageBroker) ProgressDeadline() time.Duration {
+	if b != nil {
+		if deadline, err := b.Spec.ProgressDeadline.Parse(); err == nil && deadline > 0 {
+			return deadline
+		}
+	}
+	return 10 * time.Minute // as for a Deployment
+}

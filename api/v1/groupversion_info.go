@@ -44,6 +44,8 @@ func AddToScheme(s *runtime.Scheme) error {
 		&DeviceGroup{}, &DeviceGroupList{},
 		&ProvisioningTemplate{}, &ProvisioningTemplateList{},
 		&Device{}, &DeviceList{},
+		&Ban{}, &BanList{},
+		&Subscription{}, &SubscriptionList{},
 	)
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil

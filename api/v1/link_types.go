@@ -110,9 +110,14 @@ type LinkSpec struct {
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
 }
 
-// LinkEnd is the source or the target of a link. Without urls and urlSecretRef it is this broker.
+// LinkEnd is the source or the target of a link. Without urls, urlSecretRef and userRef it is this broker.
 // +kubebuilder:validation:XValidation:rule="!(has(self.urls) && has(self.urlSecretRef))",message="urls and urlSecretRef exclude each other"
+// +kubebuilder:validation:XValidation:rule="!has(self.userRef) || !(has(self.urls) || has(self.urlSecretRef) || has(self.username) || has(self.passwordSecretRef) || has(self.vhost) || has(self.http))",message="userRef supplies the address, the login and the virtual host: remove urls, urlSecretRef, username, passwordSecretRef, vhost and http"
+// +kubebuilder:validation:XValidation:rule="!has(self.userRef) || !has(self.protocol) || !(self.protocol in ['local', 'http'])",message="userRef needs a protocol of AMQP or MQTT"
 type LinkEnd struct {
+	// UserRef names a User of this namespace, in any broker. The link connects to that broker as the user, with the address, the virtual
+	// host and the authority of the user's Secret, and with TLS if the broker has it.
+	UserRef *LocalReference `json:"userRef,omitempty"`
 	// URLs are the addresses of another system, which are tried in turn. The schemes are amqp, amqps, mqtt, mqtts, ws, wss, http and
 	// https. The path of an amqp or amqps URL is the virtual host.
 	// +kubebuilder:validation:MinItems=1
@@ -186,7 +191,9 @@ type LinkEnd struct {
 }
 
 // IsLocal reports whether the end is the link's own broker.
-func (e *LinkEnd) IsLocal() bool { return len(e.URLs) == 0 && e.URLSecretRef == nil }
+func (e *LinkEnd) IsLocal() bool {
+	return len(e.URLs) == 0 && e.URLSecretRef == nil && e.UserRef == nil
+}
 
 // LinkTLS configures a link's connections with TLS. The Secrets' values are in PEM form.
 // +kubebuilder:validation:XValidation:rule="has(self.certificateSecretRef) == has(self.keySecretRef)",message="a client certificate needs both certificateSecretRef and keySecretRef"

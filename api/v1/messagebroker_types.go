@@ -153,7 +153,8 @@ type MessageBrokerSpec struct {
 	// +listType=atomic
 	// +optional
 	MaintenanceWindows []MaintenanceWindow `json:"maintenanceWindows,omitempty"`
-	// ProgressDeadline is how long a change or an outage may go without progress before the broker is Stalled; unset, 10m.
+	// ProgressDeadline is how long a change or an outage may go without progress before the broker is Stalled, and how long an object
+	// in it may wait; unset, 10m.
 	// +optional
 	ProgressDeadline Duration `json:"progressDeadline,omitempty"`
 	// PodTemplate is a strategic merge patch of the pod's template, such as for variables, volumes or sidecars. The broker's

@@ -16,6 +16,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="(has(self.singleActiveConsumer) ? [self.singleActiveConsumer] : []) == (has(oldSelf.singleActiveConsumer) ? [oldSelf.singleActiveConsumer] : [])",message="singleActiveConsumer cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="(has(self.exclusiveGroups) ? [self.exclusiveGroups] : []) == (has(oldSelf.exclusiveGroups) ? [oldSelf.exclusiveGroups] : [])",message="exclusiveGroups cannot be changed: delete and recreate the object"
 // +kubebuilder:validation:XValidation:rule="!has(self.durable) || self.durable || !(has(self.scheduling) && self.scheduling || has(self.deadLetterQueue) && self.deadLetterQueue || has(self.duplicateWindow) || has(self.forward))",message="scheduling, duplicateWindow, deadLetterQueue and forward need a durable queue"
+// +kubebuilder:validation:XValidation:rule="!has(self.defaults) || !has(self.durable) || self.durable",message="defaults need a durable queue"
 type QueueSpec struct {
 	// BrokerRef names the broker.
 	BrokerRef  BrokerReference `json:"brokerRef"`
@@ -40,7 +41,12 @@ type QueueSpec struct {
 	Durable *bool `json:"durable,omitempty"`
 	// AutoDelete queues are deleted with their last consumer.
 	// +optional
-	AutoDelete    bool `json:"autoDelete,omitempty"`
+	AutoDelete bool `json:"autoDelete,omitempty"`
+	// Defaults ServiceBus gives unset settings the values of a new queue of Service Bus: locks of one minute, ten deliveries, a dead-letter
+	// queue, scheduling, and at most 1Gi, beyond which messages are refused.
+	// +kubebuilder:validation:Enum=ServiceBus
+	// +optional
+	Defaults      string `json:"defaults,omitempty"`
 	QueueSettings `json:",inline"`
 	// Arguments that have no field of their own, as a client would declare them.
 	// +kubebuilder:validation:MaxProperties=64
@@ -53,6 +59,9 @@ type QueueSpec struct {
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
 }
+
+// DefaultsServiceBus is a value of QueueSpec.Defaults.
+const DefaultsServiceBus = "ServiceBus"
 
 // QueueSettings are the arguments of a queue that have a field of their own.
 // +kubebuilder:validation:XValidation:rule="!has(self.overflow) || has(self.maxLength) || has(self.maxLengthBytes)",message="overflow needs maxLength or maxLengthBytes: without them the queue never overflows"
@@ -159,6 +168,9 @@ type QueueStatus struct {
 	// +kubebuilder:default=0
 	// +optional
 	Consumers int64 `json:"consumers"`
+	// DeadLetters is the number of messages in its dead-letter queue.
+	// +optional
+	DeadLetters int64 `json:"deadLetters,omitempty"`
 	// PublishRate is how many messages came in a second, averaged over half a minute.
 	// +kubebuilder:default=0
 	// +optional

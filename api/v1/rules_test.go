@@ -185,7 +185,7 @@ var _ = DescribeTable("a field that the broker cannot change in place is refused
 	Entry(nil, "Queue", "{brokerRef: {name: a}}", "{brokerRef: {name: a}, exclusiveGroups: true}", "exclusiveGroups cannot be changed"),
 	Entry(nil, "Backup", "{brokerRef: {name: a}}", "{brokerRef: {name: a}, s3: {bucket: other}}", "a Backup is made once"),
 	Entry(nil, "Exchange", "{brokerRef: {name: a}}", "{brokerRef: {name: a}, type: topic}", "type cannot be changed"),
-	Entry(nil, "Binding", "{brokerRef: {name: a}, source: s, destination: d}", "{brokerRef: {name: a}, source: s, destination: e}", "destination cannot be changed"),
+	Entry(nil, "Binding", "{brokerRef: {name: a}, source: s, destination: d}", "{brokerRef: {name: b}, source: s, destination: d}", "brokerRef cannot be changed"),
 	Entry(nil, "Permission", "{brokerRef: {name: a}, user: u}", "{brokerRef: {name: a}, userRef: {name: u}}", "user cannot be changed"),
 )
 

@@ -76,6 +76,13 @@ const (
 // status.plan.
 const PlanAnnotation = "messaging.turnstone.dev/plan"
 
+// IsPlanned reports whether the operator must only report the planned change for an object. An unexpected value of the
+// annotation more likely means a plan than not, and a plan can be carried out later.
+func IsPlanned(o metav1.Object) bool {
+	v, ok := o.GetAnnotations()[PlanAnnotation]
+	return ok && v != "false"
+}
+
 // Management controls how the operator synchronises an object with the broker.
 type Management struct {
 	// DriftPolicy is the reaction to a change or deletion made directly in the broker: Correct reverts it, Report only
@@ -199,6 +206,9 @@ type Applied struct {
 	Generation int64 `json:"generation"`
 	// Incarnation identifies the broker's data directory. A broker that lost its data has a new one.
 	Incarnation string `json:"incarnation"`
+	// DeletionPolicy is the policy that the broker has recorded with the resource.
+	// +optional
+	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
 }
 
 func nameOr(name string, o metav1.Object) string {

@@ -33,7 +33,7 @@ func unitFields() (all []unitField) {
 	var visit func(kind string, path []string, s apiextensionsv1.JSONSchemaProps)
 	visit = func(kind string, path []string, s apiextensionsv1.JSONSchemaProps) {
 		name := path[len(path)-1]
-		if v1.UnitOf(name) != v1.NoUnit || slices.Contains(durations, name) {
+		if v1.UnitOf(name) != v1.NoUnit || slices.Contains(durations, name) && s.Format != "date-time" {
 			all = append(all, unitField{kind, path})
 		}
 		for name, inner := range s.Properties {
@@ -59,6 +59,7 @@ func (f unitField) with(value any) *unstructured.Unstructured {
 	spec := map[string]string{
 		"MessageBroker": "{configuration: {flapping: {maxDisconnects: 1}}}",
 		"Link":          "{brokerRef: {name: b}, user: u}",
+		"Subscription":  "{brokerRef: {name: b}, topic: t}",
 		"TopicPolicy":   "{brokerRef: {name: b}, filter: a, queues: {pattern: a, maxLength: 1}}",
 	}[f.kind]
 	if spec == "" {

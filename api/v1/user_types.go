@@ -29,8 +29,8 @@ type UserSpec struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$`
 	// +optional
 	ServiceAccountName string `json:"serviceAccountName,omitempty"`
-	// PasswordSecretRef names the Secret with the password. Unset, a password is generated and stored in the Secret
-	// NAME-user-credentials. A changed password takes effect without a restart.
+	// PasswordSecretRef names the Secret with the password. Unset, a password is generated and stored in the
+	// user's own Secret. A changed password takes effect without a restart.
 	// +optional
 	PasswordSecretRef *PasswordReference `json:"passwordSecretRef,omitempty"`
 	// PasswordHashSecretRef names the Secret with a hash of the password, in the form
@@ -42,6 +42,9 @@ type UserSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	PasswordRevision int32 `json:"passwordRevision,omitempty"`
+	// Secret describes the Secret with which applications connect as the user.
+	// +optional
+	Secret *UserSecret `json:"secret,omitempty"`
 	// RotationOverlap is how long the previous password remains valid after a change.
 	// +kubebuilder:default="1h"
 	// +kubebuilder:validation:Type=string

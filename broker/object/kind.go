@@ -67,7 +67,7 @@ var kindRows = []kindRow{
 	{KindProvisioningTemplate, canonical[ProvisioningTemplateSpec], ofFleet, nil},
 	{KindDevice, canonical[DeviceSpec], ofFleet, []Deletion{DeleteIfEmpty}},
 	{KindGlobalParameter, canonical[GlobalParameterSpec], global | brokerOnly, nil},
-	{KindBan, canonical[BanSpec], global | passing | brokerOnly, []Deletion{DeleteIfExpired}},
+	{KindBan, canonical[BanSpec], global | passing, []Deletion{DeleteIfExpired}},
 	{KindTrace, canonical[TraceSpec], passing | brokerOnly, nil},
 }
 

@@ -2232,7 +2232,7 @@ spec:
                     type: object
                 type: object
               progressDeadline:
-                description: ProgressDeadline is how long a change or an outage may go without progress before the broker is Stalled; unset, 10m.
+                description: ProgressDeadline is how long a change or an outage may go without progress before the broker is Stalled, and how long an object in it may wait; unset, 10m.
                 maxLength: 32
                 pattern: ^([0-9]{1,5}d)?([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?$
                 type: string
@@ -5504,7 +5504,7 @@ spec:
                     type: object
                 type: object
               progressDeadline:
-                description: ProgressDeadline is how long a change or an outage may go without progress before the broker is Stalled; unset, 10m.
+                description: ProgressDeadline is how long a change or an outage may go without progress before the broker is Stalled, and how long an object in it may wait; unset, 10m.
                 maxLength: 32
                 pattern: ^([0-9]{1,5}d)?([0-9]{1,6}h)?([0-9]{1,7}m)?([0-9]{1,9}s)?$
                 type: string

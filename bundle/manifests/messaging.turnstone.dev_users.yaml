@@ -239,7 +239,7 @@ spec:
                 minimum: 0
                 type: integer
               passwordSecretRef:
-                description: PasswordSecretRef names the Secret with the password. Unset, a password is generated and stored in the Secret NAME-user-credentials. A changed password takes effect without a restart.
+                description: PasswordSecretRef names the Secret with the password. Unset, a password is generated and stored in the user's own Secret. A changed password takes effect without a restart.
                 properties:
                   key:
                     default: password
@@ -262,6 +262,46 @@ spec:
                 x-kubernetes-validations:
                 - message: rotationOverlap must be between 0s and 720h, written like 90s, 1h30m or 7d
                   rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''0s'') && d <= duration(''720h''))'
+              secret:
+                description: Secret describes the Secret with which applications connect as the user.
+                properties:
+                  endpoint:
+                    description: Endpoint is Internal for the broker's Service in the cluster, or External for its load balancer; unset, Internal.
+                    enum: [Internal, External]
+                    type: string
+                  keys:
+                    additionalProperties:
+                      type: string
+                    description: Keys are further keys, such as names of environment variables, each with the key whose value it gets.
+                    maxProperties: 64
+                    type: object
+                  metadata:
+                    description: Metadata has further labels and annotations of the Secret.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Annotations of the Secret.
+                        maxProperties: 64
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: Labels of the Secret.
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  name:
+                    description: Name of the Secret; unset, NAME-user-credentials. After a change the new Secret has the same password, and the former Secret is no longer updated.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                  vhost:
+                    description: VHost is the virtual host to which the URLs lead; unset, the only one in which the user has a Permission, or else "/".
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                type: object
               serviceAccountName:
                 description: ServiceAccountName names a service account of this namespace, whose pods log in as the user with their tokens. The user has no password, and its name in the broker is system:serviceaccount:NAMESPACE:NAME.
                 maxLength: 169
@@ -303,6 +343,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64
@@ -644,7 +687,7 @@ spec:
                 minimum: 0
                 type: integer
               passwordSecretRef:
-                description: PasswordSecretRef names the Secret with the password. Unset, a password is generated and stored in the Secret NAME-user-credentials. A changed password takes effect without a restart.
+                description: PasswordSecretRef names the Secret with the password. Unset, a password is generated and stored in the user's own Secret. A changed password takes effect without a restart.
                 properties:
                   key:
                     default: password
@@ -667,6 +710,46 @@ spec:
                 x-kubernetes-validations:
                 - message: rotationOverlap must be between 0s and 720h, written like 90s, 1h30m or 7d
                   rule: '[self.contains(''d'') ? duration(''0s'' + self.substring(self.indexOf(''d'') + 1)) + (timestamp(int(self.split(''d'')[0]) * 86400) - timestamp(0)) : duration(self)].all(d, d >= duration(''0s'') && d <= duration(''720h''))'
+              secret:
+                description: Secret describes the Secret with which applications connect as the user.
+                properties:
+                  endpoint:
+                    description: Endpoint is Internal for the broker's Service in the cluster, or External for its load balancer; unset, Internal.
+                    enum: [Internal, External]
+                    type: string
+                  keys:
+                    additionalProperties:
+                      type: string
+                    description: Keys are further keys, such as names of environment variables, each with the key whose value it gets.
+                    maxProperties: 64
+                    type: object
+                  metadata:
+                    description: Metadata has further labels and annotations of the Secret.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Annotations of the Secret.
+                        maxProperties: 64
+                        type: object
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: Labels of the Secret.
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  name:
+                    description: Name of the Secret; unset, NAME-user-credentials. After a change the new Secret has the same password, and the former Secret is no longer updated.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                  vhost:
+                    description: VHost is the virtual host to which the URLs lead; unset, the only one in which the user has a Permission, or else "/".
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                type: object
               serviceAccountName:
                 description: ServiceAccountName names a service account of this namespace, whose pods log in as the user with their tokens. The user has no password, and its name in the broker is system:serviceaccount:NAMESPACE:NAME.
                 maxLength: 169
@@ -708,6 +791,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64

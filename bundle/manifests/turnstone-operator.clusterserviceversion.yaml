@@ -25,6 +25,22 @@ metadata:
         },
         {
           "apiVersion": "messaging.turnstone.dev/v1",
+          "kind": "Ban",
+          "metadata": {
+            "name": "stolen-meter"
+          },
+          "spec": {
+            "brokerRef": {
+              "name": "broker"
+            },
+            "reason": "reported stolen",
+            "target": {
+              "clientID": "meter-0815"
+            }
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "Binding",
           "metadata": {
             "name": "orders-from-mqtt"
@@ -307,6 +323,28 @@ metadata:
         },
         {
           "apiVersion": "messaging.turnstone.dev/v1",
+          "kind": "Subscription",
+          "metadata": {
+            "name": "large"
+          },
+          "spec": {
+            "brokerRef": {
+              "name": "broker"
+            },
+            "lockDuration": "30s",
+            "rules": [
+              {
+                "filter": {
+                  "sql": "amount \u003e 1000"
+                },
+                "name": "large"
+              }
+            ],
+            "topic": "invoices"
+          }
+        },
+        {
+          "apiVersion": "messaging.turnstone.dev/v1",
           "kind": "TopicPolicy",
           "metadata": {
             "name": "legacy"
@@ -387,6 +425,17 @@ spec:
       displayName: Backup
       kind: Backup
       name: backups.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1
+    - description: Ban keeps clients out of a broker, and closes their connections.
+      displayName: Ban
+      kind: Ban
+      name: bans.messaging.turnstone.dev
       statusDescriptors:
       - description: Current state of the object.
         displayName: Conditions
@@ -554,6 +603,19 @@ spec:
       displayName: Rule
       kind: Rule
       name: rules.messaging.turnstone.dev
+      statusDescriptors:
+      - description: Current state of the object.
+        displayName: Conditions
+        path: conditions
+        x-descriptors:
+        - urn:alm:descriptor:io.kubernetes.conditions
+      version: v1
+    - description: Subscription is a queue with the rules by which it gets a topic's
+        messages, as in Service Bus. The operator keeps a Queue and a Binding for
+        each rule, with the label messaging.turnstone.dev/subscription.
+      displayName: Subscription
+      kind: Subscription
+      name: subscriptions.messaging.turnstone.dev
       statusDescriptors:
       - description: Current state of the object.
         displayName: Conditions
@@ -842,6 +904,8 @@ spec:
           - messaging.turnstone.dev
           resources:
           - backups
+          - bindings
+          - queues
           verbs:
           - create
           - delete
@@ -853,6 +917,7 @@ spec:
           - messaging.turnstone.dev
           resources:
           - backups/status
+          - bans/status
           - bindings/status
           - devicegroups/status
           - devicepolicies/status
@@ -867,6 +932,7 @@ spec:
           - queues/status
           - roles/status
           - rules/status
+          - subscriptions/status
           - topicpolicies/status
           - users/status
           - virtualhosts/status
@@ -875,7 +941,7 @@ spec:
         - apiGroups:
           - messaging.turnstone.dev
           resources:
-          - bindings
+          - bans
           - devicegroups
           - devicepolicies
           - devices
@@ -886,9 +952,9 @@ spec:
           - permissions
           - policies
           - provisioningtemplates
-          - queues
           - roles
           - rules
+          - subscriptions
           - topicpolicies
           - users
           - virtualhosts

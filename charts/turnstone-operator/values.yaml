@@ -1,3 +1,14 @@
+# Whether this release installs and upgrades the CustomResourceDefinitions. It never deletes them. auto means true, except for those
+# that kubectl or another release has installed.
+crds:
+  enabled: auto
+
+# The name of the release's objects. Empty means RELEASE-turnstone-operator, or the release's name if that contains the chart's.
+fullnameOverride: ""
+
+# Labels of all objects and pods.
+commonLabels: {}
+
 # Image of the operator. An empty tag is the chart's appVersion. A digest, such as sha256:0123…, pins the image, for example to
 # one with a verified signature.
 image:
@@ -69,7 +80,22 @@ resources:
   requests: {cpu: 50m, memory: 64Mi}
   limits: {memory: 512Mi}
 
+# The operator's ServiceAccount. An empty name means the name of the release's objects.
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+
+# Further arguments and environment variables of the operator's container.
+extraArgs: []
+extraEnv: []
+
+podLabels: {}
 podAnnotations: {}
+# Fields that are added to runAsNonRoot and the seccomp profile RuntimeDefault, or replace them.
+podSecurityContext: {}
+# Empty spreads the pods over the nodes.
+topologySpreadConstraints: []
 nodeSelector: {}
 # The pods leave a lost node after 10 seconds, unless a toleration here says otherwise.
 tolerations: []

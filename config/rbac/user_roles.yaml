@@ -7,7 +7,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [backups, bindings, devicegroups, devicepolicies, devices, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: all kinds
+  resources: [backups, bans, bindings, devicegroups, devicepolicies, devices, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, subscriptions, topicpolicies, users, virtualhosts] # generated: all kinds
   verbs: [get, list, watch]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]
@@ -21,7 +21,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [bindings, devicegroups, devicepolicies, devices, exchanges, links, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: kinds inside brokers
+  resources: [bans, bindings, devicegroups, devicepolicies, devices, exchanges, links, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, subscriptions, topicpolicies, users, virtualhosts] # generated: kinds inside brokers
   verbs: [create, update, patch, delete, deletecollection]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

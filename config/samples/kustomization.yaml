@@ -17,3 +17,5 @@ resources:
 - devicepolicy.yaml
 - devicegroup.yaml
 - device.yaml
+- subscription.yaml
+- ban.yaml

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/broker"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/controllers/undecodable"
 )
 
 // +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=backups,verbs=get;list;watch;patch
@@ -60,6 +61,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
 	isDeleted := !s.backup.DeletionTimestamp.IsZero()
+	if undecodable.Reason(s.backup) != "" && !isDeleted {
+		return ctrl.Result{}, undecodable.Stall(ctx, s.Client, s.Events, s.backup, &s.backup.Status.Conditions, &s.backup.Status.ObservedGeneration)
+	}
 	if err := s.guard(ctx, s.backup.Spec.DeletionPolicy == v1.DeletionDelete && (!isDeleted || s.isGuarded())); err != nil || isDeleted && !s.isGuarded() {
 		return ctrl.Result{}, err
 	}

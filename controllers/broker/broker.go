@@ -34,6 +34,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/foreign"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/controllers/undecodable"
 )
 
 // Owner is the field owner of everything that the operator writes.
@@ -172,6 +173,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resu
 	}
 	if b.Paused() {
 		return ctrl.Result{}, s.pause(ctx)
+	}
+	if undecodable.Reason(&b) != "" {
+		return ctrl.Result{}, undecodable.Stall(ctx, r.Client, r.Events, &b, &b.Status.Conditions, &b.Status.ObservedGeneration)
 	}
 	s.clear(condition.Paused)
 	failed := s.run(ctx)

@@ -13,9 +13,6 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
-// defaultProgressDeadline is the same as for a Deployment.
-const defaultProgressDeadline = 10 * time.Minute
-
 // trackProgress records when a broker that waits has last advanced. It returns a message if that is longer ago than the deadline. Only
 // a new low of the remaining work counts, so a pod that crashes again and again does not put the deadline off.
 func (s *scope) trackProgress(st *v1.MessageBrokerStatus) (overdue string) {
@@ -27,11 +24,7 @@ func (s *scope) trackProgress(st *v1.MessageBrokerStatus) (overdue string) {
 	if p := st.Progress; p == nil || st.ObservedGeneration != s.broker.Generation || known && remaining < p.Remaining || s.copies(st) {
 		st.Progress = &v1.Progress{Time: metav1.NewTime(s.now).Rfc3339Copy(), Remaining: remaining}
 	}
-	deadline, err := s.broker.Spec.ProgressDeadline.Parse()
-	if err != nil || deadline <= 0 { // it is unset
-		deadline = defaultProgressDeadline
-	}
-	if left := st.Progress.Time.Add(deadline).Sub(s.now); left > 0 {
+	if left := st.Progress.Time.Add(s.broker.ProgressDeadline()).Sub(s.now); left > 0 {
 		s.again(left)
 		return ""
 	}

@@ -86,10 +86,12 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	counts := c.brokers(ctx, *reader, to)
-	var backups v1.BackupList
-	if (*reader).List(ctx, &backups, client.UnsafeDisableDeepCopy) == nil {
-		for i := range backups.Items {
-			counts[StandingOf("Backup", &backups.Items[i])]++
+	for kind, list := range map[string]client.ObjectList{"Backup": &v1.BackupList{}, "Subscription": &v1.SubscriptionList{}} {
+		if (*reader).List(ctx, list, client.UnsafeDisableDeepCopy) == nil {
+			meta.EachListItem(list, func(o runtime.Object) error { //nolint:errcheck // it is a list
+				counts[StandingOf(kind, o)]++
+				return nil
+			})
 		}
 	}
 	if lives := c.lives.Load(); lives != nil {
@@ -154,6 +156,8 @@ func conditionsOf(o runtime.Object) []metav1.Condition {
 	case *v1.MessageBroker:
 		return o.Status.Conditions
 	case *v1.Backup:
+		return o.Status.Conditions
+	case *v1.Subscription:
 		return o.Status.Conditions
 	case v1.Topology:
 		return o.Common().Conditions

@@ -181,11 +181,14 @@ func ServesDevices(p *corev1.Pod) bool {
 
 // AWSVariables returns the environment with which the SDKs and the command line of AWS reach a broker as a user; nil if no fleet has
 // their dialect. Among several such fleets it prefers the fleet at the Service's name, and then the first.
-func AWSVariables(b *v1.MessageBroker, user, key string) map[string][]byte {
+func AWSVariables(b *v1.MessageBroker, vhost, user, key string) map[string][]byte {
 	fleets := (&config.Config{Fleets: fleetsOf(b)}).AllFleets()
 	fleets = slices.DeleteFunc(fleets, func(f config.Fleet) bool { return f.Dialect != config.DialectAWSIoT })
 	if len(fleets) == 0 {
 		return nil
+	}
+	if i := slices.IndexFunc(fleets, func(f config.Fleet) bool { return f.VirtualHost == vhost }); i >= 0 {
+		fleets = fleets[i : i+1]
 	}
 	f, host := fleets[0], deviceHost(b)
 	if i := slices.IndexFunc(fleets, func(f config.Fleet) bool { return isAtService(b, f) }); i >= 0 {

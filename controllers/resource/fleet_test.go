@@ -84,7 +84,7 @@ func TestAWSVariablesLeadToAFleetWithTheDialect(t *testing.T) {
 		{[]v1.Fleet{{}, named}, "a.example", "eu-west-1"},
 	} {
 		b := withFleets(c.fleets...)
-		v := AWSVariables(b, "user", "key")
+		v := AWSVariables(b, "other", "user", "key")
 		if string(v["AWS_ENDPOINT_URL"]) != "https://"+c.host || string(v["AWS_REGION"]) != c.region || string(v["AWS_SECRET_ACCESS_KEY"]) != "key" {
 			t.Errorf("fleets %+v: the variables are %s", c.fleets, v)
 		}
@@ -92,7 +92,7 @@ func TestAWSVariablesLeadToAFleetWithTheDialect(t *testing.T) {
 			t.Errorf("fleets %+v: %v", c.fleets, err)
 		}
 	}
-	if v := AWSVariables(withFleets(v1.Fleet{}), "user", "key"); v != nil {
+	if v := AWSVariables(withFleets(v1.Fleet{}), "/", "user", "key"); v != nil {
 		t.Errorf("without the dialect, the variables are %s", v)
 	}
 }

@@ -109,8 +109,7 @@ func addServiceBusPort(s *corev1.Service, b *v1.MessageBroker) {
 }
 
 // serviceBusAddress returns the address in a broker's connection strings, and whether its clients go without TLS.
-func serviceBusAddress(b *v1.MessageBroker) (address string, plain bool) {
-	host := Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name})
+func serviceBusAddress(b *v1.MessageBroker, host string) (address string, plain bool) {
 	if hasPort(b, PortAMQPS) {
 		return host, false
 	}
@@ -119,12 +118,12 @@ func serviceBusAddress(b *v1.MessageBroker) (address string, plain bool) {
 
 // ServiceBusEndpoint returns the endpoint in a broker's connection strings.
 func ServiceBusEndpoint(b *v1.MessageBroker) string {
-	address, _ := serviceBusAddress(b)
+	address, _ := serviceBusAddress(b, Host(types.NamespacedName{Namespace: b.Namespace, Name: b.Name}))
 	return config.ServiceBusScheme + "://" + address
 }
 
 // ConnectionString returns the text with which a client of Service Bus connects to a broker as a user.
-func ConnectionString(b *v1.MessageBroker, user, key string) string {
-	address, plain := serviceBusAddress(b)
+func ConnectionString(b *v1.MessageBroker, host, user, key string) string {
+	address, plain := serviceBusAddress(b, host)
 	return object.ConnectionString(address, user, key, plain)
 }

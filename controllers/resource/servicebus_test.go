@@ -25,7 +25,7 @@ func TestServiceBusHasThePortsOfItsClients(t *testing.T) {
 	}
 
 	b.Spec.Listeners = []string{"amqp"}
-	if text := ConnectionString(b, "u", "k"); !strings.HasSuffix(text, ".svc:5672;SharedAccessKeyName=u;SharedAccessKey=k;UseDevelopmentEmulator=true;") {
+	if text := ConnectionString(b, "broker.ns.svc", "u", "k"); !strings.HasSuffix(text, ".svc:5672;SharedAccessKeyName=u;SharedAccessKey=k;UseDevelopmentEmulator=true;") {
 		t.Errorf("without TLS, the connection string is %s", text)
 	}
 	b.Spec.Listeners = []string{"mqtts"}

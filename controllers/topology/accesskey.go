@@ -107,8 +107,8 @@ func (k accessKey) addTo(binding *corev1.Secret, broker *v1.MessageBroker, u *v1
 	if _, external := connection.SecretOf(broker.Name); external {
 		return
 	}
-	if broker.Spec.ServiceBus != nil {
-		binding.Data[resource.KeyConnectionString] = []byte(resource.ConnectionString(broker, u.NameInBroker(), k.current))
+	if broker.Spec.ServiceBus != nil && len(binding.Data[resource.KeyHost]) > 0 {
+		binding.Data[resource.KeyConnectionString] = []byte(resource.ConnectionString(broker, string(binding.Data[resource.KeyHost]), u.NameInBroker(), k.current))
 	}
-	maps.Copy(binding.Data, resource.AWSVariables(broker, u.NameInBroker(), k.current))
+	maps.Copy(binding.Data, resource.AWSVariables(broker, string(binding.Data[resource.KeyVirtualHost]), u.NameInBroker(), k.current))
 }

@@ -90,6 +90,9 @@ func (v verdict) refuses(o v1.Topology) string {
 		}
 		return ""
 	}
+	if _, ok := o.(*v1.Ban); ok {
+		return fmt.Sprintf("a Ban holds in all virtual hosts, and is for namespaces with full access: %s", remedy)
+	}
 	if _, ok := o.(*v1.OperatorPolicy); ok {
 		return fmt.Sprintf("an OperatorPolicy is for namespaces with full access: %s", remedy)
 	}
@@ -217,7 +220,7 @@ func (s *scope) refOf(ctx context.Context, key object.Key) (string, error) {
 		return "", err
 	}
 	if i := slices.IndexFunc(list.Objects, func(o object.Object) bool { return o.Key == key }); i >= 0 {
-		return list.Objects[i].Ref, nil
+		return ObjectOf(list.Objects[i].Ref), nil
 	}
 	return "", nil
 }

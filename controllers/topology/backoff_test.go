@@ -326,8 +326,8 @@ func TestBlockedDeletionsAreTriedTogether(t *testing.T) {
 		if applied := h.peer.calls["/v1/apply"] - before; applied > 600 || applied < 60 {
 			t.Errorf("%d times in ten minutes, wanted at most once a second", applied)
 		}
-		if h.server.writes != n {
-			t.Errorf("%d writes for %d deletions that are blocked: each is reported once", h.server.writes, n)
+		if h.server.writes != 2*n {
+			t.Errorf("%d writes for %d deletions that are blocked: each is reported once, and once as Stalled", h.server.writes, n)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -25,6 +26,11 @@ type brokerState struct {
 	byKey   map[object.Sum]*record
 	// orphans are the operator's resources in the broker for which there is no object.
 	orphans map[object.Sum]orphan
+	// unexamined are the kinds of the orphans whose refs are not known yet, and leftovers the orphans with a mark.
+	unexamined map[object.Sum]uint8
+	leftovers  map[object.Sum]*leftover
+	// departed are the policies of deleted objects that may have leftovers.
+	departed map[id]v1.DeletionPolicy
 	// total is the sum of the operator's resources in the broker, by kind.
 	total []digestSum
 	// living counts the records by vhostNamespace.
@@ -32,7 +38,9 @@ type brokerState struct {
 	// namespaces counts them by namespace; verdicts has the permissions of each.
 	namespaces map[unique.Handle[string]]int
 	verdicts   map[string]verdict
-	// referring are permissions by the user whose Kubernetes object they name; refers is the reverse.
+	// users are the records of Users by their userKey.
+	users map[object.Sum]*record
+	// referring are permissions and links by their granteeOf; refers is the reverse.
 	referring map[object.Sum]map[*record]struct{}
 	refers    map[*record]object.Sum
 
@@ -54,6 +62,7 @@ type brokerState struct {
 	arrived     time.Time // when the newest object was added
 	verified    bool      // have is right for every record, and the stream delivers changes
 	incarnation string    // of the broker's data; empty until the first call
+	newest      uint64    // the highest revision of that data that was seen
 	fingerprint string    // of its MessageBroker
 	urgent      bool      // a change may let it answer: it is called again without delay
 
@@ -64,21 +73,21 @@ type brokerState struct {
 
 // reconcileState is the part of a brokerState that belongs to the broker's reconcile, except for state, which the index reads under its lock.
 type reconcileState struct {
-	state        reachability
-	proven       *admin.Client // the last one that got a response of a broker
-	since        time.Time     // when the broker stopped answering
-	failures     int           // in a row
-	next         time.Time     // when it is called again
-	err          error         // the error of the last call
-	errorClass   string        // the reported form of that error, see errorClass
-	verifyAt     time.Time     // when the digests are compared again
-	depthsAt     time.Time     // when the queues are read again
-	changing     []*record     // queues whose statistics must be written, those that changed most first
-	knowsLinks   bool          // its version has the kind
-	knowsRules   bool          // the same
-	knowsDevices bool
-	linksAt      time.Time     // when the links are read or written again
-	links        []linkReading // those that are not written yet
+	state       reachability
+	proven      *admin.Client        // the last one that got a response of a broker
+	since       time.Time            // when the broker stopped answering
+	failures    int                  // in a row
+	next        time.Time            // when it is called again
+	err         error                // the error of the last call
+	errorClass  string               // the reported form of that error, see errorClass
+	verifyAt    time.Time            // when the digests are compared again
+	depthsAt    time.Time            // when the queues are read again
+	changing    []*record            // queues whose statistics must be written, those that changed most first
+	lacks       map[object.Kind]bool // the kinds that its version does not have
+	linksAt     time.Time            // when the links are read or written again
+	links       []linkReading        // those that are not written yet
+	leftoversAt time.Time            // when a leftover is due; zero for never
+	swept       bool                 // its leftovers were looked for since its fingerprint changed
 }
 
 // reachability is the result of the last attempt to reach a broker.
@@ -120,6 +129,7 @@ func newBrokerState(key types.NamespacedName) *brokerState {
 		referring: make(map[object.Sum]map[*record]struct{}), refers: make(map[*record]object.Sum), dirty: make([]map[*record]struct{}, len(kinds)), retries: make(map[*record]retry),
 		waiting: make(map[object.Sum]map[*record]struct{}), waits: make(map[*record][]object.Sum),
 		found: make(map[object.Sum]object.Object), depths: make(map[*record]*depth),
+		users: make(map[object.Sum]*record), unexamined: make(map[object.Sum]uint8), leftovers: make(map[object.Sum]*leftover), departed: make(map[id]v1.DeletionPolicy),
 	}
 	for i := range m.dirty {
 		m.dirty[i] = make(map[*record]struct{})
@@ -150,7 +160,7 @@ func (m *brokerState) join(r *record) {
 	}
 	m.byKey[r.key] = r
 	if s, ok := m.orphans[r.key]; ok {
-		delete(m.orphans, r.key)
+		m.dropOrphan(r.key)
 		r.have, r.at = s.have, s.at
 	}
 }
@@ -180,7 +190,7 @@ func (m *brokerState) part(r *record) {
 	default:
 		delete(m.byKey, r.key)
 		if r.have != (object.Sum{}) {
-			m.orphans[r.key] = orphan{r.id.kind, r.have, r.at}
+			m.putOrphan(r.key, orphan{r.id.kind, r.have, r.at})
 		}
 	}
 	r.next, r.have, r.at = nil, object.Sum{}, 0
@@ -206,6 +216,7 @@ func (m *brokerState) learn(kind int, key, have object.Sum, at uint64) {
 	if at < before.at {
 		return
 	}
+	m.newest = max(m.newest, at)
 	t, none := &m.total[kind], object.Sum{}
 	if before.have != none {
 		t.count, t.sum = t.count-1, t.sum.Sub(before.have)
@@ -217,10 +228,24 @@ func (m *brokerState) learn(kind int, key, have object.Sum, at uint64) {
 	case first != nil:
 		first.have, first.at = have, at
 	case have != none:
-		m.orphans[key] = orphan{uint8(kind), have, at}
+		m.putOrphan(key, orphan{uint8(kind), have, at})
 	default:
-		delete(m.orphans, key)
+		m.dropOrphan(key)
 	}
+}
+
+func (m *brokerState) putOrphan(key object.Sum, o orphan) {
+	if m.orphans[key].have != o.have {
+		delete(m.leftovers, key)
+		m.unexamined[key] = o.kind
+	}
+	m.orphans[key] = o
+}
+
+func (m *brokerState) dropOrphan(key object.Sum) {
+	delete(m.orphans, key)
+	delete(m.unexamined, key)
+	delete(m.leftovers, key)
 }
 
 // touch marks a record as dirty, and others with the same key.
@@ -288,6 +313,8 @@ func (m *brokerState) refer(r *record, user object.Sum) {
 	if was == user {
 		return
 	}
+	m.grantsChanged(r, was)
+	m.grantsChanged(r, user)
 	if delete(m.referring[was], r); len(m.referring[was]) == 0 {
 		delete(m.referring, was)
 	}
@@ -406,6 +433,9 @@ func (x *index) due(m *brokerState, now time.Time) time.Duration {
 		next = append(next, m.next)
 	} else if m.state == reachable {
 		next = append(next, m.verifyAt, m.depthsAt)
+		if !m.leftoversAt.IsZero() {
+			next = append(next, m.leftoversAt)
+		}
 		if m.records[linkKind]+m.records[ruleKind] > 0 {
 			next = append(next, m.linksAt)
 		}

@@ -181,16 +181,18 @@ func (s *scope) sharing(e *entry) bool {
 
 // takesOverDeletion reports whether e must also delete a resource that the broker has for another object of this operator: one that no longer
 // exists, or that is being deleted as well and left the resource to e. That happens when calls failed after the owner changed.
+// It also reports true for e's own resource with the mark of an earlier policy.
 func (r *Reconciler) takesOverDeletion(s *scope, e *entry, result object.Result) bool {
 	if !e.deleting || e.instead != "" || result.Outcome != object.Conflict || result.Owner != s.owner {
 		return false
 	}
-	namespace, name, ok := strings.Cut(result.Ref, "/")
-	if !ok || !r.everywhere() && !slices.Contains(r.options.Namespaces, namespace) {
+	other := ObjectOf(result.Ref)
+	namespace, name, ok := strings.Cut(other, "/")
+	if !ok || !r.serves(namespace) {
 		return false // of another operator, or of a person
 	}
-	going := slices.ContainsFunc(s.entries, func(o *entry) bool {
-		return o.left == e && o.ref() == result.Ref && o.object.Deletion() != v1.DeletionRetain
+	going := other == e.ref() || slices.ContainsFunc(s.entries, func(o *entry) bool {
+		return o.left == e && o.ref() == other && o.object.Deletion() != v1.DeletionRetain
 	})
 	if !going && (!e.mayInherit(namespace) || r.index.mayHaveKey(s.brokerState, idOf(int(e.record.id.kind), namespace, name), e.wanted.Key.Sum())) {
 		return false

@@ -104,8 +104,8 @@ func difference(wanted object.Object, found *object.Object, o order) string {
 	if found.Owner != wanted.Owner {
 		addDifference("owner", ownerText(wanted.Owner), ownerText(found.Owner))
 	}
-	if found.Owner == wanted.Owner && found.Ref != wanted.Ref {
-		addDifference("ref", wanted.Ref, found.Ref)
+	if found.Owner == wanted.Owner && ObjectOf(found.Ref) != ObjectOf(wanted.Ref) {
+		addDifference("ref", ObjectOf(wanted.Ref), ObjectOf(found.Ref))
 	}
 	want, have := fields(wanted), fields(*found)
 	names := maps.Clone(want)

@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/controllers/undecodable"
 )
 
 // feed reads the objects of all kinds from the API server into the index. It is a source of the controller, in place
@@ -104,6 +105,7 @@ type reflector struct {
 func (o *reflector) listed(ctx context.Context) bool {
 	for {
 		err := o.list(ctx)
+		o.index.setUnknown(o.kind, err != nil)
 		if apierrors.IsNotFound(err) {
 			log.FromContext(ctx).Error(err, "the API server does not know this kind: apply the CustomResourceDefinitions of this version of the operator", "kind", kinds[o.kind].name)
 			o.version = ""
@@ -178,7 +180,7 @@ func (o *reflector) read(ctx context.Context, pages chan<- *page) error {
 func (o *reflector) page(ctx context.Context, next string) (*page, error) {
 	k := &kinds[o.kind]
 	body, err := o.lists.Get().NamespaceIfScoped(o.namespace, o.namespace != "").Resource(k.plural).
-		Param("limit", strconv.Itoa(pageSize)).Param("continue", next).Stream(ctx)
+		Param("limit", strconv.Itoa(pageSize)).Param("continue", next).SetHeader(undecodable.Unguarded, "true").Stream(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -195,8 +197,12 @@ func (o *reflector) take(pages <-chan *page) error {
 	k := &kinds[o.kind]
 	for p := range pages {
 		for _, item := range p.items {
-			t := k.sample.DeepCopyObject().(v1.Topology)
-			if err := json.Unmarshal(withoutManagedFields(item), t); err != nil {
+			item = withoutManagedFields(item)
+			t, err := k.decode(item)
+			if err != nil {
+				t, err = k.decode(undecodable.Salvage(item))
+			}
+			if err != nil {
 				return err
 			}
 			if err := o.index.put(o.kind, t, o.epoch); err != nil {
@@ -205,6 +211,11 @@ func (o *reflector) take(pages <-chan *page) error {
 		}
 	}
 	return nil
+}
+
+func (k *kind) decode(text []byte) (v1.Topology, error) {
+	o := k.sample.DeepCopyObject().(v1.Topology)
+	return o, json.Unmarshal(text, o)
 }
 
 // follow watches from the version of the list, and lists again when the API server no longer has that version.

@@ -48,6 +48,8 @@ type index struct {
 	// readers are the users and links that read a Secret, or whose binding it is; reads is the reverse.
 	readers map[types.NamespacedName]map[*record]struct{}
 	reads   map[*record][]types.NamespacedName
+	// unknown marks the kinds whose objects could not be listed.
+	unknown []bool
 	// standing counts records by their state.
 	standing map[metrics.Standing]int
 }
@@ -79,6 +81,7 @@ type record struct {
 	resend         bool  // the user was changed in the broker: its password may be another
 	outageReported bool  // its status reports that the broker does not exist, is unreachable or is paused
 	taken          bool  // a reconcile is handling it
+	deleting       bool  // it has a deletionTimestamp
 	leaving        bool  // the operator has asked to remove its finalizer, so it may be gone before the watch says so
 }
 
@@ -103,8 +106,14 @@ func newIndex(owner string, gather time.Duration) *index {
 	return &index{
 		owner: owner, gather: gather, records: newRecordSet(), brokers: make(map[types.NamespacedName]*brokerState),
 		readers: make(map[types.NamespacedName]map[*record]struct{}), reads: make(map[*record][]types.NamespacedName),
-		standing: make(map[metrics.Standing]int),
+		standing: make(map[metrics.Standing]int), unknown: make([]bool, len(kinds)),
 	}
+}
+
+func (x *index) setUnknown(kind int, unknown bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.unknown[kind] = unknown
 }
 
 // standings returns the number of objects in each state.
@@ -196,17 +205,20 @@ func (x *index) put(kind int, o v1.Topology, epoch uint8) error {
 	w := translationOf(k, x.owner, o, x.usersOf(o))
 	fresh := &record{
 		id: idOf(kind, o.GetNamespace(), o.GetName()), version: versionOf(o), signature: signatureOf(o), epoch: epoch,
-		settled: settled(o),
+		settled: settled(o), deleting: !o.GetDeletionTimestamp().IsZero(),
 	}
 	if w.known {
 		fresh.key, fresh.wanted = w.Key.Sum(), w.sum
+	}
+	if kind == permissionKind {
+		w.VirtualHost = o.VirtualHost() // also before its User has come
 	}
 	t := traits{vhost: w.VirtualHost, standing: metrics.StandingOf(string(k.name), o), drift: driftPolicyOf(o)}
 	if a := o.Common().Applied; a != nil {
 		t.incarnation = a.Incarnation
 	}
 	fresh.traits = unique.Make(t)
-	broker, shown, secrets, user := brokerOf(o), shownBy(o), secretNames(o), userOf(o)
+	broker, shown, secrets, user := brokerOf(o), shownBy(o), secretNames(o), granteeOf(o)
 	var err error
 	if fresh.packed, err = pack(o); err != nil {
 		return err
@@ -291,7 +303,7 @@ func settled(o v1.Topology) bool {
 	st := o.Common()
 	c := meta.FindStatusCondition(st.Conditions, condition.Ready)
 	return c != nil && isInBroker(*c) && c.ObservedGeneration == o.GetGeneration() && (c.Message != "" || advice(o) == "") &&
-		meta.FindStatusCondition(st.Conditions, condition.Drifted) == nil &&
+		meta.FindStatusCondition(st.Conditions, condition.Drifted) == nil && (st.Applied == nil || st.Applied.DeletionPolicy != "") &&
 		controllerutil.ContainsFinalizer(o, Finalizer) && o.GetDeletionTimestamp().IsZero()
 }
 
@@ -307,6 +319,7 @@ func (x *index) add(r *record, shown queueStats) {
 		m.depths[r] = &depth{shown: shown, now: shown}
 	}
 	if r.id.kind == uint8(userKind) {
+		m.users[userKey(r.namespace.Value(), r.name)] = r
 		m.userChanged(userKey(r.namespace.Value(), r.name))
 	}
 	// A settled object is reconciled only when the broker turns out to have a different state. That state has no secrets.
@@ -337,7 +350,7 @@ func (x *index) update(r, fresh *record) {
 	r.traits = fresh.traits
 	r.moveTo(vhost)
 	r.packed, r.version, r.signature = fresh.packed, fresh.version, fresh.signature
-	r.settled = fresh.settled
+	r.settled, r.deleting = fresh.settled, fresh.deleting
 	if changed {
 		if r.id.kind == uint8(userKind) {
 			m.userChanged(userKey(r.namespace.Value(), r.name))
@@ -407,6 +420,7 @@ func (x *index) remove(r *record) {
 	m.forget(r)
 	m.refer(r, object.Sum{})
 	if r.id.kind == uint8(userKind) {
+		delete(m.users, userKey(r.namespace.Value(), r.name))
 		m.userChanged(userKey(r.namespace.Value(), r.name))
 	}
 	if m.count() == 0 && m.state == absent {

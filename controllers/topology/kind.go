@@ -7,10 +7,11 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links;rules;devicepolicies;devicegroups;provisioningtemplates;devices,verbs=get;list;watch;patch
-// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status;rules/status;devicepolicies/status;devicegroups/status;provisioningtemplates/status;devices/status,verbs=patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts;exchanges;queues;bindings;topicpolicies;policies;operatorpolicies;users;permissions;roles;links;rules;devicepolicies;devicegroups;provisioningtemplates;devices;bans,verbs=get;list;watch;patch
+// +kubebuilder:rbac:groups=messaging.turnstone.dev,resources=virtualhosts/status;exchanges/status;queues/status;bindings/status;topicpolicies/status;policies/status;operatorpolicies/status;users/status;permissions/status;roles/status;links/status;rules/status;devicepolicies/status;devicegroups/status;provisioningtemplates/status;devices/status;bans/status,verbs=patch
 
 // kind is the part of the common reconciler that differs between Kubernetes kinds.
 type kind struct {
@@ -40,9 +41,20 @@ var kinds = []kind{
 	{object.KindDeviceGroup, "devicegroups", &v1.DeviceGroup{}, &v1.DeviceGroupList{}, deviceGroup},
 	{object.KindProvisioningTemplate, "provisioningtemplates", &v1.ProvisioningTemplate{}, &v1.ProvisioningTemplateList{}, provisioningTemplate},
 	{object.KindDevice, "devices", &v1.Device{}, &v1.DeviceList{}, device},
+	{object.KindBan, "bans", &v1.Ban{}, &v1.BanList{}, ban},
 }
 
 // kindIndex returns the index of a kind in kinds; -1 if Kubernetes has no objects of it.
 func kindIndex(name object.Kind) int {
 	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
+}
+
+// awaitSupport keeps objects from a broker that does not know their kind, which might refuse their whole batch.
+func (s *scope) awaitSupport() {
+	for _, e := range s.entries {
+		if !e.decided && s.brokerState.lacks[e.kind.name] {
+			e.released = e.deleting
+			e.decide(condition.Waiting(condition.BrokerUnavailable, "this version of the broker has no "+e.kind.plural+": upgrade it"))
+		}
+	}
 }

@@ -17,6 +17,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // A Rule is handled like a Link, whose ends are its webhooks.
@@ -111,6 +112,12 @@ func secretFieldsOf(given v1.LinkEnd, e *object.LinkEnd) (fields []secretField) 
 			fields = append(fields, secretField{*ref, func(value string) { *to = value }})
 		}
 	}
+	if ref := given.UserRef; ref != nil {
+		if given.TLS == nil || given.TLS.CASecretRef == nil {
+			add(&v1.SecretKeyReference{Name: secretOfUser + ref.Name, Key: resource.KeyCA}, &e.TLS.CA)
+		}
+		given.URLSecretRef = &v1.SecretKeyReference{Name: secretOfUser + ref.Name, Key: schemeOf(given.Protocol)}
+	}
 	if ref := given.URLSecretRef; ref != nil {
 		fields = append(fields, secretField{*ref, func(value string) { e.URLs = SplitURLs(value) }})
 	}
@@ -177,7 +184,10 @@ func conceal(given v1.LinkEnd, e *object.LinkEnd) {
 			*text = object.HiddenSecret
 		}
 	}
-	if len(e.URLs) == 0 || given.URLSecretRef == nil {
+	if given.UserRef != nil {
+		e.TLS.CA = object.HiddenSecret
+	}
+	if len(e.URLs) == 0 || given.URLSecretRef == nil && given.UserRef == nil {
 		if !ShowsURLs(e.URLs, given.URLs) && len(e.URLs) > 0 {
 			e.URLs = []string{e.Location()} // a former spec may have taken them from a Secret
 		}
@@ -208,7 +218,7 @@ func (e *entry) concealChange(c *v1.PlannedChange) {
 	case e.kind.name == object.KindRule && strings.Contains(c.Field+c.Old+c.New, "webhook"):
 		hide(&c.Old, &c.New)
 	case side != v1.SourceEnd && side != v1.TargetEnd:
-	case field == "", field == "tls", field == "tls.ca", field == "tls.certificate", given.URLSecretRef != nil && (isURL || field == "username"):
+	case field == "", field == "tls", field == "tls.ca", field == "tls.certificate", (given.URLSecretRef != nil || given.UserRef != nil) && (isURL || field == "username"):
 		hide(&c.Old, &c.New)
 	case isURL:
 		hide(&c.Old)
@@ -234,6 +244,17 @@ func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1.Runner, read ma
 	var versions []string
 	values := make(map[v1.SecretKeyReference]string)
 	for _, ref := range SecretsOf(l) {
+		if user, ok := strings.CutPrefix(ref.Name, secretOfUser); ok {
+			value, version, why, err := r.valueOfUser(ctx, l.GetNamespace(), user, ref.Key)
+			if why != nil {
+				refuse(*why)
+			}
+			if why != nil || err != nil {
+				return err
+			}
+			values[ref], versions = value, append(versions, version)
+			continue
+		}
 		name := types.NamespacedName{Namespace: l.GetNamespace(), Name: ref.Name}
 		if read[name] == nil {
 			given := &corev1.Secret{}
@@ -255,6 +276,9 @@ func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1.Runner, read ma
 		versions = append(versions, inlineSecrets(name, end)...)
 		for _, f := range secretFieldsOf(ends[name], end) {
 			f.set(values[f.ref])
+		}
+		if given := ends[name]; given.UserRef != nil && !isSecure(end.URLs[0]) && (given.TLS == nil || given.TLS.CASecretRef == nil) {
+			end.TLS.CA = ""
 		}
 		return end.SetURLs(end.URLs...)
 	})
@@ -300,20 +324,11 @@ func isOnce(o v1.Topology) bool {
 	return ok && l.Spec.Mode == string(object.LinkOnce)
 }
 
-// driftPolicyOf returns the policy that applies to an object. A link of mode once would move more messages each time it came back.
+// driftPolicyOf returns the policy that applies to an object. A link of mode once would move more messages each time it came back,
+// and the broker deletes a ban that has ended.
 func driftPolicyOf(o v1.Topology) v1.DriftPolicy {
-	if isOnce(o) {
+	if isOnce(o) || HasExpired(o) {
 		return v1.DriftIgnore
 	}
 	return o.Managed().DriftPolicy
-}
-
-// awaitLinkSupport keeps links and rules from a broker that does not know their kind, which might refuse their whole batch.
-func (s *scope) awaitLinkSupport() {
-	for _, e := range s.entries {
-		if m := s.brokerState; !e.decided && (e.kind.name == object.KindLink && !m.knowsLinks || e.kind.name == object.KindRule && !m.knowsRules || e.kind.name.IsOfFleet() && !m.knowsDevices) {
-			e.released = e.deleting
-			e.decide(condition.Waiting(condition.BrokerUnavailable, "this version of the broker has no "+e.kind.plural+": upgrade it"))
-		}
-	}
 }

@@ -50,7 +50,7 @@ func (r *Reconciler) updateLinkStatuses(ctx context.Context, s *scope) error {
 		return nil
 	}
 	m.linksAt = now.Add(r.options.Refresh)
-	if len(m.links) == 0 && m.knowsLinks {
+	if len(m.links) == 0 && m.lacks != nil && !m.lacks[object.KindLink] {
 		var err error
 		if m.links, err = r.readLinks(ctx, s); err != nil {
 			return err
@@ -102,7 +102,7 @@ func listLinks(ctx context.Context, s *scope) ([]admin.Link, error) {
 
 // listRules returns the rules as the links that they run as.
 func listRules(ctx context.Context, s *scope) (links []admin.Link, err error) {
-	if !s.brokerState.knowsRules {
+	if s.brokerState.lacks[object.KindRule] {
 		return nil, nil
 	}
 	rules, err := s.admin.Rules(ctx, admin.Query{})

@@ -39,7 +39,7 @@ func (b *broker) has(kind object.Kind, name string) string {
 	list := b.node.Objects(kind)
 	for _, o := range list {
 		if o.Name == name {
-			return fmt.Sprintf("%s %s %s", o.Owner, o.Ref, o.Spec)
+			return fmt.Sprintf("%s %s %s", o.Owner, topology.ObjectOf(o.Ref), o.Spec)
 		}
 	}
 	return "nothing"

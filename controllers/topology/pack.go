@@ -32,7 +32,7 @@ var words = []string{
 	`,"durable":true,"deletionPolicy":"DeleteIfEmpty"},"status":{"observedGeneration":1,`,
 	`"},"driftPolicy":"Correct","ownershipPolicy":"Exclusive","vhost":"`,
 	`"conditions":[{"type":"Ready","status":"True","observedGeneration":1,"lastTransitionTime":"`,
-	`","reason":"Synced","message":""}],"applied":{"generation":1,"incarnation":""}`,
+	`","reason":"Synced","message":""}],"applied":{"generation":1,"incarnation":"","deletionPolicy":"Delete`,
 	`,"deletionPolicy":"Delete"},"status":{"observedGeneration":1,`,
 	`,"durable":true,"deletionPolicy":"Delete"`,
 	`"destinationType":"queue","destination":"`,
@@ -139,7 +139,7 @@ func translationOf(k *kind, owner string, o v1.Topology, users map[types.Namespa
 	if err != nil {
 		return translation{}
 	}
-	w.Owner, w.Ref = owner, o.GetNamespace()+"/"+o.GetName()
+	w.Owner, w.Ref = owner, markOf(o).String()
 	sum, err := w.Sum()
 	return translation{w, err == nil, sum}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -17,13 +16,6 @@ import (
 // planSize is how many changes are planned in one call: enough to plan related changes together.
 const planSize = 10_000
 
-// isPlanned reports whether the operator must only report the planned change for an object. An unexpected value of the
-// annotation more likely means a plan than not, and a plan can be carried out later.
-func isPlanned(o client.Object) bool {
-	v, ok := o.GetAnnotations()[v1.PlanAnnotation]
-	return ok && v != "false"
-}
-
 // dropImpossiblePlans removes deletions in namespaces that are being deleted from their plan: no object there can wait for a
 // person's decision. Their resources in the broker stay, since their deletion was not approved.
 func (r *Reconciler) dropImpossiblePlans(ctx context.Context, s *scope) {
@@ -33,7 +25,7 @@ func (r *Reconciler) dropImpossiblePlans(ctx context.Context, s *scope) {
 		}
 		ends, err := r.terminating(ctx, e.object.GetNamespace())
 		if e.failed = err; err == nil && ends {
-			e.planned, e.released = false, true
+			e.planned, e.released, e.unapproved = false, true, true
 			e.decide(condition.Waiting(condition.Pending, "left in the broker"))
 			r.event(e, corev1.EventTypeWarning, "Abandoned", fmt.Sprintf("it was under plan when its namespace was deleted: %s is left in the broker, if it is there", e.kind.name))
 		}

@@ -36,11 +36,13 @@ func (x *index) without(m *brokerState) bool {
 	return m.count() > 0
 }
 
-// exists records that a broker exists; it reports whether objects name it.
-func (x *index) exists(m *brokerState, fingerprint string) bool {
+// exists records that a broker exists. It reports whether there is work: objects that name the broker, or else its leftovers.
+func (x *index) exists(m *brokerState, b *v1.MessageBroker) bool {
+	fingerprint := fingerprint(b)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if m.fingerprint != fingerprint {
+		m.swept, m.verified = false, m.verified && m.count() > 0
 		m.touchAll(x, func(r *record) bool { return r.outageReported && !r.taken })
 	}
 	if m.fingerprint != fingerprint || m.urgent {
@@ -50,7 +52,8 @@ func (x *index) exists(m *brokerState, fingerprint string) bool {
 		m.state = unknown
 		m.touchAll(x, func(*record) bool { return true })
 	}
-	return m.count() > 0
+	serves := !b.Hibernates() && condition.IsReady(b.Status.Conditions)
+	return m.count() > 0 || serves && (!m.swept || len(m.unexamined)+len(m.leftovers) > 0)
 }
 
 // silent records that a broker does not answer; it reports whether that has lasted long enough for the statuses.
@@ -65,7 +68,7 @@ func (x *index) silent(m *brokerState, err error) bool {
 		m.since = now
 	}
 	m.failures++
-	m.err, m.next, m.verified = err, now.Add(backoff(m.failures)), false
+	m.err, m.next, m.verified, m.swept = err, now.Add(backoff(m.failures)), false, false
 	lasts := m.state == unreachable || certain(err) || now.Sub(m.since) >= silentAfter || m.state == unknown && m.failures > 1
 	if errorClass := errorClass(err); lasts && (m.state != unreachable || m.errorClass != errorClass) {
 		m.state, m.errorClass = unreachable, errorClass
@@ -78,7 +81,7 @@ func (x *index) silent(m *brokerState, err error) bool {
 func (x *index) answered(m *brokerState) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	m.err, m.failures, m.next = nil, 0, time.Time{}
+	m.err, m.failures, m.next, m.swept = nil, 0, time.Time{}, true
 	if m.state != reachable {
 		m.state = reachable
 		m.touchAll(x, func(r *record) bool { return r.outageReported && !r.taken })
@@ -127,9 +130,13 @@ func (x *index) mayHaveKey(m *brokerState, i id, key object.Sum) bool {
 }
 
 // living returns how many objects are in a virtual host. Those of namespaces that are not allowed do not count.
-func (x *index) living(m *brokerState, vhost string) (n int) {
+func (x *index) living(m *brokerState, vhost string) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	return m.livingIn(vhost)
+}
+
+func (m *brokerState) livingIn(vhost string) (n int) {
 	for namespace := range m.namespaces {
 		if m.verdicts[namespace.Value()].covers(vhost) {
 			n += m.living[vhostNamespace{vhost, namespace}]
@@ -223,6 +230,10 @@ func (x *index) done(s *scope, refresh time.Duration) {
 			continue // it is gone
 		}
 		x.settle(m, e, now, refresh)
+		next, retries := m.retries[r]
+		if at := e.changesAt(now); !at.IsZero() && (!retries || at.Before(next.at)) {
+			m.again(r, at, next.failures)
+		}
 		if revision, ok := m.overtaken[r]; ok {
 			m.secretsChanged(r, revision)
 		}

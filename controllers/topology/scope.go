@@ -18,6 +18,7 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/undecodable"
 )
 
 // scope is one reconcile of a broker with the changed objects.
@@ -59,6 +60,8 @@ type entry struct {
 	accessKey  accessKey        // of a user
 	credential deviceCredential // of a device
 	members    *int32           // of a group; nil unless they were counted
+	// incomplete is why the binding of a user lacks something. The broker has the user all the same.
+	incomplete *condition.State
 
 	// The decisions of the reconcile's steps.
 
@@ -78,7 +81,10 @@ type entry struct {
 	instead    string // ref of the broker's resource in place of the deleted one: no other entry deletes it
 	discards   bool   // its change may lose the messages of a link or a rule
 	vanished   bool   // it was deleted before it had a finalizer
+	expired    bool   // it is a Ban that has ended
+	unapproved bool   // it was deleted under plan, and cannot wait for a decision
 	plan       *v1.Plan
+	stallsAt   time.Time // when its status is to report that it has waited too long
 }
 
 // DefaultOwner is the default owner of the operator's objects in a broker.
@@ -105,7 +111,7 @@ func (r *Reconciler) loadDirty(ctx context.Context, s *scope) {
 		}
 		s.entries = append(s.entries, &entry{
 			kind: kinds[record.id.kind], object: o, before: o.DeepCopyObject().(client.Object), deleting: !o.GetDeletionTimestamp().IsZero(), record: record,
-			planned: isPlanned(o), leaving: r.index.isLeaving(record),
+			planned: v1.IsPlanned(o), leaving: r.index.isLeaving(record),
 		})
 	}
 }
@@ -118,12 +124,16 @@ func (s *scope) translateObjects() {
 		if e.decided {
 			continue
 		}
+		if why := undecodable.Reason(e.object); why != "" && !e.deleting {
+			e.decide(condition.Stuck(condition.Invalid, why))
+			continue
+		}
 		var err error
 		if e.wanted, err = e.kind.translate(e.object, s); err != nil {
 			e.untranslatable(err)
 			continue
 		}
-		e.wanted.Owner, e.wanted.Ref = s.owner, e.ref()
+		e.wanted.Owner, e.wanted.Ref = s.owner, markOf(e.object).String()
 		if e.sum, err = e.wanted.Sum(); err != nil {
 			e.untranslatable(err)
 		}
@@ -165,5 +175,5 @@ func (e *entry) untranslatable(err error) {
 	} else {
 		e.decide(condition.Stuck(condition.Invalid, err.Error()))
 	}
-	e.released = e.deleting // the broker never had it, so there is nothing to delete
+	e.released = e.deleting // what the broker has from an earlier spec is a leftover then
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,7 +19,7 @@ import (
 
 // queueStats are the statistics in the status of a Queue.
 type queueStats struct {
-	messages, consumers, in, out int64
+	messages, consumers, in, out, deadLetters int64
 }
 
 // depth has the statistics of a queue that holds or held messages; other queues have none.
@@ -34,7 +35,7 @@ func shownBy(o v1.Topology) queueStats {
 		return queueStats{}
 	}
 	st := q.Status
-	return queueStats{st.Messages, st.Consumers, st.PublishRate, st.DeliverRate}
+	return queueStats{st.Messages, st.Consumers, st.PublishRate, st.DeliverRate, st.DeadLetters}
 }
 
 // updateQueueStatistics starts the reading of queues when it is due, and writes the statuses that changed most, as far as the
@@ -136,11 +137,25 @@ func (x *index) measured(m *brokerState) (changed []*record, done bool) {
 func (x *index) measure(m *brokerState, q admin.QueueState, now time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	first := m.byKey[object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost, Name: q.Name}.Sum()]
+	name, isSubQueue := strings.CutSuffix(q.Name, object.DeadLetterSuffix)
+	first := m.byKey[object.Key{Kind: object.KindQueue, VirtualHost: q.VirtualHost, Name: name}.Sum()]
 	for r := first; r != nil; r = r.next {
-		if r == first && r.next == nil || r.settled { // of several, those that are in conflict have no statistics
+		switch {
+		case first.next != nil && !r.settled: // of several, those that are in conflict have no statistics
+		case isSubQueue:
+			m.measuredDeadLetters(r, int64(q.Ready+q.Unacked))
+		default:
 			m.measured(r, q, now)
 		}
+	}
+}
+
+func (m *brokerState) measuredDeadLetters(r *record, n int64) {
+	if m.depths[r] == nil && n > 0 {
+		m.depths[r] = &depth{}
+	}
+	if d := m.depths[r]; d != nil {
+		d.now.deadLetters = n
 	}
 }
 
@@ -153,7 +168,7 @@ func (m *brokerState) measured(r *record, q admin.QueueState, now time.Time) {
 		d = &depth{}
 		m.depths[r] = d
 	}
-	n := queueStats{messages: int64(q.Ready + q.Unacked), consumers: int64(q.Consumers)}
+	n := queueStats{messages: int64(q.Ready + q.Unacked), consumers: int64(q.Consumers), deadLetters: d.now.deadLetters}
 	if !d.at.IsZero() && q.Published >= d.published && q.Delivered >= d.delivered { // otherwise the queue was opened again
 		seconds := now.Sub(d.at).Seconds()
 		n.in, n.out = perSecond(q.Published-d.published, seconds), perSecond(q.Delivered-d.delivered, seconds)
@@ -179,7 +194,7 @@ func share(a, b queueStats) float64 {
 		}
 		return float64(max(x, y)-min(x, y)) / float64(max(x, y))
 	}
-	return max(of(a.messages, b.messages), of(a.consumers, b.consumers), of(a.in, b.in), of(a.out, b.out))
+	return max(of(a.messages, b.messages), of(a.consumers, b.consumers), of(a.in, b.in), of(a.out, b.out), of(a.deadLetters, b.deadLetters))
 }
 
 // writeDepth writes the statistics of one queue.
@@ -198,7 +213,7 @@ func (r *Reconciler) writeDepth(ctx context.Context, q *record) error {
 	}
 	before := o.DeepCopyObject().(client.Object)
 	st := &o.(*v1.Queue).Status
-	st.Messages, st.Consumers, st.PublishRate, st.DeliverRate = n.messages, n.consumers, n.in, n.out
+	st.Messages, st.Consumers, st.PublishRate, st.DeliverRate, st.DeadLetters = n.messages, n.consumers, n.in, n.out, n.deadLetters
 	err = r.calling(func() error { return r.Status().Patch(ctx, o, client.MergeFrom(before)) })
 	if apierrors.IsNotFound(err) {
 		return nil

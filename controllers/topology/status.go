@@ -107,17 +107,18 @@ func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error 
 	if e.state.Ready && e.state.Message == "" {
 		e.state.Message = advice(o)
 	}
+	wasStalled, shown := meta.IsStatusConditionTrue(st.Conditions, condition.Stalled), e.shownState(s, st, time.Now())
 	if e.state.Ready && before.Reason == condition.LinkRetrying && before.ObservedGeneration == o.GetGeneration() {
 		before.Reason, before.Message = e.state.Reason, e.state.Message // only a reading of the link ends that, and this is no event
 	} else {
-		condition.Set(&st.Conditions, o.GetGeneration(), e.state)
+		condition.Set(&st.Conditions, o.GetGeneration(), shown)
 	}
 	e.reportDrift(st, o.GetGeneration())
 	switch {
 	case e.follows != nil:
 		st.Applied = nil // the broker got another object
-	case e.state.Ready && !e.given(s.incarnation):
-		st.Applied = &v1.Applied{Generation: o.GetGeneration(), Incarnation: s.incarnation}
+	case e.state.Ready && (!e.given(s.incarnation) || st.Applied != nil && st.Applied.DeletionPolicy == ""):
+		st.Applied = &v1.Applied{Generation: o.GetGeneration(), Incarnation: s.incarnation, DeletionPolicy: o.Deletion()}
 	}
 	e.details(o)
 	if equality.Semantic.DeepEqual(o, e.object) {
@@ -132,13 +133,16 @@ func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error 
 		return fmt.Errorf("status of %s %s: %w", e.kind.name, e.ref(), err)
 	}
 	r.eventOfDrift(e)
-	r.eventOfState(e, before)
+	r.eventOfState(e, shown, before, wasStalled)
 	e.object = o
 	return r.index.wrote(e.record, o)
 }
 
 // advice returns the message of the condition Ready for a correct object whose effect may surprise its owner.
 func advice(o v1.Topology) string {
+	if HasExpired(o) {
+		return "the ban has ended, as spec.expires says"
+	}
 	if _, ok := o.(*v1.VirtualHost); ok && o.Deletion() == v1.DeletionDelete {
 		return "deleting this object deletes the virtual host with its queues and messages; with spec.deletionPolicy: DeleteIfEmpty it waits until there are none"
 	}
@@ -152,13 +156,13 @@ var passing = map[string]bool{
 
 // eventOfState emits an event for a change of the condition Ready, but not for an object that is new and Ready: that
 // would be a call of the API for each.
-func (r *Reconciler) eventOfState(e *entry, before metav1.Condition) {
+func (r *Reconciler) eventOfState(e *entry, now condition.State, before metav1.Condition, wasStalled bool) {
 	switch {
-	case before.Reason == e.state.Reason && (before.Message == e.state.Message || !e.state.Stalled):
-	case e.state.Ready && before.Reason != "" && !passing[before.Reason]:
+	case before.Reason == now.Reason && (before.Message == now.Message && wasStalled || !now.Stalled):
+	case now.Ready && before.Reason != "" && !passing[before.Reason]:
 		r.event(e, corev1.EventTypeNormal, condition.Synced, "the broker has it")
-	case e.state.Stalled:
-		r.event(e, corev1.EventTypeWarning, e.state.Reason, e.state.Message)
+	case now.Stalled:
+		r.event(e, corev1.EventTypeWarning, now.Reason, now.Message)
 	}
 }
 
@@ -173,7 +177,7 @@ func (e *entry) details(o v1.Topology) {
 		}
 		o.Status.Username = o.NameInBroker()
 		o.Status.PasswordVersion = e.passwordVersion()
-		o.Status.Binding = &v1.LocalReference{Name: CredentialsSecret(o.Name)}
+		o.Status.Binding = &v1.LocalReference{Name: o.SecretTemplate().Name}
 	case v1.Runner:
 		if e.state.Ready {
 			o.Progress().SecretsVersion = e.secret.version

@@ -35,7 +35,9 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/controllers/undecodable"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -236,6 +238,7 @@ type serving struct {
 	owner, namespace string
 	queueWrites      float64 // see topology.Options.QueueStatusWrites
 	releaseAfter     time.Duration
+	subscriptions    bool           // their controller runs too
 	networks         []netip.Prefix // see connection.Pool; nil is loopback, where the tests' brokers are
 	wrap             func(client.WithWatch) client.Client
 }
@@ -252,7 +255,9 @@ func (v serving) start() *operator {
 		namespaces = []string{v.namespace}
 		caches.DefaultNamespaces = map[string]cache.Config{v.namespace: {}}
 	}
-	m, err := ctrl.NewManager(restConfig, ctrl.Options{
+	guarded := rest.CopyConfig(restConfig)
+	guarded.Wrap(undecodable.Guard)
+	m, err := ctrl.NewManager(guarded, ctrl.Options{
 		Scheme: all, Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: &skip}, Cache: caches,
 		NewClient: func(c *rest.Config, o client.Options) (client.Client, error) {
 			w, err := client.NewWithWatch(c, o)
@@ -276,6 +281,9 @@ func (v serving) start() *operator {
 	Expect(topology.SetupWithManager(ctx, m, topology.Options{
 		Connections: pool, Gather: 20 * time.Millisecond, Refresh: 2 * time.Second, Owner: v.owner, Namespaces: namespaces, QueueStatusWrites: v.queueWrites, ReleaseAfter: v.releaseAfter,
 	})).To(Succeed())
+	if v.subscriptions {
+		Expect(subscription.Setup(ctx, m)).To(Succeed())
+	}
 	o := &operator{cancel: cancel, ended: make(chan struct{})}
 	go func() { // ends when the test cancels
 		defer GinkgoRecover()

@@ -37,7 +37,9 @@ func (r *Reconciler) applyToBroker(ctx context.Context, s *scope) {
 		return
 	}
 	r.index.answered(s.brokerState)
-	r.streams.follow(s)
+	if r.index.named(s.brokerState) {
+		r.streams.follow(s)
+	}
 }
 
 // keepNonEmptyVhosts delays the deletion of virtual hosts in which other objects are: the broker would delete those too,
@@ -86,9 +88,14 @@ func (r *Reconciler) unavailable(s *scope, err error) {
 		if e.postponed = !lasts; e.postponed {
 			continue
 		}
+		if _, external := connection.SecretOf(s.broker.Name); e.hasStaleMark() && !external {
+			e.unreached = true
+			e.decide(condition.Waiting(condition.DeletionBlocked, "the broker has yet to learn of the changed spec.deletionPolicy: "+s.unreachedText(err)))
+			continue
+		}
 		if asleep && e.deleting && !e.planned { // a hibernation has no known end, and the broker's data are kept
 			e.released = true
-			r.event(e, corev1.EventTypeWarning, "Abandoned", fmt.Sprintf("deleted while its broker is Hibernated: it still has the %s", e.kind.name))
+			r.event(e, corev1.EventTypeWarning, "Abandoned", fmt.Sprintf("deleted while its broker is Hibernated: spec.deletionPolicy applies to the %s when it wakes", e.kind.name))
 		}
 		e.unreached = true
 		e.decide(condition.Waiting(refusal(err), s.unreachedText(err)))
@@ -158,13 +165,19 @@ func (r *Reconciler) exchange(ctx context.Context, s *scope) error {
 	if err := r.protectRetainedUsers(ctx, s); err != nil {
 		return err
 	}
-	s.awaitLinkSupport()
+	if err := r.unmarkRetained(ctx, s); err != nil {
+		return err
+	}
+	s.awaitSupport()
 	s.awaitConflictingUsers()
 	doing, planned := apart(r.compare(s))
 	if err := r.applyUsersFirst(ctx, s, doing); err != nil {
 		return err
 	}
-	return r.propose(ctx, s, planned)
+	if err := r.propose(ctx, s, planned); err != nil {
+		return err
+	}
+	return r.removeLeftovers(ctx, s)
 }
 
 // compare returns the entries that need a call to the broker.
@@ -175,14 +188,21 @@ func (r *Reconciler) compare(s *scope) []*entry {
 			continue
 		}
 		have := r.index.has(s.brokerState, e)
+		e.expired = !e.deleting && HasExpired(e.object)
 		switch {
+		case e.expired && have == (object.Sum{}):
+			e.decide(condition.OK(condition.Synced, ""))
+		case e.expired:
+			asked = append(asked, e)
 		case !e.deleting && have == (object.Sum{}) && isOnce(e.object) && e.given(s.incarnation): // not even new secrets start it again
 			e.decide(condition.OK(condition.Synced, ""))
 		case e.deleting, e.newSecrets(), have == e.sum && e.resend && e.mayResend():
 			asked = append(asked, e)
 		case have == e.sum:
 			e.decide(condition.OK(condition.Synced, ""))
-		case e.differs(s):
+		case e.given(s.incarnation) && e.lacksOnlyMark(have) && (e.planned || isOnce(e.object)):
+			e.decide(condition.OK(condition.Synced, ""))
+		case e.lacksOnlyMark(have), e.differs(s):
 			asked = append(asked, e)
 		}
 	}
@@ -300,7 +320,11 @@ var deletions = map[v1.DeletionPolicy]object.Deletion{
 
 // change returns the change to send to the broker for an entry; ask is false when there is none.
 func (e *entry) change() (c object.Change, ask bool, err error) {
-	c.Object, c.Discard = e.wanted, e.discards
+	c.Object, c.Discard = e.wanted, e.discards || !e.deleting && e.mayShortenBan()
+	if e.expired {
+		c.Delete, c.Discard, c.Ref = object.DeleteAlways, false, ""
+		return c, true, nil
+	}
 	if e.deleting {
 		c.Delete, ask = Deletion(e.object)
 		switch {
@@ -341,6 +365,10 @@ func (e *entry) outcome(r object.Result) {
 		}
 		e.decide(condition.OK(condition.Synced, ""))
 	case object.Deleted:
+		if e.expired {
+			e.decide(condition.OK(condition.Synced, ""))
+			break
+		}
 		e.released = true
 		e.decide(condition.Waiting(condition.Pending, "deleted in the broker"))
 	case object.Conflict:
@@ -374,7 +402,7 @@ func (e *entry) refused(r object.Result) {
 func remedy(r object.Reason) string {
 	switch r {
 	case object.ReasonNotEmpty:
-		return "; consume or purge them, or set spec.deletionPolicy to Delete to lose them or to Retain to leave all in the broker"
+		return "; consume or delete them, or set spec.deletionPolicy to Delete to lose them or to Retain to leave all in the broker"
 	case object.ReasonInUse:
 		return "; end what uses it, or set spec.deletionPolicy to Delete, or to Retain to leave it in the broker"
 	}

@@ -10,7 +10,8 @@
 //
 // A broker is a MessageBroker, also one of another namespace (admission.go), or one that a connection Secret names
 // (reference.go). Of several objects for one resource one owns it (claim.go), so a reconcile handles them together.
-// For an object under plan the operator asks the broker and changes nothing (plan.go).
+// For an object under plan the operator asks the broker and changes nothing (plan.go). Resources that no object declares any more are
+// found by their marks, and deleted (leftover.go).
 package topology
 
 import (
@@ -58,7 +59,7 @@ type Options struct {
 	// Refresh is how often depth and consumers of queues and the states of links are read, passwords and plans checked, and digests compared
 	// besides the change stream.
 	Refresh time.Duration
-	// ReleaseAfter is how long the deletion of an object waits for a broker that does not answer.
+	// ReleaseAfter is how long the deletion of an object waits for a broker that does not answer, and a leftover for its object.
 	ReleaseAfter time.Duration
 	// Owner is the owner of the operator's objects in brokers: operators that serve one broker each need another.
 	Owner string
@@ -141,6 +142,11 @@ func SetupWithManager(ctx context.Context, m ctrl.Manager, o Options) error {
 // everywhere reports whether the objects of all namespaces are reconciled.
 func (r *Reconciler) everywhere() bool { return len(r.options.Namespaces) == 0 }
 
+// serves reports whether the objects of a namespace are reconciled.
+func (r *Reconciler) serves(namespace string) bool {
+	return r.everywhere() || slices.Contains(r.options.Namespaces, namespace)
+}
+
 func orElse[T comparable](v, otherwise T) T {
 	var zero T
 	if v == zero {
@@ -194,13 +200,14 @@ var steps = []step{
 	(*Reconciler).describeFleets,
 
 	(*Reconciler).writeBindings,
+	func(r *Reconciler, _ context.Context, s *scope) { r.index.noteDepartures(s) },
 	(*Reconciler).removeFinalizers,
 	(*Reconciler).writeStatuses,
 }
 
 // Reconcile brings the topology of one broker in line with its Kubernetes objects:
 //
-//  1. Find the broker. Stop if it has no objects; if it is paused, only report that.
+//  1. Find the broker. Stop if it has neither objects nor leftovers; if it is paused, only report that.
 //  2. Check the permissions of the objects' namespaces.
 //  3. Run the steps: load and check the changed objects, apply them to the broker, write the results to Kubernetes.
 //  4. Record the outcome in the index, update the statistics of queues and links, and schedule the next reconcile.
@@ -209,8 +216,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, q ctrl.Request) (ctrl.Result
 	if err := r.findBroker(ctx, q.NamespacedName, s); err != nil {
 		return ctrl.Result{}, err
 	}
-	if s.broker == nil && !r.index.without(s.brokerState) || s.broker != nil && !r.index.exists(s.brokerState, fingerprint(s.broker)) {
-		return ctrl.Result{}, nil // there are no objects in it
+	if s.broker == nil && !r.index.without(s.brokerState) || s.broker != nil && !r.index.exists(s.brokerState, s.broker) {
+		return ctrl.Result{}, nil // there is nothing to do
 	}
 	if s.broker != nil && s.broker.Paused() {
 		return ctrl.Result{RequeueAfter: r.pause(ctx, s)}, nil
@@ -267,7 +274,7 @@ func (r *Reconciler) findBroker(ctx context.Context, key types.NamespacedName, s
 		r.findExternal(key, s)
 		return nil
 	}
-	if s.unseen = !r.everywhere() && !slices.Contains(r.options.Namespaces, key.Namespace); s.unseen {
+	if s.unseen = !r.serves(key.Namespace); s.unseen {
 		return nil
 	}
 	b := &v1.MessageBroker{}

@@ -20,7 +20,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
-	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -97,7 +96,7 @@ var _ = Describe("A topology object in a broker", func() {
 		Expect(b.objects(object.KindBinding)).To(HaveLen(1))
 
 		secret := &corev1.Secret{}
-		Expect(api.Get(ctx, client.ObjectKey{Namespace: b.namespace, Name: topology.CredentialsSecret("app")}, secret)).To(Succeed())
+		Expect(api.Get(ctx, client.ObjectKey{Namespace: b.namespace, Name: v1.DefaultSecretName("app")}, secret)).To(Succeed())
 		Expect(string(secret.Data["amqp_url"])).To(HavePrefix("amqp://app:"))
 	})
 

@@ -134,6 +134,11 @@ func queue(o v1.Topology, _ *scope) (object.Object, error) {
 	if err != nil {
 		return object.Object{}, err
 	}
+	if s.Defaults == v1.DefaultsServiceBus {
+		given := arguments
+		arguments = object.ServiceBusArguments(o.NameInBroker())
+		maps.Copy(arguments, given)
+	}
 	settings(arguments, s.QueueSettings)
 	return object.New(object.KindQueue, s.VHost, o.NameInBroker(), object.QueueSpec{
 		Durable: s.Durable == nil || *s.Durable, AutoDelete: s.AutoDelete, Arguments: arguments,
@@ -302,7 +307,7 @@ func (e *missingError) Error() string { return e.text }
 
 // Translate returns the object that a broker should have for a Kubernetes object, as the reconciler does, for other programs.
 // The map has the Users of the object's namespace by name, for a Permission or a Link that names a User. The CRDs' defaults must be set.
-// A Link has object.HiddenSecret for the values of its Secrets.
+// The result's ref is unmarked. A Link has object.HiddenSecret for the values of its Secrets.
 func Translate(o v1.Topology, users map[string]*v1.User) (object.Object, error) {
 	for _, k := range kinds {
 		if reflect.TypeOf(k.sample) != reflect.TypeOf(o) {

@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/hmac"
@@ -12,7 +11,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -33,9 +31,6 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
-
-// CredentialsSecret returns the name of the Secret with which clients connect as a user: its binding.
-func CredentialsSecret(user string) string { return user + "-user-credentials" }
 
 // Annotations and keys of the binding beside those of the specification.
 const (
@@ -78,11 +73,15 @@ func (r *Reconciler) loadPasswords(ctx context.Context, s *scope) {
 
 // password determines the password of a user. Its binding is created before the broker is called, and changed after.
 func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1.User) error {
-	had, err := r.binding(ctx, u)
-	if err != nil || had != nil && !belongs(had, u) {
-		return e.foreignBinding(u, err)
+	if err := checkTemplate(u.SecretTemplate()); err != nil {
+		e.decide(condition.Stuck(condition.Invalid, err.Error()))
+		return nil
 	}
-	if had != nil && !metav1.IsControlledBy(had, u) && !isFor(had, s.broker) {
+	had, exists, err := r.sourceBinding(ctx, e, u)
+	if err != nil || e.state.Reason == condition.SecretNotFound {
+		return err
+	}
+	if had != nil && !metav1.IsControlledBy(had, u) && !r.isFor(ctx, s, had) {
 		// Neither the password of the earlier User nor the permission to send its Secret applies to another broker.
 		had.Data, had.Annotations = nil, nil
 	}
@@ -100,44 +99,10 @@ func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1.Use
 	default:
 		err = r.madePassword(ctx, s, e, u, had)
 	}
-	if err != nil || e.decided || e.planned || had != nil {
+	if err != nil || e.decided || e.planned || exists {
 		return err
 	}
 	return r.makeBinding(ctx, s, e, u)
-}
-
-func (e *entry) foreignBinding(u *v1.User, err error) error {
-	if err == nil {
-		e.decide(condition.Stuck(condition.SecretNotFound, fmt.Sprintf("Secret %q exists and is not the operator's: delete it, or give the User another name", CredentialsSecret(u.Name))))
-	}
-	return err
-}
-
-// belongs reports whether a binding is that of a user, or of an earlier one of the same name, whose binding is taken
-// over before the garbage collector deletes it.
-func belongs(b *corev1.Secret, u *v1.User) bool {
-	owner := metav1.GetControllerOf(b)
-	return owner != nil && owner.Kind == "User" && owner.Name == u.Name
-}
-
-// isFor reports whether a binding was made for a MessageBroker. The name of a connection Secret identifies no broker:
-// its address can change.
-func isFor(b *corev1.Secret, broker *v1.MessageBroker) bool {
-	_, external := connection.SecretOf(broker.Name)
-	return !external && string(b.Data["host"]) == resource.Host(client.ObjectKeyFromObject(broker))
-}
-
-// binding reads the Secret of a user; nil if there is none.
-func (r *Reconciler) binding(ctx context.Context, u *v1.User) (*corev1.Secret, error) {
-	b := &corev1.Secret{}
-	err := r.Get(ctx, types.NamespacedName{Namespace: u.Namespace, Name: CredentialsSecret(u.Name)}, b)
-	if apierrors.IsNotFound(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("get binding of User %s/%s: %w", u.Namespace, u.Name, err)
-	}
-	return b, nil
 }
 
 // sourceOf identifies a key of a Secret in one of its versions, which is UID/RESOURCEVERSION.
@@ -154,6 +119,8 @@ func (r *Reconciler) givenSecret(ctx context.Context, s *scope, e *entry, had *c
 		return "", fmt.Errorf("get Secret %s of User %s: %w", name, e.ref(), err)
 	case !mayLeave(s, given) && !hasLeft(had, given, key):
 		e.decide(condition.Waiting(condition.SecretNotShared, fmt.Sprintf("Secret %q would be sent to a broker outside of namespace %q: label it %s=true to allow that", name, e.object.GetNamespace(), labelShared)))
+	case given.Labels[labelShared] != "true" && e.object.(*v1.User).SecretTemplate().Metadata.Labels[labelShared] == "true":
+		e.decide(condition.Waiting(condition.SecretNotShared, fmt.Sprintf("spec.secret would share the password of Secret %q: label that %s=true to allow it", name, labelShared)))
 	case len(given.Data[key]) == 0:
 		e.decide(condition.Waiting(condition.SecretNotFound, fmt.Sprintf("Secret %q has no key %q, or it is empty", name, key)))
 	default:
@@ -199,11 +166,12 @@ func (r *Reconciler) givenPassword(ctx context.Context, s *scope, e *entry, u *v
 	if err != nil {
 		return err
 	}
-	// An edited password shows by the URLs beside it, which the binding of an external broker may lack.
+	// An edited password shows by the URLs beside it, which the binding of an external broker or a load balancer may lack.
 	_, external := connection.SecretOf(s.broker.Name)
+	external = external || u.SecretTemplate().Endpoint == v1.EndpointExternal
 	if source := sourceOf(present, ref.Key, ref.Name); !external && had != nil && present != "" && had.Annotations[annotationSource] == source {
 		e.secret = secret{password: string(had.Data[resource.KeyPassword]), version: present, source: source}
-		if wanted, err := r.bindingOf(ctx, s, e, u); err == nil && sameContent(wanted, had) {
+		if wanted, err := r.bindingOf(ctx, s, e, u); err == nil && isUpToDate(had, wanted) {
 			return nil
 		}
 		e.secret = secret{}
@@ -299,138 +267,6 @@ func (r *Reconciler) newBroker(e *entry, err error) error {
 	return nil
 }
 
-// bindingOf returns the wanted binding of a user.
-func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1.User) (*corev1.Secret, error) {
-	from, err := r.waysIn(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	name := cmp.Or(u.Spec.ServiceAccountName, u.NameInBroker()) // any name goes with a token, but MQTT reads a virtual host before a colon
-	var b *corev1.Secret
-	if _, external := connection.SecretOf(s.broker.Name); external {
-		b = resource.ExternalCredentialSecret(CredentialsSecret(u.Name), name, e.secret.password, from)
-	} else {
-		b = resource.CredentialSecret(s.broker, CredentialsSecret(u.Name), name, e.secret.password, from.Data[resource.KeyCA])
-	}
-	e.accessKey.addTo(b, s.broker, u)
-	b.Namespace = u.Namespace // which may be another than the broker's
-	b.OwnerReferences = []metav1.OwnerReference{{
-		APIVersion: v1.GroupVersion.String(), Kind: "User", Name: u.Name, UID: u.UID, Controller: new(true),
-	}}
-	b.Annotations = map[string]string{}
-	for key, value := range map[string]string{
-		annotationSource: e.secret.source, annotationRevision: revisionText(u), annotationKeyRevision: keyRevisionText(u),
-	} {
-		if value != "" {
-			b.Annotations[key] = value
-		}
-	}
-	return b, nil
-}
-
-// makeBinding creates the Secret of a user that has none: no client knows another password.
-func (r *Reconciler) makeBinding(ctx context.Context, s *scope, e *entry, u *v1.User) error {
-	wanted, err := r.bindingOf(ctx, s, e, u)
-	if err != nil {
-		return r.newBroker(e, err)
-	}
-	err = r.Create(ctx, wanted)
-	if !apierrors.IsAlreadyExists(err) {
-		return err
-	}
-	there := &corev1.Secret{}
-	if err := r.live.Get(ctx, client.ObjectKeyFromObject(wanted), there); err != nil {
-		return fmt.Errorf("get binding of User %s: %w", e.ref(), err)
-	}
-	if belongs(there, u) { // made a moment ago: the next reconcile sees it
-		e.decide(condition.Waiting(condition.Pending, "its binding was just created"))
-		return nil
-	}
-	return e.foreignBinding(u, nil)
-}
-
-// writeBindings updates the bindings of users that are complete in the broker, and the authorities in the other bindings.
-func (r *Reconciler) writeBindings(ctx context.Context, s *scope) {
-	if s.broker == nil {
-		return
-	}
-	r.each(ctx, s, func(ctx context.Context, e *entry) error {
-		u, ok := e.object.(*v1.User)
-		if !ok || e.deleting || e.planned {
-			return nil
-		}
-		had, err := r.binding(ctx, u)
-		if err != nil || had == nil { // the cache is behind: the next reconcile sees it
-			return err
-		}
-		if !e.state.Ready {
-			return r.updateAuthorities(ctx, s, u, had)
-		}
-		wanted, err := r.bindingOf(ctx, s, e, u)
-		if gone := (*connection.SecretError)(nil); errors.As(err, &gone) {
-			return nil // the new Secret has it
-		}
-		if err != nil {
-			return client.IgnoreNotFound(err)
-		}
-		done := len(had.Data[keyNext]) == 0 && wanted.Annotations[annotationRevision] == had.Annotations[annotationRevision]
-		if done && sameContent(wanted, had) && metav1.IsControlledBy(had, u) {
-			return nil
-		}
-		return r.patchBinding(ctx, u, had, func(b *corev1.Secret) {
-			b.Data, b.OwnerReferences = wanted.Data, wanted.OwnerReferences
-			if b.Annotations == nil {
-				b.Annotations = map[string]string{}
-			}
-			for _, key := range []string{annotationSource, annotationRevision, annotationKeyRevision} {
-				delete(b.Annotations, key)
-			}
-			maps.Copy(b.Annotations, wanted.Annotations)
-		})
-	})
-}
-
-// updateAuthorities updates ca.crt alone. The clients of a User that is not Ready still use its binding, and a rotation of the
-// broker's authority does not wait for them.
-func (r *Reconciler) updateAuthorities(ctx context.Context, s *scope, u *v1.User, had *corev1.Secret) error {
-	if !belongs(had, u) || !isFor(had, s.broker) {
-		return nil
-	}
-	from, err := r.waysIn(ctx, s)
-	if err != nil {
-		return client.IgnoreNotFound(err)
-	}
-	authorities := from.Data[resource.KeyCA]
-	if bytes.Equal(authorities, had.Data[resource.KeyCA]) {
-		return nil
-	}
-	return r.patchBinding(ctx, u, had, func(b *corev1.Secret) {
-		if b.Data[resource.KeyCA] = authorities; len(authorities) == 0 {
-			delete(b.Data, resource.KeyCA)
-		}
-	})
-}
-
-// sameContent reports whether a binding has the wanted content, and from the right source.
-func sameContent(wanted, had *corev1.Secret) bool {
-	data := maps.Clone(had.Data)
-	delete(data, keyNext)
-	return maps.EqualFunc(wanted.Data, data, bytes.Equal) && wanted.Annotations[annotationSource] == had.Annotations[annotationSource]
-}
-
-// patchBinding changes a binding, unless another client did meanwhile.
-func (r *Reconciler) patchBinding(ctx context.Context, u *v1.User, had *corev1.Secret, change func(*corev1.Secret)) error {
-	b := had.DeepCopy()
-	if b.Data == nil {
-		b.Data = map[string][]byte{}
-	}
-	change(b)
-	if err := r.Patch(ctx, b, client.MergeFromWithOptions(had, client.MergeFromWithOptimisticLock{})); err != nil {
-		return fmt.Errorf("binding of User %s/%s: %w", u.Namespace, u.Name, err)
-	}
-	return nil
-}
-
 // withPassword returns the spec of a user with the fields of passwords and keys, which are not part of digests.
 func (e *entry) withPassword() (json.RawMessage, error) {
 	spec, err := object.Decode[object.UserSpec](e.wanted)
@@ -458,7 +294,7 @@ func secretNames(o v1.Topology) (names []string) {
 	if !ok {
 		return names
 	}
-	names = append(names, CredentialsSecret(u.Name))
+	names = append(names, u.SecretTemplate().Name)
 	if ref := u.Spec.PasswordSecretRef; ref != nil {
 		names = append(names, ref.Name)
 	}
@@ -480,6 +316,9 @@ func (r *Reconciler) secretChanged() handler.EventHandler {
 			instance = "" // a binding concerns only its user
 		}
 		r.index.secretChanged(o.GetNamespace(), o.GetName(), instance)
+		if owner := metav1.GetControllerOf(o); owner != nil && owner.Kind == "User" {
+			r.index.secretChanged(o.GetNamespace(), secretOfUser+owner.Name, "")
+		}
 	}
 	return handler.Funcs{
 		CreateFunc: func(_ context.Context, e event.CreateEvent, _ queue) { changed(e.Object) },

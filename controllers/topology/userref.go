@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -66,4 +67,41 @@ func userRefOf(o v1.Topology) *v1.LocalReference {
 // wasAccepted reports whether the status of a User shows that the broker has accepted it.
 func wasAccepted(u *v1.User) bool {
 	return u.Status.Applied != nil || condition.IsReady(u.Status.Conditions)
+}
+
+// permissionKind is an index in kinds.
+var permissionKind = kindIndex(object.KindPermission)
+
+// granteeOf returns userOf, or for a Permission that names a user of the broker the key of that user.
+func granteeOf(o v1.Topology) object.Sum {
+	if p, ok := o.(*v1.Permission); ok && p.Spec.UserRef == nil {
+		return object.Key{Kind: object.KindUser, Name: p.Spec.User}.Sum()
+	}
+	return userOf(o)
+}
+
+// grantsChanged reconciles the User again that has gained or lost a Permission, since its binding may lead to that virtual host.
+func (m *brokerState) grantsChanged(r *record, grantee object.Sum) {
+	if u := cmp.Or(m.users[grantee], m.byKey[grantee]); u != nil && int(r.kind) == permissionKind {
+		m.touch(u)
+	}
+}
+
+// onlyVirtualHost returns the virtual host of a user's Permissions if they all have the same, and else "/".
+func (x *index) onlyVirtualHost(m *brokerState, u *v1.User) string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	only := ""
+	for _, grantee := range []object.Sum{userKey(u.Namespace, u.Name), object.Key{Kind: object.KindUser, Name: u.NameInBroker()}.Sum()} {
+		for r := range m.referring[grantee] {
+			switch vhost := r.vhost(); {
+			case int(r.kind) != permissionKind || !m.verdicts[r.namespace.Value()].covers(vhost):
+			case only != "" && only != vhost:
+				return object.DefaultVirtualHost
+			default:
+				only = vhost
+			}
+		}
+	}
+	return cmp.Or(only, object.DefaultVirtualHost)
 }

@@ -25,6 +25,7 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+	newest := r.index.newestRevision(m)
 	digests, err := s.admin.Digest(ctx, s.owner)
 	if err != nil {
 		return err
@@ -33,10 +34,13 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 		m.proven = s.admin
 	}
 	s.revision = digests.Revision
-	_, m.knowsLinks = digests.Kinds[object.KindLink]
-	_, m.knowsRules = digests.Kinds[object.KindRule]
-	_, m.knowsDevices = digests.Kinds[object.KindDevice]
-	r.index.begin(m, digests.Incarnation)
+	m.lacks = map[object.Kind]bool{}
+	for _, k := range kinds[linkKind:] { // every version has the kinds before
+		if _, known := digests.Kinds[k.name]; !known {
+			m.lacks[k.name] = true
+		}
+	}
+	r.index.begin(m, digests.Incarnation, digests.Revision < newest)
 	s.incarnation = digests.Incarnation
 	for i, d := range r.index.differing(m, digests) {
 		if !d {
@@ -67,16 +71,25 @@ func (x *index) verified(m *brokerState) bool {
 	return m.verified
 }
 
-// begin starts with a broker's data directory. The known state of another one is dropped: the broker is then assumed
-// to have the objects as their statuses say, and nothing else, until a difference is found.
-func (x *index) begin(m *brokerState, incarnation string) {
+func (x *index) newestRevision(m *brokerState) uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if m.incarnation == incarnation {
+	return m.newest
+}
+
+// begin starts with a broker's data directory. The known state is dropped if it is of another directory, or if the directory was
+// rewound, as by a volume snapshot. The broker is then assumed to have the objects as their statuses say, and nothing else, until a
+// difference is found.
+func (x *index) begin(m *brokerState, incarnation string, rewound bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if m.incarnation == incarnation && !rewound {
 		return
 	}
-	m.incarnation, m.verified = incarnation, false
+	m.incarnation, m.verified, m.newest = incarnation, false, 0
 	clear(m.orphans)
+	clear(m.unexamined)
+	clear(m.leftovers)
 	clear(m.found)
 	clear(m.total)
 	for r := range x.records.all {
@@ -254,11 +267,8 @@ func (x *index) observe(m *brokerState, e admin.Event) {
 		m.secretsChanged(first, e.Revision)
 	}
 	x.saw(m, kind, key, have, e.Revision, o)
-	for _, d := range m.dirty {
-		if len(d) > 0 {
-			x.wakeNow(m)
-			return
-		}
+	if m.backlog() || len(m.unexamined) > 0 {
+		x.wakeNow(m)
 	}
 }
 
@@ -285,7 +295,7 @@ func (x *index) result(m *brokerState, e *entry, result object.Result, revision 
 	case object.Created, object.Updated:
 		m.appeared(e.wanted.Key.Sum())
 	case object.Unchanged:
-		if e.deleting {
+		if e.deleting || e.expired {
 			have, at = object.Sum{}, revision
 		}
 	case object.Deleted:

@@ -146,8 +146,8 @@ func sameMeaning(o object.Object) object.Object {
 		return edited(o, func(s *object.QueueSpec) { s.TypeIsDefault = false })
 	case object.KindLink:
 		return edited(o, func(s *object.LinkSpec) {
-s.Held, s.Federation.Sets = false, slices.Sorted(slices.Values(s.Federation.Sets))
-})
+			s.Held, s.Federation.Sets = false, slices.Sorted(slices.Values(s.Federation.Sets))
+		})
 	case object.KindRule:
 		return edited(o, func(s *object.RuleSpec) { s.Held = false })
 	case object.KindPolicy, object.KindOperatorPolicy:
@@ -181,7 +181,7 @@ func specField(o v1.Topology, name string) reflect.Value {
 
 // refName returns the name of the Kubernetes object that an object already has.
 func refName(ref string) string {
-	_, name, ok := strings.Cut(ref, "/")
+	_, name, ok := strings.Cut(topology.ObjectOf(ref), "/")
 	if !ok || strings.ContainsAny(name, "/ ,") {
 		return ""
 	}

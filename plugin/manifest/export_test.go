@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -116,6 +117,9 @@ func sample(t *testing.T) []object.Object {
 		make2(t, object.KindDeviceGroup, "/", "pumps", object.DeviceGroupSpec{Parent: "all", Description: "Pumps", Attributes: map[string]string{"a": "b"}, Policies: []string{"own"}}),
 		make2(t, object.KindProvisioningTemplate, "/", "factory", object.ProvisioningTemplateSpec{Body: "{}", Description: "Line 1", Disabled: true}),
 		pump,
+		make2(t, object.KindBan, "", "client=pump,user=app,network=192.0.2.0/24", object.BanSpec{
+			BanTarget: object.BanTarget{ClientID: "pump", User: "app", Network: "192.0.2.0/24"}, Reason: "stolen", Expires: time.Date(2100, 1, 2, 3, 4, 5, 0, time.UTC),
+		}),
 	}
 }
 
@@ -132,11 +136,13 @@ func TestSampleIsWhole(t *testing.T) {
 		object.KindDeviceGroup:          reflect.TypeFor[object.DeviceGroupSpec](),
 		object.KindProvisioningTemplate: reflect.TypeFor[object.ProvisioningTemplateSpec](),
 		object.KindDevice:               reflect.TypeFor[object.DeviceSpec](),
+		object.KindBan:                  reflect.TypeFor[object.BanSpec](),
 	}
 	secret := []string{ // of a user: nothing that export writes
 		"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous", "primaryKey", "secondaryKey", "noKeys", "sealedKeys",
 	}
 	ownTests := []string{"held", "noAccess", "sealed", "standbyFor", "typeIsDefault"}
+	secret = append(secret, "automatic") // nor does it write the bans that the broker makes
 	had := make(map[object.Kind]map[string]any)
 	for _, kind := range object.Kinds {
 		if specs[kind] == nil {
@@ -298,10 +304,11 @@ func reread(t *testing.T, text []byte) (out []object.Object) {
 	}
 	users := make(map[string]*v1.User)
 	for _, d := range docs {
-		o, err := d.Topology(scheme, "default")
+		objects, err := d.Topology(scheme, "default")
 		if err != nil {
 			t.Fatal(err)
 		}
+		o := objects[0]
 		Default(o)
 		if u, ok := o.(*v1.User); ok {
 			users[u.Name] = u

@@ -35,6 +35,7 @@ var kinds = map[object.Kind]func(object.Object) (v1.Topology, error){
 	object.KindDeviceGroup:          from(deviceGroup),
 	object.KindProvisioningTemplate: from(provisioningTemplate),
 	object.KindDevice:               from(device),
+	object.KindBan:                  from(ban),
 }
 
 func from[S any](f func(object.Object, S) (v1.Topology, error)) func(object.Object) (v1.Topology, error) {
@@ -242,6 +243,14 @@ func binding(o object.Object, s object.BindingSpec) (v1.Topology, error) {
 	return &v1.Binding{Spec: v1.BindingSpec{
 		VHost: o.VirtualHost, Source: s.Source, Destination: s.Destination, DestinationType: string(s.DestinationType), RoutingKey: s.RoutingKey, Arguments: arguments,
 	}}, err
+}
+
+func ban(_ object.Object, s object.BanSpec) (v1.Topology, error) {
+	out := &v1.Ban{Spec: v1.BanSpec{Target: v1.BanTarget(s.BanTarget), Reason: s.Reason}}
+	if !s.Expires.IsZero() {
+		out.Spec.Expires = &metav1.Time{Time: s.Expires}
+	}
+	return out, nil
 }
 
 // unlessTrue leaves out the default.

@@ -86,6 +86,10 @@ func (e secretEnd) ref(value, key string, declared *v1.SecretKeyReference) *v1.S
 
 func (e secretEnd) refer(out *v1.LinkEnd) {
 	has, declared := e.has, e.declared
+	if declared.UserRef != nil {
+		out.UserRef, out.URLs, out.Username, out.VHost, out.TLS = declared.UserRef, nil, "", "", declared.TLS
+		return
+	}
 	out.PasswordSecretRef = e.ref(has.Password, "password", declared.PasswordSecretRef)
 	switch {
 	case len(has.URLs) == 0:

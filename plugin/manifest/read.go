@@ -17,9 +17,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/internal/spec"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
@@ -188,8 +190,8 @@ func (d Document) Group() string {
 	return group
 }
 
-// Topology returns a document as a topology object; nil when it is a MessageBroker or not ours.
-func (d Document) Topology(s *runtime.Scheme, namespace string) (v1.Topology, error) {
+// Topology returns the objects in a broker that a document declares: itself, or the parts of a Subscription. Other documents have none.
+func (d Document) Topology(s *runtime.Scheme, namespace string) ([]v1.Topology, error) {
 	if d.Group() != v1.GroupVersion.Group {
 		return nil, nil
 	}
@@ -200,10 +202,12 @@ func (d Document) Topology(s *runtime.Scheme, namespace string) (v1.Topology, er
 	if err != nil {
 		return nil, fmt.Errorf("%s: kind %s does not exist in %s", d.At, d.Kind, v1.GroupVersion)
 	}
-	t, ok := o.(v1.Topology)
-	if !ok {
+	sub, isSubscription := o.(*v1.Subscription)
+	topology, ok := o.(v1.Topology)
+	if !ok && !isSubscription {
 		return nil, nil
 	}
+	t := o.(client.Object)
 	if err := unmarshalStrict(d.JSON, t); err != nil {
 		why := strings.TrimPrefix(withAdvice(err).Error(), "json: ")
 		return nil, fmt.Errorf("%s: %s %q: %s", d.At, d.Kind, d.Name, why)
@@ -213,7 +217,10 @@ func (d Document) Topology(s *runtime.Scheme, namespace string) (v1.Topology, er
 	}
 	t.GetObjectKind().SetGroupVersionKind(v1.GroupVersion.WithKind(d.Kind))
 	t.SetNamespace(cmp.Or(t.GetNamespace(), namespace))
-	return t, nil
+	if isSubscription {
+		return subscription.Parts(sub), nil
+	}
+	return []v1.Topology{topology}, nil
 }
 
 // withAdvice explains a value that kubectl reads as a boolean or a number, and that Kubernetes then refuses in a field for text.
@@ -233,7 +240,7 @@ func strict(data []byte, into any) error {
 }
 
 // unmarshalStrict refuses unknown fields, also in a spec that decodes itself.
-func unmarshalStrict(data []byte, t v1.Topology) error {
+func unmarshalStrict(data []byte, t client.Object) error {
 	if err := strict(data, t); err != nil {
 		return err
 	}

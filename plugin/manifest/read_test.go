@@ -47,7 +47,7 @@ func TestRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, d := range docs {
-		o, err := d.Topology(scheme, "here")
+		o, err := first(d.Topology(scheme, "here"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +108,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		for _, d := range docs {
-			if o, err := d.Topology(scheme, "n"); err == nil && o != nil && o.GetName() == "" {
+			if o, err := first(d.Topology(scheme, "n")); err == nil && o != nil && o.GetName() == "" {
 				t.Error("an object without a name")
 			}
 		}
@@ -146,7 +146,7 @@ func TestSizesAndDurations(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		o, err := docs[0].Topology(scheme, "here")
+		o, err := first(docs[0].Topology(scheme, "here"))
 		got := fmt.Sprint(err)
 		if q, ok := o.(*v1.Queue); ok && q.Spec.MessageTTL != nil && q.Spec.MaxLengthBytes != nil {
 			got = fmt.Sprint(q.Spec.MessageTTL.Duration, *q.Spec.MaxLengthBytes)
@@ -154,5 +154,27 @@ func TestSizesAndDurations(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", spec, got, want)
 		}
+	}
+}
+
+func first(objects []v1.Topology, err error) (v1.Topology, error) {
+	if len(objects) == 0 {
+		return nil, err
+	}
+	return objects[0], err
+}
+
+func TestSubscriptionOfTheEarlierVersionIsItsParts(t *testing.T) {
+	scheme := runtime.NewScheme()
+	if err := v1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	docs, err := Parse("in", []byte("{apiVersion: messaging.turnstone.dev/v1alpha1, kind: Subscription, metadata: {name: s}, spec: {topic: t, rules: [{name: a}, {name: b}]}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	parts, err := docs[0].Topology(scheme, "here")
+	if err != nil || len(parts) != 3 || parts[0].NameInBroker() != "t/Subscriptions/s" || parts[2].GetNamespace() != "here" {
+		t.Errorf("%v, %v", parts, err)
 	}
 }

@@ -42,7 +42,7 @@ func reinstallation(p *plant) {
 		Expect(os.WriteFile(kept, []byte(values), 0o600)).To(Succeed())
 		_, err = helm(ctx, "uninstall", release, "--wait", "--timeout", "60s")
 		Expect(err).NotTo(HaveOccurred())
-		_, err = p.kubectl(ctx, "delete", "-f", chart+"/crds", "--timeout=60s")
+		_, err = p.kubectl(ctx, "delete", "-f", "../../config/crd/bases", "--timeout=60s")
 		Expect(err).NotTo(HaveOccurred())
 		Expect(p.field(ctx, "pvc/data-main-0", "{.status.phase} {.spec.volumeName}")).To(Equal("Bound " + volume))
 

@@ -24,8 +24,7 @@ var _ = Describe("An upgrade from an earlier version", Ordered, func() {
 	It("restarts no pod for a new operator", func(ctx SpecContext) {
 		before := r.runs(ctx)
 		t := r.under(ctx, "upgrade of the operator", func() {
-			r.must(ctx, "apply", "--server-side", "--force-conflicts", "-f", chart+"/crds")
-			_, err := helm(ctx, "upgrade", release, chart, "--wait", "--timeout", "3m",
+			_, err := helm(ctx, "upgrade", release, chart, "--take-ownership", "--force-conflicts", "--set", "crds.enabled=true", "--wait", "--timeout", "3m",
 				"--set", imageValues("image", operatorImage), "--set", imageValues("brokerImage", brokerImage))
 			Expect(err).NotTo(HaveOccurred())
 			// Only the new operator can observe the generation of a change that is made after the old one has stopped.

@@ -44,7 +44,7 @@ func (m manifest) id() string {
 }
 
 func TestChartAndKustomizeAreTheSame(t *testing.T) {
-	fromChart := byID(helm(t, "--include-crds"))
+	fromChart := byID(helm(t, "--set", "crds.enabled=auto"))
 	fromKustomize := byID(render(t, program(t, "kubectl"), "kustomize", "config/default"))
 	delete(fromKustomize, "Namespace//"+namespace) // helm makes it itself, with --create-namespace
 	for id, k := range fromKustomize {
@@ -214,9 +214,10 @@ func helm(t *testing.T, args ...string) []manifest {
 	return read(t, helmCommand(t, args...))
 }
 
+// helmCommand leaves the CRDs out, unless the arguments ask for them.
 func helmCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	c := exec.Command("hack/tool", append([]string{"helm", "template", "turnstone-operator", "charts/turnstone-operator", "--namespace", namespace}, args...)...)
+	c := exec.Command("hack/tool", append([]string{"helm", "template", "turnstone-operator", "charts/turnstone-operator", "--namespace", namespace, "--set", "crds.enabled=false"}, args...)...)
 	c.Dir = root
 	return c
 }

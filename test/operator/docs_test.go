@@ -97,7 +97,7 @@ var _ = Describe("The documents", func() {
 	})
 
 	It("upgrade the definitions that Helm installed", func(ctx SpecContext) {
-		commands := regexp.MustCompile(`(?m)^    kubectl (apply .*charts/turnstone-operator/crds)$`).FindStringSubmatch(readFile("../../docs/kubernetes/install.md"))
+		commands := regexp.MustCompile(`(?m)^    kubectl (apply .*config/crd/bases)$`).FindStringSubmatch(readFile("../../docs/kubernetes/install.md"))
 		Expect(commands).To(HaveLen(2))
 		crd := &unstructured.Unstructured{}
 		crd.SetAPIVersion("apiextensions.k8s.io/v1")
@@ -113,7 +113,9 @@ var _ = Describe("The documents", func() {
 		}
 		present := described()
 		versions, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
-		Expect(unstructured.SetNestedField(versions[0].(map[string]any), "of a former version", "schema", "openAPIV3Schema", "description")).To(Succeed())
+		for _, v := range versions {
+			Expect(unstructured.SetNestedField(v.(map[string]any), "of a former version", "schema", "openAPIV3Schema", "description")).To(Succeed())
+		}
 		Expect(unstructured.SetNestedSlice(crd.Object, versions, "spec", "versions")).To(Succeed())
 		Expect(api.Update(ctx, crd, client.FieldOwner("helm"))).To(Succeed())
 

@@ -137,6 +137,8 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups
+  - bindings
+  - queues
   verbs:
   - create
   - delete
@@ -148,6 +150,7 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups/status
+  - bans/status
   - bindings/status
   - devicegroups/status
   - devicepolicies/status
@@ -162,6 +165,7 @@ rules:
   - queues/status
   - roles/status
   - rules/status
+  - subscriptions/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status
@@ -170,7 +174,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
-  - bindings
+  - bans
   - devicegroups
   - devicepolicies
   - devices
@@ -181,9 +185,9 @@ rules:
   - permissions
   - policies
   - provisioningtemplates
-  - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts

@@ -4,7 +4,34 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 
 {{- define "operator.labels" -}}
-{{ include "operator.selector" . }}
+{{ toYaml (merge (include "operator.selector" . | fromYaml) (.Values.commonLabels | default dict)) }}
+{{- end -}}
+
+{{- define "operator.fullname" -}}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name .Chart.Name) (contains .Chart.Name .Release.Name) }}
+{{- .Values.fullnameOverride | default $name | trunc 63 | trimSuffix "-" }}
+{{- end -}}
+
+{{- define "operator.serviceAccountName" -}}
+{{- (.Values.serviceAccount).name | default (include "operator.fullname" .) }}
+{{- end -}}
+
+{{- /* The files of the definitions that this release manages. With "auto" it leaves alone those that something else has installed. */ -}}
+{{- define "operator.crds" -}}
+{{- $enabled := dig "enabled" "auto" (.Values.crds | default dict) | toString }}
+{{- $managed := list }}
+{{- range $path, $text := ternary (dict) (.Files.Glob "files/crds/*.yaml") (eq $enabled "false") }}
+{{- $name := ($text | toString | fromYaml).metadata.name }}
+{{- $there := dict }}
+{{- if eq $enabled "auto" }}{{ $there = lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" $name }}{{ end }}
+{{- $owner := list (dig "metadata" "annotations" "meta.helm.sh/release-namespace" "" $there) (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $there) }}
+{{- if or (not $there) (deepEqual $owner (list $.Release.Namespace $.Release.Name)) }}
+{{- $managed = append $managed $path }}
+{{- else if ne (first $there.spec.versions).name "v1" }}
+{{- fail (printf "the CustomResourceDefinition %s is of an earlier version, and this release does not manage it yet: add --take-ownership --force-conflicts --set crds.enabled=true (with Helm 3, without --force-conflicts), or apply config/crd/bases with kubectl" $name) }}
+{{- end }}
+{{- end }}
+{{- toJson $managed }}
 {{- end -}}
 
 {{- /* A digest says exactly which image it is; a tag beside it is for readers. */ -}}

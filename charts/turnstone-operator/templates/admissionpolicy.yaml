@@ -2,7 +2,7 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: {{ .Release.Namespace }}.{{ .Release.Name }}
+  name: {{ .Release.Namespace }}.{{ include "operator.fullname" . }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 spec:
   failurePolicy: Fail
@@ -23,7 +23,7 @@ spec:
       resources: [events]
   matchConditions:
   - name: operator
-    expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ .Release.Name }}'
+    expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "operator.serviceAccountName" . }}'
   - name: writes # a dry run tells an operator that may not read Namespaces whether a namespace is being deleted
     expression: "!request.?dryRun.orValue(false)"
   variables:
@@ -54,9 +54,9 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: {{ .Release.Namespace }}.{{ .Release.Name }}
+  name: {{ .Release.Namespace }}.{{ include "operator.fullname" . }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 spec:
-  policyName: {{ .Release.Namespace }}.{{ .Release.Name }}
+  policyName: {{ .Release.Namespace }}.{{ include "operator.fullname" . }}
   validationActions: [Deny]
 {{- end }}

@@ -5,7 +5,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ $.Release.Name }}-dashboard-{{ trimSuffix ".json" (base $path) }}
+  name: {{ include "operator.fullname" $ }}-dashboard-{{ trimSuffix ".json" (base $path) }}
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "operator.labels" $ | nindent 4 }}

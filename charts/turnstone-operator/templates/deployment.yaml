@@ -1,7 +1,7 @@
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "operator.fullname" . }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 spec:
@@ -10,12 +10,12 @@ spec:
     matchLabels: {{- include "operator.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "operator.selector" . | nindent 8 }}
+      labels: {{- toYaml (merge (include "operator.selector" . | fromYaml) (.Values.podLabels | default dict) (.Values.commonLabels | default dict)) | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: {{ .Release.Name }}
+      serviceAccountName: {{ include "operator.serviceAccountName" . }}
       enableServiceLinks: false
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 6 }}
@@ -28,18 +28,22 @@ spec:
       {{- end }}
       tolerations: {{- include "operator.tolerations" . | nindent 6 }}
       topologySpreadConstraints:
+      {{- with .Values.topologySpreadConstraints }}
+      {{- toYaml . | nindent 6 }}
+      {{- else }}
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
         whenUnsatisfiable: ScheduleAnyway
         matchLabelKeys: [pod-template-hash]
         labelSelector:
           matchLabels: {{- include "operator.selector" . | nindent 12 }}
+      {{- end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        seccompProfile: {type: RuntimeDefault}
+      {{- $security := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
+      {{- range $key, $value := .Values.podSecurityContext }}{{ $_ := set $security $key $value }}{{ end }}
+      securityContext: {{- toYaml $security | nindent 8 }}
       containers:
       - name: operator
         image: {{ include "operator.image" (dict "image" .Values.image "appVersion" .Chart.AppVersion) }}
@@ -62,6 +66,12 @@ spec:
         {{- end }}
         {{- if and .Values.monitoring.enabled .Values.monitoring.allBrokers (include "operator.hasPodMonitor" .) }}
         - {{ printf "--pod-monitors=%s" (dict "labels" .Values.monitoring.labels "interval" .Values.monitoring.interval "perQueue" .Values.monitoring.perQueue | toJson) | quote }}
+        {{- end }}
+        {{- with .Values.extraArgs }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        {{- with .Values.extraEnv }}
+        env: {{- toYaml . | nindent 8 }}
         {{- end }}
         ports:
         - {name: metrics, containerPort: 8080, protocol: TCP}

@@ -9,7 +9,7 @@
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "operator.fullname" . }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 rules:
 {{ toYaml $rules }}
@@ -17,15 +17,15 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "operator.fullname" . }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ .Release.Name }}
+  name: {{ include "operator.fullname" . }}
 subjects:
 - kind: ServiceAccount
-  name: {{ .Release.Name }}
+  name: {{ include "operator.serviceAccountName" . }}
   namespace: {{ .Release.Namespace }}
 {{- end }}
 {{- range .Values.namespaces }}
@@ -33,7 +33,7 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ $root.Release.Name }}
+  name: {{ include "operator.fullname" $root }}
   namespace: {{ . }}
   labels: {{- include "operator.labels" $root | nindent 4 }}
 rules:
@@ -42,23 +42,23 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ $root.Release.Name }}
+  name: {{ include "operator.fullname" $root }}
   namespace: {{ . }}
   labels: {{- include "operator.labels" $root | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ $root.Release.Name }}
+  name: {{ include "operator.fullname" $root }}
 subjects:
 - kind: ServiceAccount
-  name: {{ $root.Release.Name }}
+  name: {{ include "operator.serviceAccountName" $root }}
   namespace: {{ $root.Release.Namespace }}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: {{ .Release.Name }}-leader
+  name: {{ include "operator.fullname" . }}-leader
   namespace: {{ .Release.Namespace }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 rules:
@@ -72,14 +72,14 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: {{ .Release.Name }}-leader
+  name: {{ include "operator.fullname" . }}-leader
   namespace: {{ .Release.Namespace }}
   labels: {{- include "operator.labels" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ .Release.Name }}-leader
+  name: {{ include "operator.fullname" . }}-leader
 subjects:
 - kind: ServiceAccount
-  name: {{ .Release.Name }}
+  name: {{ include "operator.serviceAccountName" . }}
   namespace: {{ .Release.Namespace }}

@@ -4,13 +4,13 @@
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Name }}-view
+  name: {{ include "operator.fullname" . }}-view
   labels:
     {{- include "operator.labels" . | nindent 4 }}
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [backups, bindings, devicegroups, devicepolicies, devices, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: all kinds
+  resources: [backups, bans, bindings, devicegroups, devicepolicies, devices, exchanges, links, messagebrokers, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, subscriptions, topicpolicies, users, virtualhosts] # generated: all kinds
   verbs: [get, list, watch]
 - apiGroups: [messaging.turnstone.dev]
   resources: [messagebrokers/scale]
@@ -19,13 +19,13 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Name }}-edit
+  name: {{ include "operator.fullname" . }}-edit
   labels:
     {{- include "operator.labels" . | nindent 4 }}
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
 - apiGroups: [messaging.turnstone.dev]
-  resources: [bindings, devicegroups, devicepolicies, devices, exchanges, links, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, topicpolicies, users, virtualhosts] # generated: kinds inside brokers
+  resources: [bans, bindings, devicegroups, devicepolicies, devices, exchanges, links, operatorpolicies, permissions, policies, provisioningtemplates, queues, roles, rules, subscriptions, topicpolicies, users, virtualhosts] # generated: kinds inside brokers
   verbs: [create, update, patch, delete, deletecollection]
 {{- if $roles.messageBrokers }}
 - apiGroups: [messaging.turnstone.dev]
@@ -39,7 +39,7 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: {{ .Release.Name }}-service-binding
+  name: {{ include "operator.fullname" . }}-service-binding
   labels:
     {{- include "operator.labels" . | nindent 4 }}
     servicebinding.io/controller: "true"

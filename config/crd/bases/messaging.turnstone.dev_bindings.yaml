@@ -63,7 +63,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: BindingSpec is the wanted state of a Binding.
+            description: 'BindingSpec is the wanted state of a Binding. All fields but brokerRef can change: the new binding is made before the former is deleted.'
             properties:
               action:
                 description: Action gives the destination a changed copy of each matching message.
@@ -204,16 +204,6 @@ spec:
             x-kubernetes-validations:
             - message: 'brokerRef cannot be changed: delete and recreate the object'
               rule: self.brokerRef == oldSelf.brokerRef
-            - message: 'vhost cannot be changed: delete and recreate the object'
-              rule: self.vhost == oldSelf.vhost
-            - message: 'source cannot be changed: delete and recreate the object'
-              rule: self.source == oldSelf.source
-            - message: 'destination cannot be changed: delete and recreate the object'
-              rule: self.destination == oldSelf.destination
-            - message: 'destinationType cannot be changed: delete and recreate the object'
-              rule: self.destinationType == oldSelf.destinationType
-            - message: 'routingKey cannot be changed: delete and recreate the object'
-              rule: '(has(self.routingKey) ? [self.routingKey] : []) == (has(oldSelf.routingKey) ? [oldSelf.routingKey] : [])'
           status:
             default:
               observedGeneration: -1
@@ -222,6 +212,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64
@@ -374,7 +367,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: BindingSpec is the wanted state of a Binding.
+            description: 'BindingSpec is the wanted state of a Binding. All fields but brokerRef can change: the new binding is made before the former is deleted.'
             properties:
               action:
                 description: Action gives the destination a changed copy of each matching message.
@@ -515,16 +508,6 @@ spec:
             x-kubernetes-validations:
             - message: 'brokerRef cannot be changed: delete and recreate the object'
               rule: self.brokerRef == oldSelf.brokerRef
-            - message: 'vhost cannot be changed: delete and recreate the object'
-              rule: self.vhost == oldSelf.vhost
-            - message: 'source cannot be changed: delete and recreate the object'
-              rule: self.source == oldSelf.source
-            - message: 'destination cannot be changed: delete and recreate the object'
-              rule: self.destination == oldSelf.destination
-            - message: 'destinationType cannot be changed: delete and recreate the object'
-              rule: self.destinationType == oldSelf.destinationType
-            - message: 'routingKey cannot be changed: delete and recreate the object'
-              rule: '(has(self.routingKey) ? [self.routingKey] : []) == (has(oldSelf.routingKey) ? [oldSelf.routingKey] : [])'
           status:
             default:
               observedGeneration: -1
@@ -533,6 +516,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64

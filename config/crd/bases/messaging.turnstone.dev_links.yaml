@@ -429,6 +429,16 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  userRef:
+                    description: UserRef names a User of this namespace, in any broker. The link connects to that broker as the user, with the address, the virtual host and the authority of the user's Secret, and with TLS if the broker has it.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
                   username:
                     description: Username is the link's user in the other system.
                     type: string
@@ -440,6 +450,10 @@ spec:
                 x-kubernetes-validations:
                 - message: urls and urlSecretRef exclude each other
                   rule: '!(has(self.urls) && has(self.urlSecretRef))'
+                - message: 'userRef supplies the address, the login and the virtual host: remove urls, urlSecretRef, username, passwordSecretRef, vhost and http'
+                  rule: '!has(self.userRef) || !(has(self.urls) || has(self.urlSecretRef) || has(self.username) || has(self.passwordSecretRef) || has(self.vhost) || has(self.http))'
+                - message: userRef needs a protocol of AMQP or MQTT
+                  rule: '!has(self.userRef) || !has(self.protocol) || !(self.protocol in [''local'', ''http''])'
               target:
                 description: Target is where messages go.
                 properties:
@@ -645,6 +659,16 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  userRef:
+                    description: UserRef names a User of this namespace, in any broker. The link connects to that broker as the user, with the address, the virtual host and the authority of the user's Secret, and with TLS if the broker has it.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
                   username:
                     description: Username is the link's user in the other system.
                     type: string
@@ -656,6 +680,10 @@ spec:
                 x-kubernetes-validations:
                 - message: urls and urlSecretRef exclude each other
                   rule: '!(has(self.urls) && has(self.urlSecretRef))'
+                - message: 'userRef supplies the address, the login and the virtual host: remove urls, urlSecretRef, username, passwordSecretRef, vhost and http'
+                  rule: '!has(self.userRef) || !(has(self.urls) || has(self.urlSecretRef) || has(self.username) || has(self.passwordSecretRef) || has(self.vhost) || has(self.http))'
+                - message: userRef needs a protocol of AMQP or MQTT
+                  rule: '!has(self.userRef) || !has(self.protocol) || !(self.protocol in [''local'', ''http''])'
               topics:
                 description: Topics are what the link reads from a source that is an MQTT broker, or this broker without a queue or an exchange.
                 items:
@@ -728,6 +756,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64
@@ -1271,6 +1302,16 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  userRef:
+                    description: UserRef names a User of this namespace, in any broker. The link connects to that broker as the user, with the address, the virtual host and the authority of the user's Secret, and with TLS if the broker has it.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
                   username:
                     description: Username is the link's user in the other system.
                     type: string
@@ -1282,6 +1323,10 @@ spec:
                 x-kubernetes-validations:
                 - message: urls and urlSecretRef exclude each other
                   rule: '!(has(self.urls) && has(self.urlSecretRef))'
+                - message: 'userRef supplies the address, the login and the virtual host: remove urls, urlSecretRef, username, passwordSecretRef, vhost and http'
+                  rule: '!has(self.userRef) || !(has(self.urls) || has(self.urlSecretRef) || has(self.username) || has(self.passwordSecretRef) || has(self.vhost) || has(self.http))'
+                - message: userRef needs a protocol of AMQP or MQTT
+                  rule: '!has(self.userRef) || !has(self.protocol) || !(self.protocol in [''local'', ''http''])'
               target:
                 description: Target is where messages go.
                 properties:
@@ -1487,6 +1532,16 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  userRef:
+                    description: UserRef names a User of this namespace, in any broker. The link connects to that broker as the user, with the address, the virtual host and the authority of the user's Secret, and with TLS if the broker has it.
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
                   username:
                     description: Username is the link's user in the other system.
                     type: string
@@ -1498,6 +1553,10 @@ spec:
                 x-kubernetes-validations:
                 - message: urls and urlSecretRef exclude each other
                   rule: '!(has(self.urls) && has(self.urlSecretRef))'
+                - message: 'userRef supplies the address, the login and the virtual host: remove urls, urlSecretRef, username, passwordSecretRef, vhost and http'
+                  rule: '!has(self.userRef) || !(has(self.urls) || has(self.urlSecretRef) || has(self.username) || has(self.passwordSecretRef) || has(self.vhost) || has(self.http))'
+                - message: userRef needs a protocol of AMQP or MQTT
+                  rule: '!has(self.userRef) || !has(self.protocol) || !(self.protocol in [''local'', ''http''])'
               topics:
                 description: Topics are what the link reads from a source that is an MQTT broker, or this broker without a queue or an exchange.
                 items:
@@ -1570,6 +1629,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64

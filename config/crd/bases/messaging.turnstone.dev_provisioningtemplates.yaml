@@ -152,6 +152,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64
@@ -393,6 +396,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64

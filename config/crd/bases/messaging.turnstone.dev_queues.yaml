@@ -141,6 +141,10 @@ spec:
                 description: DeadLetterStrategy at-most-once deletes messages that cannot be passed on; unset, they are kept. With at-least-once, kept dead letters count against the queue's limits.
                 enum: [at-most-once, at-least-once]
                 type: string
+              defaults:
+                description: 'Defaults ServiceBus gives unset settings the values of a new queue of Service Bus: locks of one minute, ten deliveries, a dead-letter queue, scheduling, and at most 1Gi, beyond which messages are refused.'
+                enum: [ServiceBus]
+                type: string
               delayedRetry:
                 description: DelayedRetry lets a message that comes back wait before it is delivered again.
                 properties:
@@ -336,6 +340,8 @@ spec:
               rule: '(has(self.exclusiveGroups) ? [self.exclusiveGroups] : []) == (has(oldSelf.exclusiveGroups) ? [oldSelf.exclusiveGroups] : [])'
             - message: scheduling, duplicateWindow, deadLetterQueue and forward need a durable queue
               rule: '!has(self.durable) || self.durable || !(has(self.scheduling) && self.scheduling || has(self.deadLetterQueue) && self.deadLetterQueue || has(self.duplicateWindow) || has(self.forward))'
+            - message: defaults need a durable queue
+              rule: '!has(self.defaults) || !has(self.durable) || self.durable'
             - message: 'overflow needs maxLength or maxLengthBytes: without them the queue never overflows'
               rule: '!has(self.overflow) || has(self.maxLength) || has(self.maxLengthBytes)'
             - message: 'lastValueKey and messageGroups exclude each other: only one message per key is queued'
@@ -350,6 +356,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64
@@ -395,6 +404,10 @@ spec:
               consumers:
                 default: 0
                 description: Consumers of the queue.
+                format: int64
+                type: integer
+              deadLetters:
+                description: DeadLetters is the number of messages in its dead-letter queue.
                 format: int64
                 type: integer
               deliverRate:
@@ -600,6 +613,10 @@ spec:
                 description: DeadLetterStrategy at-most-once deletes messages that cannot be passed on; unset, they are kept. With at-least-once, kept dead letters count against the queue's limits.
                 enum: [at-most-once, at-least-once]
                 type: string
+              defaults:
+                description: 'Defaults ServiceBus gives unset settings the values of a new queue of Service Bus: locks of one minute, ten deliveries, a dead-letter queue, scheduling, and at most 1Gi, beyond which messages are refused.'
+                enum: [ServiceBus]
+                type: string
               delayedRetry:
                 description: DelayedRetry lets a message that comes back wait before it is delivered again.
                 properties:
@@ -795,6 +812,8 @@ spec:
               rule: '(has(self.exclusiveGroups) ? [self.exclusiveGroups] : []) == (has(oldSelf.exclusiveGroups) ? [oldSelf.exclusiveGroups] : [])'
             - message: scheduling, duplicateWindow, deadLetterQueue and forward need a durable queue
               rule: '!has(self.durable) || self.durable || !(has(self.scheduling) && self.scheduling || has(self.deadLetterQueue) && self.deadLetterQueue || has(self.duplicateWindow) || has(self.forward))'
+            - message: defaults need a durable queue
+              rule: '!has(self.defaults) || !has(self.durable) || self.durable'
             - message: 'overflow needs maxLength or maxLengthBytes: without them the queue never overflows'
               rule: '!has(self.overflow) || has(self.maxLength) || has(self.maxLengthBytes)'
             - message: 'lastValueKey and messageGroups exclude each other: only one message per key is queued'
@@ -809,6 +828,9 @@ spec:
               applied:
                 description: Applied records which generation of this object was last sent to the broker, and to which data directory.
                 properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
                   generation:
                     description: Generation of the object.
                     format: int64
@@ -854,6 +876,10 @@ spec:
               consumers:
                 default: 0
                 description: Consumers of the queue.
+                format: int64
+                type: integer
+              deadLetters:
+                description: DeadLetters is the number of messages in its dead-letter queue.
                 format: int64
                 type: integer
               deliverRate:

@@ -21,7 +21,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
-	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/test/conformance/process"
 	"github.com/turnstone-mq/turnstone/test/loopback"
 )
@@ -95,7 +94,7 @@ func newPlant(t *testing.T) *plant {
 	}
 
 	own := read[manifest](t, "access.yaml", "Secret")
-	generated := resource.CredentialSecret(b, topology.CredentialsSecret(user.Name), user.Name, password, ca.Certificate)
+	generated := resource.CredentialSecret(b, v1.DefaultSecretName(user.Name), user.Name, password, ca.Certificate)
 	secrets := map[string]map[string]string{own.Metadata.Name: own.StringData, generated.Name: {}}
 	for key, value := range generated.Data {
 		secrets[generated.Name][key] = string(value)

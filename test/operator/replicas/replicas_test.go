@@ -18,7 +18,6 @@ import (
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
-	"github.com/turnstone-mq/turnstone/controllers/topology"
 )
 
 func TestScalingRestartsNoPod(t *testing.T) {
@@ -281,7 +280,7 @@ func TestTopologyThroughFailovers(t *testing.T) {
 	c.Expect(api.Create(t.Context(), u)).To(Succeed())
 	c.awaitSynced(u)
 	hosts := func() string {
-		return string(get(c, named(c, &corev1.Secret{}, topology.CredentialsSecret(u.Name))).Data["hosts"])
+		return string(get(c, named(c, &corev1.Secret{}, v1.DefaultSecretName(u.Name))).Data["hosts"])
 	}
 	c.scale(3)
 	c.awaitReady()

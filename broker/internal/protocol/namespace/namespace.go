@@ -48,7 +48,7 @@ const (
 func (k Kind) String() string { return [...]string{"Entity", "Queue", "Topic", "Subscription"}[k] }
 
 // subscriptions stands between the names of a topic and of its subscription.
-const subscriptions = "/Subscriptions/"
+const subscriptions = object.SubscriptionInfix
 
 // An Entity is a queue, a topic or a subscription, with its settings at one moment.
 type Entity struct {

@@ -1,0 +1,578 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: exchanges.messaging.turnstone.dev
+spec:
+  group: messaging.turnstone.dev
+  names:
+    categories:
+    - turnstone
+    kind: Exchange
+    listKind: ExchangeList
+    plural: exchanges
+    shortNames:
+    - ex
+    singular: exchange
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .spec.type
+      name: Type
+      type: string
+    - jsonPath: .spec.vhost
+      name: VHost
+      type: string
+    - jsonPath: .spec.brokerRef.name
+      name: Broker
+      priority: 1
+      type: string
+    - jsonPath: .status.plan.action
+      name: Plan
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1
+    schema:
+      openAPIV3Schema:
+        description: Exchange is an AMQP exchange.
+        properties:
+          apiVersion:
+            description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'
+            type: string
+          kind:
+            description: 'Kind is a string value representing the REST resource this object represents. Servers may infer this from the endpoint the client submits requests to. Cannot be updated. In CamelCase. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds'
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: ExchangeSpec is the wanted state of an Exchange.
+            properties:
+              adopt:
+                description: Adopt takes over a resource that exists in the broker with another owner or other settings, and updates it. Settings that cannot change in place are reported in the condition Ready. A resource without an owner and with equal settings is taken over without this field.
+                type: boolean
+              alternateExchange:
+                description: AlternateExchange receives messages that match no binding of this exchange.
+                maxLength: 255
+                type: string
+                x-kubernetes-validations:
+                - message: alternateExchange must be at most 255 bytes of UTF-8 without NUL
+                  rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+              arguments:
+                additionalProperties:
+                  x-kubernetes-preserve-unknown-fields: true
+                description: Arguments that have no field of their own, as a client would declare them, such as hash-header.
+                maxProperties: 64
+                type: object
+              autoDelete:
+                description: AutoDelete exchanges are deleted with their last binding.
+                type: boolean
+              brokerRef:
+                description: BrokerRef names the broker.
+                properties:
+                  connectionSecret:
+                    description: 'ConnectionSecret names a Secret in the object''s namespace that says how to reach the admin API of a broker which this operator does not run: url (https://HOST:PORT), username and password or token or tls.crt and tls.key, and ca.crt if its certificate is from a private CA.'
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
+                  name:
+                    description: Name of the MessageBroker.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the MessageBroker; unset, that of the object. Another one has to be allowed by the MessageBroker's spec.allowedNamespaces.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: brokerRef needs exactly one of name, for a MessageBroker, and connectionSecret, for a broker elsewhere
+                  rule: has(self.name) != has(self.connectionSecret)
+                - message: 'brokerRef.namespace is that of a MessageBroker and goes with name: a connectionSecret is always in the object''s own namespace'
+                  rule: '!has(self.__namespace__) || has(self.name)'
+              delayedType:
+                description: DelayedType is the routing type of an exchange of type x-delayed-message.
+                enum: [direct, topic, fanout, headers, x-consistent-hash, x-random, x-local-random]
+                type: string
+              deletionPolicy:
+                default: Delete
+                description: 'DeletionPolicy is the action in the broker when this object is deleted: DeleteIfUnused waits until nothing is bound from it.'
+                enum: [Retain, Delete, DeleteIfUnused]
+                type: string
+              driftPolicy:
+                default: Correct
+                description: 'DriftPolicy is the reaction to a change or deletion made directly in the broker: Correct reverts it, Report only sets the condition Drifted with the differences, Ignore does nothing.'
+                enum: [Correct, Report, Ignore]
+                type: string
+              durable:
+                default: true
+                description: Durable exchanges survive a restart of the broker.
+                type: boolean
+              internal:
+                description: Internal exchanges accept messages from other exchanges only.
+                type: boolean
+              name:
+                description: Name of the exchange in the broker; unset, that of the object.
+                maxLength: 255
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: name must be at most 255 bytes of UTF-8 without NUL
+                  rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+                - message: 'names that begin with amq. are reserved for the broker: choose another name'
+                  rule: '!self.startsWith(''amq.'')'
+              ownershipPolicy:
+                default: Exclusive
+                description: OwnershipPolicy is Exclusive when only this object may manage the resource in the broker. Several Shared objects with the same content manage it together; it is deleted with the last of them.
+                enum: [Exclusive, Shared]
+                type: string
+              type:
+                default: direct
+                description: Type of the exchange. An exchange of type x-delayed-message routes like one of delayedType, and delays messages by the milliseconds in their header x-delay.
+                enum: [direct, topic, fanout, headers, x-consistent-hash, x-random, x-local-random, x-delayed-message, x-federation-upstream]
+                type: string
+              vhost:
+                default: /
+                description: VHost is the virtual host.
+                maxLength: 255
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: vhost must be at most 255 bytes of UTF-8 without NUL
+                  rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+            required: [brokerRef]
+            type: object
+            x-kubernetes-validations:
+            - message: 'brokerRef cannot be changed: delete and recreate the object'
+              rule: self.brokerRef == oldSelf.brokerRef
+            - message: 'vhost cannot be changed: delete and recreate the object'
+              rule: self.vhost == oldSelf.vhost
+            - message: 'name cannot be changed: delete and recreate the object'
+              rule: '(has(self.name) ? [self.name] : []) == (has(oldSelf.name) ? [oldSelf.name] : [])'
+            - message: 'type cannot be changed: delete and recreate the object'
+              rule: self.type == oldSelf.type
+            - message: 'durable cannot be changed: delete and recreate the object'
+              rule: '(has(self.durable) ? [self.durable] : []) == (has(oldSelf.durable) ? [oldSelf.durable] : [])'
+            - message: 'autoDelete cannot be changed: delete and recreate the object'
+              rule: '(has(self.autoDelete) ? [self.autoDelete] : []) == (has(oldSelf.autoDelete) ? [oldSelf.autoDelete] : [])'
+            - message: 'internal cannot be changed: delete and recreate the object'
+              rule: '(has(self.internal) ? [self.internal] : []) == (has(oldSelf.internal) ? [oldSelf.internal] : [])'
+            - message: 'delayedType is the routing type, such as direct: it is required for type x-delayed-message and forbidden for other types'
+              rule: (has(self.type) && self.type == 'x-delayed-message') == has(self.delayedType)
+          status:
+            default:
+              observedGeneration: -1
+            description: ExchangeStatus is the observed state of an Exchange.
+            properties:
+              applied:
+                description: Applied records which generation of this object was last sent to the broker, and to which data directory.
+                properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
+                  generation:
+                    description: Generation of the object.
+                    format: int64
+                    type: integer
+                  incarnation:
+                    description: Incarnation identifies the broker's data directory. A broker that lost its data has a new one.
+                    type: string
+                required: [generation, incarnation]
+                type: object
+              conditions:
+                description: Conditions are Ready (the broker has the object with these settings), Reconciling, Stalled and, with driftPolicy Report, Drifted, whose message lists the differences. All but Ready are present only while true.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      enum: ["True", "False", Unknown]
+                      type: string
+                    type:
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required: [lastTransitionTime, message, reason, status, type]
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: ObservedGeneration is the generation to which the conditions refer.
+                format: int64
+                type: integer
+              plan:
+                description: Plan is the result of a dry run, present while the object has the annotation messaging.turnstone.dev/plan.
+                properties:
+                  action:
+                    description: 'Action is create, update, recreate, delete, adopt or none. For recreate, delete the resource in the broker yourself: the operator never does.'
+                    enum: [create, update, recreate, delete, adopt, none]
+                    type: string
+                  bindingsLost:
+                    description: BindingsLost is the number of bindings that would be deleted too, or that block the deletion.
+                    format: int64
+                    type: integer
+                  changes:
+                    description: Changes are the fields that would change, by their names in the broker's admin API.
+                    items:
+                      description: PlannedChange is one field that would change. Old and new are JSON; absent where the field is not set.
+                      properties:
+                        field:
+                          description: Field is its path, such as arguments.x-max-length.
+                          type: string
+                        new:
+                          description: New is its value as written here.
+                          type: string
+                        old:
+                          description: Old is its value in the broker.
+                          type: string
+                      required: [field]
+                      type: object
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  connectionsCut:
+                    description: ConnectionsCut is the number of connections that would be closed, or that block the deletion.
+                    format: int64
+                    type: integer
+                  consumersCut:
+                    description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
+                    format: int64
+                    type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
+                  message:
+                    description: Message is the reason why there is nothing to do, or why the change is not possible.
+                    type: string
+                  messagesLost:
+                    description: MessagesLost is the number of messages that would be lost, or that block the deletion.
+                    format: int64
+                    type: integer
+                required: [action]
+                type: object
+            type: object
+        required: [spec]
+        type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
+    served: true
+    storage: true
+    subresources:
+      status: {}
+  - additionalPrinterColumns:
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Reason
+      type: string
+    - jsonPath: .spec.type
+      name: Type
+      type: string
+    - jsonPath: .spec.vhost
+      name: VHost
+      type: string
+    - jsonPath: .spec.brokerRef.name
+      name: Broker
+      priority: 1
+      type: string
+    - jsonPath: .status.plan.action
+      name: Plan
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Exchange is an AMQP exchange.
+        properties:
+          apiVersion:
+            description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'
+            type: string
+          kind:
+            description: 'Kind is a string value representing the REST resource this object represents. Servers may infer this from the endpoint the client submits requests to. Cannot be updated. In CamelCase. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds'
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: ExchangeSpec is the wanted state of an Exchange.
+            properties:
+              adopt:
+                description: Adopt takes over a resource that exists in the broker with another owner or other settings, and updates it. Settings that cannot change in place are reported in the condition Ready. A resource without an owner and with equal settings is taken over without this field.
+                type: boolean
+              alternateExchange:
+                description: AlternateExchange receives messages that match no binding of this exchange.
+                maxLength: 255
+                type: string
+                x-kubernetes-validations:
+                - message: alternateExchange must be at most 255 bytes of UTF-8 without NUL
+                  rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+              arguments:
+                additionalProperties:
+                  x-kubernetes-preserve-unknown-fields: true
+                description: Arguments that have no field of their own, as a client would declare them, such as hash-header.
+                maxProperties: 64
+                type: object
+              autoDelete:
+                description: AutoDelete exchanges are deleted with their last binding.
+                type: boolean
+              brokerRef:
+                description: BrokerRef names the broker.
+                properties:
+                  connectionSecret:
+                    description: 'ConnectionSecret names a Secret in the object''s namespace that says how to reach the admin API of a broker which this operator does not run: url (https://HOST:PORT), username and password or token or tls.crt and tls.key, and ca.crt if its certificate is from a private CA.'
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required: [name]
+                    type: object
+                  name:
+                    description: Name of the MessageBroker.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the MessageBroker; unset, that of the object. Another one has to be allowed by the MessageBroker's spec.allowedNamespaces.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: brokerRef needs exactly one of name, for a MessageBroker, and connectionSecret, for a broker elsewhere
+                  rule: has(self.name) != has(self.connectionSecret)
+                - message: 'brokerRef.namespace is that of a MessageBroker and goes with name: a connectionSecret is always in the object''s own namespace'
+                  rule: '!has(self.__namespace__) || has(self.name)'
+              delayedType:
+                description: DelayedType is the routing type of an exchange of type x-delayed-message.
+                enum: [direct, topic, fanout, headers, x-consistent-hash, x-random, x-local-random]
+                type: string
+              deletionPolicy:
+                default: Delete
+                description: 'DeletionPolicy is the action in the broker when this object is deleted: DeleteIfUnused waits until nothing is bound from it.'
+                enum: [Retain, Delete, DeleteIfUnused]
+                type: string
+              driftPolicy:
+                default: Correct
+                description: 'DriftPolicy is the reaction to a change or deletion made directly in the broker: Correct reverts it, Report only sets the condition Drifted with the differences, Ignore does nothing.'
+                enum: [Correct, Report, Ignore]
+                type: string
+              durable:
+                default: true
+                description: Durable exchanges survive a restart of the broker.
+                type: boolean
+              internal:
+                description: Internal exchanges accept messages from other exchanges only.
+                type: boolean
+              name:
+                description: Name of the exchange in the broker; unset, that of the object.
+                maxLength: 255
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: name must be at most 255 bytes of UTF-8 without NUL
+                  rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+                - message: 'names that begin with amq. are reserved for the broker: choose another name'
+                  rule: '!self.startsWith(''amq.'')'
+              ownershipPolicy:
+                default: Exclusive
+                description: OwnershipPolicy is Exclusive when only this object may manage the resource in the broker. Several Shared objects with the same content manage it together; it is deleted with the last of them.
+                enum: [Exclusive, Shared]
+                type: string
+              type:
+                default: direct
+                description: Type of the exchange. An exchange of type x-delayed-message routes like one of delayedType, and delays messages by the milliseconds in their header x-delay.
+                enum: [direct, topic, fanout, headers, x-consistent-hash, x-random, x-local-random, x-delayed-message, x-federation-upstream]
+                type: string
+              vhost:
+                default: /
+                description: VHost is the virtual host.
+                maxLength: 255
+                minLength: 1
+                type: string
+                x-kubernetes-validations:
+                - message: vhost must be at most 255 bytes of UTF-8 without NUL
+                  rule: "size(bytes(self)) <= 255 && !self.contains('\0')"
+            required: [brokerRef]
+            type: object
+            x-kubernetes-validations:
+            - message: 'brokerRef cannot be changed: delete and recreate the object'
+              rule: self.brokerRef == oldSelf.brokerRef
+            - message: 'vhost cannot be changed: delete and recreate the object'
+              rule: self.vhost == oldSelf.vhost
+            - message: 'name cannot be changed: delete and recreate the object'
+              rule: '(has(self.name) ? [self.name] : []) == (has(oldSelf.name) ? [oldSelf.name] : [])'
+            - message: 'type cannot be changed: delete and recreate the object'
+              rule: self.type == oldSelf.type
+            - message: 'durable cannot be changed: delete and recreate the object'
+              rule: '(has(self.durable) ? [self.durable] : []) == (has(oldSelf.durable) ? [oldSelf.durable] : [])'
+            - message: 'autoDelete cannot be changed: delete and recreate the object'
+              rule: '(has(self.autoDelete) ? [self.autoDelete] : []) == (has(oldSelf.autoDelete) ? [oldSelf.autoDelete] : [])'
+            - message: 'internal cannot be changed: delete and recreate the object'
+              rule: '(has(self.internal) ? [self.internal] : []) == (has(oldSelf.internal) ? [oldSelf.internal] : [])'
+            - message: 'delayedType is the routing type, such as direct: it is required for type x-delayed-message and forbidden for other types'
+              rule: (has(self.type) && self.type == 'x-delayed-message') == has(self.delayedType)
+          status:
+            default:
+              observedGeneration: -1
+            description: ExchangeStatus is the observed state of an Exchange.
+            properties:
+              applied:
+                description: Applied records which generation of this object was last sent to the broker, and to which data directory.
+                properties:
+                  deletionPolicy:
+                    description: DeletionPolicy is the policy that the broker has recorded with the resource.
+                    type: string
+                  generation:
+                    description: Generation of the object.
+                    format: int64
+                    type: integer
+                  incarnation:
+                    description: Incarnation identifies the broker's data directory. A broker that lost its data has a new one.
+                    type: string
+                required: [generation, incarnation]
+                type: object
+              conditions:
+                description: Conditions are Ready (the broker has the object with these settings), Reconciling, Stalled and, with driftPolicy Report, Drifted, whose message lists the differences. All but Ready are present only while true.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      format: date-time
+                      pattern: ^[\d-]+T[\d:]+(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                      type: string
+                    message:
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      enum: ["True", "False", Unknown]
+                      type: string
+                    type:
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required: [lastTransitionTime, message, reason, status, type]
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: ObservedGeneration is the generation to which the conditions refer.
+                format: int64
+                type: integer
+              plan:
+                description: Plan is the result of a dry run, present while the object has the annotation messaging.turnstone.dev/plan.
+                properties:
+                  action:
+                    description: 'Action is create, update, recreate, delete, adopt or none. For recreate, delete the resource in the broker yourself: the operator never does.'
+                    enum: [create, update, recreate, delete, adopt, none]
+                    type: string
+                  bindingsLost:
+                    description: BindingsLost is the number of bindings that would be deleted too, or that block the deletion.
+                    format: int64
+                    type: integer
+                  changes:
+                    description: Changes are the fields that would change, by their names in the broker's admin API.
+                    items:
+                      description: PlannedChange is one field that would change. Old and new are JSON; absent where the field is not set.
+                      properties:
+                        field:
+                          description: Field is its path, such as arguments.x-max-length.
+                          type: string
+                        new:
+                          description: New is its value as written here.
+                          type: string
+                        old:
+                          description: Old is its value in the broker.
+                          type: string
+                      required: [field]
+                      type: object
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  connectionsCut:
+                    description: ConnectionsCut is the number of connections that would be closed, or that block the deletion.
+                    format: int64
+                    type: integer
+                  consumersCut:
+                    description: ConsumersCut is the number of consumers that would be cancelled, or that block the deletion.
+                    format: int64
+                    type: integer
+                  dataLost:
+                    description: DataLost counts the other data that would be lost, or that block the deletion, such as "2 devices, 1 job".
+                    maxLength: 1024
+                    type: string
+                  message:
+                    description: Message is the reason why there is nothing to do, or why the change is not possible.
+                    type: string
+                  messagesLost:
+                    description: MessagesLost is the number of messages that would be lost, or that block the deletion.
+                    format: int64
+                    type: integer
+                required: [action]
+                type: object
+            type: object
+        required: [spec]
+        type: object
+    selectableFields:
+    - jsonPath: .spec.brokerRef.name
+    - jsonPath: .spec.vhost
+    served: true
+    storage: false
+    subresources:
+      status: {}

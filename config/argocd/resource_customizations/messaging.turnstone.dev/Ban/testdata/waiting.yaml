@@ -1,0 +1,27 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: Ban
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  reason: reported stolen
+  target:
+    clientID: meter-0815
+status:
+  conditions:
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: no answer
+    observedGeneration: 1
+    reason: BrokerUnavailable
+    status: "False"
+    type: Ready
+  - lastTransitionTime: "2026-01-01T00:00:00Z"
+    message: no answer
+    observedGeneration: 1
+    reason: BrokerUnavailable
+    status: "True"
+    type: Reconciling
+  observedGeneration: 1

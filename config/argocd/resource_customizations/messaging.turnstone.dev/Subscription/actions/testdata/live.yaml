@@ -1,0 +1,15 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: Subscription
+metadata:
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  lockDuration: 30s
+  rules:
+  - filter:
+      sql: amount > 1000
+    name: large
+  topic: invoices

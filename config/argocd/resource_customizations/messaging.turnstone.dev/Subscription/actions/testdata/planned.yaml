@@ -1,0 +1,17 @@
+apiVersion: messaging.turnstone.dev/v1
+kind: Subscription
+metadata:
+  annotations:
+    messaging.turnstone.dev/plan: "true"
+  generation: 1
+  name: example
+  namespace: default
+spec:
+  brokerRef:
+    name: broker
+  lockDuration: 30s
+  rules:
+  - filter:
+      sql: amount > 1000
+    name: large
+  topic: invoices

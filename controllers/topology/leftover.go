@@ -1,0 +1,303 @@
+package topology
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/metrics"
+)
+
+// A leftover is a marked resource that no object declares. It comes about in three ways:
+//
+//   - Its object declares another resource now, as after the edit of a Binding. It is deleted once the broker has the new one.
+//   - Its object was deleted while the broker did not answer. It is deleted by the object's policy when the broker answers again.
+//   - The operator has not seen its object, as after a restore. The object may be about to come, so the resource stays for
+//     Options.ReleaseAfter, and after that as long as it has data. A user is disabled meanwhile.
+//
+// A retained resource loses its mark, and is no leftover.
+type leftover struct {
+	object.Object // only a user and a resource that is to lose its mark keep their spec
+	mark          mark
+	id            id // of its object
+	found         time.Time
+	retry         time.Time // after a refusal
+}
+
+// A removal is a change that the broker gets for a leftover.
+type removal struct {
+	*leftover
+	change object.Change
+	// ifUnused means that the change is sent only if the resource is also unused.
+	ifUnused bool
+}
+
+// removeLeftovers deletes the resources that are due, after the wanted ones were applied.
+func (r *Reconciler) removeLeftovers(ctx context.Context, s *scope) error {
+	err := s.list(ctx, r.index.unexaminedIn(s.brokerState), func(key object.Sum, o *object.Object) { r.examine(s, key, o) })
+	if err != nil {
+		return err
+	}
+	due, retained := r.index.dueLeftovers(s, time.Now(), r.options.ReleaseAfter)
+	if err := r.unmark(ctx, s, retained); err != nil {
+		return err
+	}
+	slices.SortFunc(due, func(a, b removal) int { return b.Compare(a.Key) })
+	for batch := range slices.Chunk(due, batchSize) {
+		if err := r.remove(ctx, s, batch); err != nil {
+			return err
+		}
+	}
+	r.index.forgetDeparted(s.brokerState)
+	return nil
+}
+
+// list visits the operator's resources under some keys, which come with their kinds. A resource that is gone is nil.
+func (s *scope) list(ctx context.Context, keys map[object.Sum]uint8, visit func(object.Sum, *object.Object)) error {
+	buckets := map[uint8][]int{}
+	for key, kind := range keys {
+		buckets[kind] = append(buckets[kind], key.Bucket())
+	}
+	for kind, all := range buckets {
+		slices.Sort(all)
+		for some := range slices.Chunk(slices.Compact(all), bucketsAtOnce) {
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			list, err := s.admin.ObjectsIn(ctx, s.owner, kinds[kind].name, some)
+			cancel()
+			if err != nil {
+				return err
+			}
+			for _, o := range list.Objects {
+				key := o.Key.Sum()
+				if _, asked := keys[key]; asked {
+					delete(keys, key)
+					visit(key, &o)
+				}
+			}
+		}
+	}
+	for key := range keys {
+		visit(key, nil)
+	}
+	return nil
+}
+
+// examine records whether a resource without an object is a leftover.
+func (r *Reconciler) examine(s *scope, key object.Sum, o *object.Object) {
+	var l *leftover
+	if o != nil {
+		m, marked := parseMark(o.Ref)
+		namespace, name, _ := strings.Cut(m.object, "/")
+		if marked && m.isFor(s.brokerState.key) && r.serves(namespace) {
+			l = &leftover{Object: object.Object{Key: o.Key, Ref: o.Ref}, mark: m, id: idOf(kindIndex(o.Kind), namespace, name), found: time.Now()}
+			if o.Kind == object.KindUser {
+				l.Spec = o.Spec
+			}
+		}
+	}
+	r.index.mu.Lock()
+	defer r.index.mu.Unlock()
+	m := s.brokerState
+	if _, waits := m.unexamined[key]; waits && l != nil {
+		m.leftovers[key] = l
+	}
+	delete(m.unexamined, key)
+}
+
+func (x *index) unexaminedIn(m *brokerState) map[object.Sum]uint8 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return maps.Clone(m.unexamined)
+}
+
+// dueLeftovers returns the changes to send now, and the keys of the leftovers that are retained. It sets when more are due.
+func (x *index) dueLeftovers(s *scope, now time.Time, patience time.Duration) (due []removal, retained map[object.Sum]uint8) {
+	x.noteDepartures(s)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	m, retained := s.brokerState, map[object.Sum]uint8{}
+	m.leftoversAt = time.Time{}
+	if len(m.leftovers) == 0 {
+		return nil, nil
+	}
+	entries := make(map[*record]*entry, len(s.entries))
+	for _, e := range s.entries {
+		entries[e.record] = e
+	}
+	_, external := connection.SecretOf(m.key.Name)
+	for key, l := range m.leftovers {
+		r := x.records.get(l.id)
+		policy, departed := m.departed[l.id]
+		switch exists := r != nil && r.brokerState == m; {
+		case now.Before(l.retry):
+			m.expectLeftover(l.retry)
+		case l.Kind == object.KindVirtualHost && m.livingIn(l.Name) > 0, x.unknown[l.id.kind]:
+		case departed && policy != v1.DeletionRetain:
+			due = append(due, l.deletion(policy))
+		case departed:
+			retained[key] = l.id.kind
+		case exists && !m.isInPlace(r, entries[r]):
+		case exists && !kinds[l.id.kind].holdsData():
+			due = append(due, l.deletion(v1.DeletionDelete))
+		case l.mark.deletion == v1.DeletionRetain:
+			retained[key] = l.id.kind
+		case external: // an operator of another cluster may have the object
+			delete(m.leftovers, key)
+		case now.Before(l.found.Add(patience)):
+			m.expectLeftover(l.found.Add(patience))
+			due = append(due, l.disabling()...)
+		default:
+			due = append(due, l.cautiousDeletion())
+		}
+	}
+	return due, retained
+}
+
+// holdsData reports whether a resource is more than its spec, so that another one does not simply replace it.
+func (k kind) holdsData() bool {
+	return k.name != object.KindBinding && k.name != object.KindPermission && k.name != object.KindBan
+}
+
+// isInPlace reports whether the broker has the resource that a record declares now. The entry is nil outside of a reconcile.
+func (m *brokerState) isInPlace(r *record, e *entry) bool {
+	if e == nil {
+		return r.settled && m.have(r) != (object.Sum{})
+	}
+	if e.follows != nil {
+		e = e.follows
+	}
+	return e.state.Ready && !e.deleting && !e.planned && e.wanted.Key.Sum() == r.key
+}
+
+func (m *brokerState) expectLeftover(at time.Time) {
+	if m.leftoversAt.IsZero() || at.Before(m.leftoversAt) {
+		m.leftoversAt = at
+	}
+}
+
+// deletion returns the deletion by a policy.
+func (l *leftover) deletion(policy v1.DeletionPolicy) removal {
+	c := object.Change{Object: object.Object{Key: l.Key, Ref: l.Ref}, Delete: deletions[policy]}
+	if isRunner(int(l.id.kind)) {
+		c.Delete, c.Discard = object.DeleteAlways, policy == v1.DeletionDelete
+	}
+	return removal{leftover: l, change: c}
+}
+
+// cautiousDeletion returns the deletion by the mark's policy, but only while that loses no data.
+func (l *leftover) cautiousDeletion() removal {
+	r := l.deletion(l.mark.deletion)
+	r.change.Discard = false
+	if object.DeleteIfEmpty.Check(l.Kind) == nil && !isRunner(int(l.id.kind)) {
+		r.ifUnused = r.change.Delete == object.DeleteIfUnused
+		r.change.Delete = object.DeleteIfEmpty
+	}
+	return r
+}
+
+// disabling returns the change that disables a user; none for other leftovers.
+func (l *leftover) disabling() []removal {
+	if l.Kind != object.KindUser {
+		return nil
+	}
+	spec, err := object.Decode[object.UserSpec](l.Object)
+	if err != nil || spec.Disabled {
+		return nil
+	}
+	spec.Disabled = true
+	o := l.Object
+	if o.Spec, err = json.Marshal(spec); err != nil {
+		return nil
+	}
+	return []removal{{leftover: l, change: object.Change{Object: o}}}
+}
+
+// remove sends changes of leftovers to the broker.
+func (r *Reconciler) remove(ctx context.Context, s *scope, batch []removal) error {
+	var unused, changes []object.Change
+	var sent []removal
+	for _, x := range batch {
+		if x.ifUnused {
+			unused = append(unused, object.Change{Object: x.change.Object, Delete: object.DeleteIfUnused})
+		}
+	}
+	uses, err := s.call(ctx, s.admin.Plan, unused)
+	if err != nil {
+		return err
+	}
+	for _, x := range batch {
+		if x.ifUnused {
+			result := uses.Results[0]
+			if uses.Results = uses.Results[1:]; result.Outcome != object.Deleted {
+				r.removed(s, x, result, uses.Revision)
+				continue
+			}
+		}
+		sent, changes = append(sent, x), append(changes, x.change)
+	}
+	response, err := s.call(ctx, s.admin.Apply, changes)
+	if err != nil {
+		return err
+	}
+	for i, x := range sent {
+		r.removed(s, x, response.Results[i], response.Revision)
+	}
+	return nil
+}
+
+// call applies or plans changes, if there are any.
+func (s *scope) call(ctx context.Context, how func(context.Context, admin.ApplyRequest) (admin.ApplyResponse, error), changes []object.Change) (admin.ApplyResponse, error) {
+	if len(changes) == 0 {
+		return admin.ApplyResponse{}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	response, err := how(ctx, admin.ApplyRequest{Owner: s.owner, Changes: changes})
+	if err == nil && len(response.Results) != len(changes) {
+		err = fmt.Errorf("broker answered %d results for %d changes", len(response.Results), len(changes))
+	}
+	return response, err
+}
+
+// removed handles the result of a removal.
+func (r *Reconciler) removed(s *scope, x removal, result object.Result, revision uint64) {
+	metrics.Changed(string(x.Kind), string(result.Outcome))
+	r.index.mu.Lock()
+	defer r.index.mu.Unlock()
+	m := s.brokerState
+	switch isDeletion := x.change.Delete != ""; {
+	case isDeletion && result.Outcome == object.Deleted:
+		m.learn(int(x.id.kind), x.Key.Sum(), object.Sum{}, result.Revision)
+		if _, departed := m.departed[x.id]; !departed && r.index.records.get(x.id) == nil {
+			r.eventOfBroker(s, corev1.EventTypeNormal, "LeftoverDeleted", fmt.Sprintf("deleted %s: its object %s does not exist", x.Key, x.mark.object))
+		}
+	case isDeletion && result.Outcome == object.Unchanged:
+		m.learn(int(x.id.kind), x.Key.Sum(), object.Sum{}, revision)
+	case result.Outcome == object.Updated, result.Outcome == object.Unchanged:
+		x.Spec = x.change.Spec
+		r.eventOfBroker(s, corev1.EventTypeWarning, "LeftoverDisabled", fmt.Sprintf("disabled %s: its object %s does not exist, and unless it comes within %s the user is deleted", x.Key, x.mark.object, r.options.ReleaseAfter))
+	default:
+		if x.retry.IsZero() {
+			r.eventOfBroker(s, corev1.EventTypeWarning, "LeftoverKept", fmt.Sprintf("no object declares %s any more, and it stays for now: %s", x.Key, result.Message))
+		}
+		x.retry = time.Now().Add(r.options.Refresh)
+		m.expectLeftover(x.retry)
+	}
+}
+
+func (r *Reconciler) eventOfBroker(s *scope, kind, reason, message string) {
+	if s.broker.UID != "" { // a connection Secret has no MessageBroker
+		r.recorder.Eventf(s.broker, nil, kind, reason, "Sync", "%s", condition.Note(message))
+	}
+}

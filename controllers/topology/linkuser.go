@@ -1,0 +1,81 @@
+package topology
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
+)
+
+// An end of a link that names a User reads that User's binding. The binding needs no labelShared: its password goes only to the address
+// beside it.
+
+// secretOfUser and the name of a User stand for the User's binding, where the name of a Secret is expected. No Secret has such a name.
+const secretOfUser = "User/"
+
+// schemeOf returns the scheme without TLS for the protocol of an end.
+func schemeOf(protocol string) string {
+	if strings.HasPrefix(protocol, "mqtt") {
+		return "mqtt"
+	}
+	return "amqp"
+}
+
+func isSecure(url string) bool {
+	return strings.HasPrefix(url, "amqps:") || strings.HasPrefix(url, "mqtts:")
+}
+
+// valueOfUser returns the authority in a User's binding, or the URL for a scheme, and the version of that value. The state is set
+// if there is no such value yet.
+func (r *Reconciler) valueOfUser(ctx context.Context, namespace, name, key string) (value, version string, why *condition.State, err error) {
+	wait := func(reason, format string, args ...any) (string, string, *condition.State, error) {
+		return "", "", new(condition.Waiting(reason, fmt.Sprintf(format, args...))), nil
+	}
+	u, err := r.index.user(namespace, name)
+	if err != nil {
+		return "", "", nil, err
+	}
+	if u == nil {
+		return wait(condition.Missing, "User %q does not exist in namespace %q", name, namespace)
+	}
+	b, err := r.readBinding(ctx, u, u.SecretTemplate().Name)
+	switch {
+	case err != nil:
+		return "", "", nil, err
+	case b == nil || !metav1.IsControlledBy(b, u):
+		return wait(condition.Missing, "User %q has no Secret yet: its status says why", name)
+	case len(b.Data[resource.KeyPassword]) == 0:
+		return wait(condition.SecretNotFound, "the Secret of User %q has no password: name a User that is no service account and has no passwordHashSecretRef", name)
+	}
+	version = sourceOf(fmt.Sprintf("%s/%s", b.UID, b.ResourceVersion), key, b.Name)
+	if key == resource.KeyCA {
+		return string(b.Data[key]), version, nil, nil
+	}
+	for _, scheme := range []string{key + "s", key} {
+		_, isAlias := u.SecretTemplate().Keys[scheme+"_url"] // which could pass a password off as a URL
+		if url := b.Data[scheme+"_url"]; len(url) > 0 && !isAlias {
+			return string(url), version, nil, nil
+		}
+	}
+	return wait(condition.SecretNotFound, "the Secret of User %q has neither %ss_url nor %[2]s_url: its broker needs such a listener, or its connection Secret the key ports", name, key)
+}
+
+// user returns a User of any broker; nil if there is none.
+func (x *index) user(namespace, name string) (*v1.User, error) {
+	x.mu.Lock()
+	r := x.records.get(idOf(userKind, namespace, name))
+	x.mu.Unlock()
+	if r == nil {
+		return nil, nil
+	}
+	o, err := x.object(r)
+	if err != nil {
+		return nil, err
+	}
+	return o.(*v1.User), nil
+}

@@ -1,0 +1,138 @@
+package topology_test
+
+import (
+	"context"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
+)
+
+func secretIn(ctx context.Context, namespace, name string) *corev1.Secret {
+	GinkgoHelper()
+	s := &corev1.Secret{}
+	Expect(api.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, s)).To(Succeed())
+	return s
+}
+
+var _ = Describe("The Secret of a User", func() {
+	const name = "shop-user-credentials"
+	var b *broker
+	var user *v1.User
+	var operator *operator
+	BeforeEach(func(ctx SpecContext) {
+		b = newBroker(ctx)
+		operator = startOperator(nil)
+		user = &v1.User{ObjectMeta: in(b.namespace, "shop"), Spec: v1.UserSpec{BrokerRef: toBroker}}
+		create(ctx, user)
+		expectReason(ctx, condition.Synced, user)
+	})
+	value := func(ctx context.Context, secret, key string) string {
+		return string(secretIn(ctx, b.namespace, secret).Data[key])
+	}
+
+	It("leads to the only virtual host of its Permissions, or to the one in its spec", func(ctx SpecContext) {
+		host, password := "broker."+b.namespace+".svc", value(ctx, name, "password")
+		Expect(value(ctx, name, "amqp_url")).To(Equal("amqp://shop:" + password + "@" + host + ":5672/%2F"))
+		byRef := &v1.Permission{ObjectMeta: in(b.namespace, "by-ref"), Spec: v1.PermissionSpec{BrokerRef: toBroker, VHost: "eu/west", UserRef: &v1.LocalReference{Name: "shop"}}}
+		create(ctx, &v1.VirtualHost{ObjectMeta: in(b.namespace, "west"), Spec: v1.VirtualHostSpec{BrokerRef: toBroker, Name: "eu/west"}}, byRef)
+		expectReason(ctx, condition.Synced, byRef)
+		Expect(value(ctx, name, "vhost")).To(Equal("eu/west"))
+		Expect(value(ctx, name, "amqps_url")).To(Equal("amqps://shop:" + password + "@" + host + ":5671/eu%2Fwest"))
+		Expect(value(ctx, name, "mqtt_url")).To(Equal("mqtt://eu%2Fwest%3Ashop:" + password + "@" + host + ":1883"))
+
+		byName := &v1.Permission{ObjectMeta: in(b.namespace, "by-name"), Spec: v1.PermissionSpec{BrokerRef: toBroker, User: "shop"}}
+		create(ctx, byName)
+		expectReason(ctx, condition.Synced, byName)
+		Expect(value(ctx, name, "vhost")).To(Equal("/"))
+		patch(ctx, user, `{"spec":{"secret":{"vhost":"eu/west"}}}`)
+		expectReason(ctx, condition.Synced, user)
+		Expect(value(ctx, name, "vhost")).To(Equal("eu/west"))
+	})
+
+	It("has the name, the metadata and the keys of its template, and keeps its password", func(ctx SpecContext) {
+		password := value(ctx, name, "password")
+		patch(ctx, user, `{"spec":{"secret":{"name":"orders","keys":{"ADDRESSES":"amqp_url"},"metadata":{"labels":{"a":"1"},"annotations":{"b":"2"}}}}}`)
+		expectReason(ctx, condition.Synced, user)
+		s := secretIn(ctx, b.namespace, "orders")
+		Expect(s.Data).To(And(HaveKeyWithValue("password", []byte(password)), HaveKeyWithValue("ADDRESSES", s.Data["amqp_url"])))
+		Expect([]string{s.Labels["a"], s.Annotations["b"]}).To(Equal([]string{"1", "2"}))
+
+		patch(ctx, s, `{"metadata":{"labels":{"by-hand":"yes"}}}`)
+		patch(ctx, user, `{"spec":{"passwordRevision":1,"secret":{"metadata":null}}}`)
+		expectReason(ctx, condition.Synced, user)
+		s = secretIn(ctx, b.namespace, "orders")
+		Expect(s.Labels).To(And(HaveKey("by-hand"), Not(HaveKey("a"))))
+		Expect(s.Annotations).NotTo(HaveKey("b"))
+
+		By("the first Secret does not bring the first password back")
+		patch(ctx, user, `{"spec":{"secret":{"name":null}}}`)
+		expectReason(ctx, condition.Synced, user)
+		Expect(value(ctx, name, "password")).To(And(Equal(string(s.Data["password"])), Not(Equal(password))))
+
+		patch(ctx, user, `{"spec":{"disabled":true,"secret":{"keys":{"ADDRESSES":"amqp_uri"}}}}`)
+		expectReason(ctx, condition.Invalid, user)
+		Expect(sentence(ctx, user)).To(ContainSubstring(`no key "amqp_uri"`))
+		Expect(b.has(object.KindUser, "shop")).To(ContainSubstring(`"disabled":true`))
+	})
+
+	It("names the load balancer once that has an address", func(ctx SpecContext) {
+		patch(ctx, user, `{"spec":{"secret":{"endpoint":"External"}}}`)
+		expectReason(ctx, condition.Pending, user)
+		mb := b.messageBroker()
+		before := mb.DeepCopy()
+		mb.Status.Endpoints = &v1.Endpoints{External: []string{"mqtts://mq.example.com:8883", "amqps://mq.example.com:5671"}}
+		Expect(api.Status().Patch(ctx, mb, client.MergeFrom(before))).To(Succeed())
+		expectReason(ctx, condition.Synced, user)
+		Expect(value(ctx, name, "amqps_url")).To(HaveSuffix("@mq.example.com:5671/%2F"))
+		Expect(secretIn(ctx, b.namespace, name).Data).NotTo(HaveKey("amqp_url"))
+	})
+
+	It("is adopted with its password after a restore without owners", func(ctx SpecContext) {
+		saved := secretIn(ctx, b.namespace, name)
+		patch(ctx, user, `{"spec":{"deletionPolicy":"Retain"}}`)
+		remove(ctx, user)
+		expectGone(ctx, user)
+		operator.stop()
+		Expect(api.Delete(ctx, saved)).To(Succeed())
+		saved.UID, saved.ResourceVersion, saved.OwnerReferences = "", "", nil
+		Expect(api.Create(ctx, saved.DeepCopy())).To(Succeed())
+		user = &v1.User{ObjectMeta: in(b.namespace, "shop"), Spec: v1.UserSpec{BrokerRef: toBroker}}
+		create(ctx, user)
+		startOperator(nil)
+		expectReason(ctx, condition.Synced, user)
+		s := secretIn(ctx, b.namespace, name)
+		Expect(s.Data).To(Equal(saved.Data))
+		Expect(metav1.IsControlledBy(s, user)).To(BeTrue())
+	})
+
+	It("neither replaces another Secret, nor shares one", func(ctx SpecContext) {
+		patch(ctx, user, `{"spec":{"secret":{"name":"broker-admin"}}}`)
+		expectReason(ctx, condition.SecretNotFound, user)
+		patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"broker-admin"},"secret":{"name":null,"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
+		expectReason(ctx, condition.SecretNotShared, user)
+		Expect(secretIn(ctx, b.namespace, name).Labels).NotTo(HaveKey("messaging.turnstone.dev/shared"))
+	})
+
+	It("gives the end of a Link its address and login, and the link follows it", func(ctx SpecContext) {
+		link := &v1.Link{ObjectMeta: in(b.namespace, "out"), Spec: v1.LinkSpec{
+			BrokerRef: toBroker, User: "admin", Source: v1.LinkEnd{Queue: "out"},
+			Target: v1.LinkEnd{UserRef: &v1.LocalReference{Name: "late"}, Queue: "orders"},
+		}}
+		create(ctx, link)
+		expectReason(ctx, condition.Missing, link)
+		late := &v1.User{ObjectMeta: in(b.namespace, "late"), Spec: v1.UserSpec{BrokerRef: toBroker, Secret: &v1.UserSecret{VHost: "eu"}}}
+		create(ctx, late)
+		expectReason(ctx, condition.Synced, link)
+		Expect(b.has(object.KindLink, "out")).To(And(ContainSubstring("amqps://broker."+b.namespace+".svc:5671/eu"), ContainSubstring(`"username":"late"`)))
+		patch(ctx, late, `{"spec":{"secret":{"vhost":"us"}}}`)
+		Eventually(func() string { return b.has(object.KindLink, "out") }, 5*time.Second).Should(ContainSubstring(":5671/us"))
+	})
+})
