@@ -128,6 +128,12 @@ func (l *deletionLocks) queue(c object.Change) bool {
 	if c.Delete == object.DeleteIfEmpty {
 		on.Without = shard.Everything
 	}
+	if on.Without == shard.Everything && l.hub.node.AwaitsLevel(feature.Fates) {
+		on.Without = shard.AllMessages // an older leader finds every queue without Everything
+		if t := tollOf(q); t.Data.GroupStates > 0 {
+			return l.refuse(c, object.ReasonNotEmpty, t, "queue %q holds the states of message groups", c.Name)
+		}
+	}
 	asked, err := l.ask(q, on, !l.dryRun && c.Delete != object.DeleteAlways, &messages)
 	t := tollOf(q) // after LockForDeletion, for which the queue's owner had to answer
 	switch {
