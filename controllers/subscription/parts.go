@@ -23,7 +23,7 @@ func Parts(s *v1.Subscription) []v1.Topology {
 		Defaults: v1.DefaultsServiceBus, QueueSettings: s.Spec.QueueSettings, DeletionPolicy: s.Spec.DeletionPolicy,
 	}}}
 	deletion := v1.DeletionDelete
-	if s.Spec.DeletionPolicy == v1.DeletionRetain && !s.DeletionTimestamp.IsZero() { // until then, a removed rule is deleted
+	if s.Spec.DeletionPolicy == v1.DeletionRetain {
 		deletion = v1.DeletionRetain
 	}
 	rules := s.Spec.Rules

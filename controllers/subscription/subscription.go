@@ -122,6 +122,13 @@ func (s *scope) removeFinalizer(ctx context.Context) error {
 	if !s.deleting() || len(s.wanted)+len(s.surplus) > 0 {
 		return nil
 	}
+	for _, part := range Parts(s.subscription) { // the cache may lack a new part, which leads to another reconcile
+		part.SetLabels(nil)
+		err := s.live.Get(ctx, client.ObjectKeyFromObject(part), part)
+		if client.IgnoreNotFound(err) != nil || err == nil && part.GetLabels()[Label] == s.subscription.Name {
+			return err
+		}
+	}
 	return s.editFinalizer(ctx, controllerutil.RemoveFinalizer)
 }
 
@@ -133,16 +140,13 @@ func (s *scope) editFinalizer(ctx context.Context, edit func(client.Object, stri
 	return s.Patch(ctx, s.subscription, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }
 
-// listParts returns the parts that exist. A deletion must not miss a part that the cache lacks.
+// listParts returns the parts that the cache has.
 func (s *scope) listParts(ctx context.Context) (parts []v1.Topology, err error) {
 	var queues v1.QueueList
 	var bindings v1.BindingList
-	from, by := client.Reader(s), client.ListOption(client.MatchingFields{Label: s.subscription.Name})
-	if s.deleting() {
-		from, by = s.live, client.MatchingLabels{Label: s.subscription.Name}
-	}
+	by := client.MatchingFields{Label: s.subscription.Name}
 	in := client.InNamespace(s.subscription.Namespace)
-	if err := errors.Join(from.List(ctx, &queues, in, by), from.List(ctx, &bindings, in, by)); err != nil {
+	if err := errors.Join(s.List(ctx, &queues, in, by), s.List(ctx, &bindings, in, by)); err != nil {
 		return nil, fmt.Errorf("list the parts of the Subscription: %w", err)
 	}
 	for i := range queues.Items {
@@ -230,10 +234,10 @@ func (s *scope) deleteParts(ctx context.Context) error {
 		if !mayRemove && len(part.GetFinalizers()) > 0 { // without a finalizer, it has never reached the broker
 			continue
 		}
-		if !planned && v1.IsPlanned(part) {
-			approved := part.DeepCopyObject().(v1.Topology)
-			approved.SetAnnotations(nil)
-			if err := s.update(ctx, part, approved); err != nil {
+		if b, isRule := part.(*v1.Binding); isRule && !planned {
+			removed := b.DeepCopy()
+			removed.Annotations, removed.Spec.DeletionPolicy = nil, v1.DeletionDelete
+			if err := s.update(ctx, part, removed); err != nil {
 				return err
 			}
 		}

@@ -237,7 +237,7 @@ func (r *Reconciler) protectOperatorAccount(ctx context.Context, s *scope) {
 			continue
 		}
 		if e.deleting {
-			e.released = true
+			e.released, e.retains = true, true
 			e.decide(condition.Waiting(condition.Pending, "left in the broker: it is the operator's own account"))
 			continue
 		}

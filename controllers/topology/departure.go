@@ -12,20 +12,51 @@ import (
 
 // lastPolicy returns the policy that applies to the resources of a deleted object.
 func (e *entry) lastPolicy() v1.DeletionPolicy {
-	if e.unapproved {
+	if e.retains {
 		return v1.DeletionRetain
 	}
 	return e.object.Deletion()
 }
 
-// noteDepartures records the policies of the objects that a reconcile releases, for the resources that they leave in the broker.
+// A departure is the deletion of an object whose resource may still be in the broker.
+type departure struct {
+	object id
+	policy v1.DeletionPolicy
+}
+
+// A legacy is what a departure applies to: one resource if that holds data, and else all resources of an object.
+type legacy struct {
+	object   id
+	resource object.Sum
+}
+
+func legacyOf(i id, resource object.Sum) legacy {
+	if kinds[i.kind].holdsData() {
+		return legacy{resource: resource}
+	}
+	return legacy{object: i}
+}
+
+// policyOf returns the policy of the deleted object that has left a resource; departed is false if no such deletion was seen. Of
+// several objects that have shared a resource, the last may retain it.
+func (m *brokerState) policyOf(l *leftover, key object.Sum) (policy v1.DeletionPolicy, departed bool) {
+	d, ok := m.departed[legacyOf(l.id, key)]
+	return d.policy, ok && (d.object == l.id || d.policy == v1.DeletionRetain)
+}
+
+// noteDepartures records the policies of the objects that a reconcile releases, for the resources that they leave in the broker. The
+// data of a deleted broker are kept, so only retentions count there.
 func (x *index) noteDepartures(s *scope) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	m := s.brokerState
 	for _, e := range s.entries {
-		if e.deleting && e.released && !e.planned {
-			s.brokerState.departed[e.record.id] = e.lastPolicy()
+		if e.deleting && e.released && !e.planned && e.left == nil && e.holds() && (!e.forbidden || e.object.Common().Applied != nil) {
+			m.departed[legacyOf(e.record.id, e.record.key)] = departure{e.record.id, e.lastPolicy()}
 		}
+	}
+	if s.broker == nil {
+		maps.DeleteFunc(m.departed, func(_ legacy, d departure) bool { return d.policy != v1.DeletionRetain })
 	}
 }
 
@@ -36,24 +67,26 @@ func (x *index) forgetDeparted(m *brokerState) {
 	if len(m.departed) == 0 || len(m.unexamined) > 0 {
 		return
 	}
-	left := map[id]bool{}
-	for _, l := range m.leftovers {
-		left[l.id] = true
+	left := map[legacy]bool{}
+	for key, l := range m.leftovers {
+		left[legacyOf(l.id, key)] = true
 	}
-	maps.DeleteFunc(m.departed, func(i id, _ v1.DeletionPolicy) bool {
-		r := x.records.get(i)
-		return !left[i] && (r == nil || !r.deleting)
+	maps.DeleteFunc(m.departed, func(of legacy, d departure) bool {
+		r := x.records.get(d.object)
+		return !left[of] && (r == nil || !r.deleting)
 	})
 }
 
 // unmarkRetained removes the marks from the resources that deleted objects retain, before those objects are released.
 func (r *Reconciler) unmarkRetained(ctx context.Context, s *scope) error {
 	keys, objects := map[object.Sum]uint8{}, map[string]bool{}
+	r.index.mu.Lock()
 	for _, e := range s.entries {
 		if e.deleting && !e.planned && e.lastPolicy() == v1.DeletionRetain && e.record.key != (object.Sum{}) {
 			keys[e.record.key], objects[e.ref()] = e.record.kind, true
 		}
 	}
+	r.index.mu.Unlock()
 	return r.unmarkIf(ctx, s, keys, func(m mark) bool { return objects[m.object] })
 }
 

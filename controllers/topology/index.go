@@ -82,6 +82,7 @@ type record struct {
 	outageReported bool  // its status reports that the broker does not exist, is unreachable or is paused
 	taken          bool  // a reconcile is handling it
 	deleting       bool  // it has a deletionTimestamp
+	planned        bool  // it is under plan
 	leaving        bool  // the operator has asked to remove its finalizer, so it may be gone before the watch says so
 }
 
@@ -205,7 +206,7 @@ func (x *index) put(kind int, o v1.Topology, epoch uint8) error {
 	w := translationOf(k, x.owner, o, x.usersOf(o))
 	fresh := &record{
 		id: idOf(kind, o.GetNamespace(), o.GetName()), version: versionOf(o), signature: signatureOf(o), epoch: epoch,
-		settled: settled(o), deleting: !o.GetDeletionTimestamp().IsZero(),
+		settled: settled(o), deleting: !o.GetDeletionTimestamp().IsZero(), planned: v1.IsPlanned(o),
 	}
 	if w.known {
 		fresh.key, fresh.wanted = w.Key.Sum(), w.sum
@@ -350,7 +351,10 @@ func (x *index) update(r, fresh *record) {
 	r.traits = fresh.traits
 	r.moveTo(vhost)
 	r.packed, r.version, r.signature = fresh.packed, fresh.version, fresh.signature
-	r.settled, r.deleting = fresh.settled, fresh.deleting
+	if r.planned != fresh.planned {
+		m.grantsChanged(r, m.refers[r])
+	}
+	r.settled, r.deleting, r.planned = fresh.settled, fresh.deleting, fresh.planned
 	if changed {
 		if r.id.kind == uint8(userKind) {
 			m.userChanged(userKey(r.namespace.Value(), r.name))

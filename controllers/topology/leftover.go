@@ -28,7 +28,7 @@ import (
 //
 // A retained resource loses its mark, and is no leftover.
 type leftover struct {
-	object.Object // only a user and a resource that is to lose its mark keep their spec
+	object.Object // only a user keeps its spec
 	mark          mark
 	id            id // of its object
 	found         time.Time
@@ -53,6 +53,11 @@ func (r *Reconciler) removeLeftovers(ctx context.Context, s *scope) error {
 	if err := r.unmark(ctx, s, retained); err != nil {
 		return err
 	}
+	unclaimed, err := r.unclaimedUsers(ctx, s)
+	if err != nil {
+		return err
+	}
+	due = append(due, unclaimed...)
 	slices.SortFunc(due, func(a, b removal) int { return b.Compare(a.Key) })
 	for batch := range slices.Chunk(due, batchSize) {
 		if err := r.remove(ctx, s, batch); err != nil {
@@ -61,6 +66,34 @@ func (r *Reconciler) removeLeftovers(ctx context.Context, s *scope) error {
 	}
 	r.index.forgetDeparted(s.brokerState)
 	return nil
+}
+
+// unclaimedUsers returns the disabling of users whose own object is gone, while another User has their name and cannot be applied.
+func (r *Reconciler) unclaimedUsers(ctx context.Context, s *scope) (due []removal, err error) {
+	waiting, claimed := map[object.Sum]uint8{}, map[object.Sum]bool{}
+	r.index.mu.Lock()
+	for _, e := range s.entries {
+		switch key := e.record.key; {
+		case int(e.record.kind) != userKind || s.brokerState.have(e.record) == (object.Sum{}):
+		case e.state.Ready || e.object.Common().Applied != nil || e.deleting || e.failed != nil:
+			claimed[key] = true
+		default:
+			waiting[key] = e.record.kind
+		}
+	}
+	r.index.mu.Unlock()
+	maps.DeleteFunc(waiting, func(key object.Sum, _ uint8) bool { return claimed[key] })
+	_, external := connection.SecretOf(s.broker.Name)
+	err = s.list(ctx, waiting, func(_ object.Sum, o *object.Object) {
+		l := r.leftoverOf(s, o)
+		if l == nil || external || l.mark.deletion == v1.DeletionRetain {
+			return
+		}
+		if u, err := r.index.user(l.id.namespace.Value(), l.id.name); err == nil && (u == nil || !v1.IsPlanned(u) && u.Status.Applied == nil) {
+			due = append(due, l.disabling()...)
+		}
+	})
+	return due, err
 }
 
 // list visits the operator's resources under some keys, which come with their kinds. A resource that is gone is nil.
@@ -93,19 +126,26 @@ func (s *scope) list(ctx context.Context, keys map[object.Sum]uint8, visit func(
 	return nil
 }
 
+// leftoverOf returns a resource as a leftover; nil if it is gone or unmarked, or is not this operator's to delete in this broker.
+func (r *Reconciler) leftoverOf(s *scope, o *object.Object) *leftover {
+	if o == nil {
+		return nil
+	}
+	m, marked := parseMark(o.Ref)
+	namespace, name, _ := strings.Cut(m.object, "/")
+	if !marked || !m.isFor(s.brokerState.key) || !r.serves(namespace) {
+		return nil
+	}
+	l := &leftover{Object: object.Object{Key: o.Key, Ref: o.Ref}, mark: m, id: idOf(kindIndex(o.Kind), namespace, name), found: time.Now()}
+	if o.Kind == object.KindUser {
+		l.Spec = o.Spec
+	}
+	return l
+}
+
 // examine records whether a resource without an object is a leftover.
 func (r *Reconciler) examine(s *scope, key object.Sum, o *object.Object) {
-	var l *leftover
-	if o != nil {
-		m, marked := parseMark(o.Ref)
-		namespace, name, _ := strings.Cut(m.object, "/")
-		if marked && m.isFor(s.brokerState.key) && r.serves(namespace) {
-			l = &leftover{Object: object.Object{Key: o.Key, Ref: o.Ref}, mark: m, id: idOf(kindIndex(o.Kind), namespace, name), found: time.Now()}
-			if o.Kind == object.KindUser {
-				l.Spec = o.Spec
-			}
-		}
-	}
+	l := r.leftoverOf(s, o)
 	r.index.mu.Lock()
 	defer r.index.mu.Unlock()
 	m := s.brokerState
@@ -136,13 +176,17 @@ func (x *index) dueLeftovers(s *scope, now time.Time, patience time.Duration) (d
 		entries[e.record] = e
 	}
 	_, external := connection.SecretOf(m.key.Name)
+	inhabited := map[string]bool{} // the virtual hosts, which would take their leftovers along
+	for _, l := range m.leftovers {
+		inhabited[l.VirtualHost] = true
+	}
 	for key, l := range m.leftovers {
 		r := x.records.get(l.id)
-		policy, departed := m.departed[l.id]
+		policy, departed := m.policyOf(l, key)
 		switch exists := r != nil && r.brokerState == m; {
 		case now.Before(l.retry):
 			m.expectLeftover(l.retry)
-		case l.Kind == object.KindVirtualHost && m.livingIn(l.Name) > 0, x.unknown[l.id.kind]:
+		case l.Kind == object.KindVirtualHost && (m.livingIn(l.Name) > 0 || inhabited[l.Name]), x.unknown[l.id.kind]:
 		case departed && policy != v1.DeletionRetain:
 			due = append(due, l.deletion(policy))
 		case departed:
@@ -160,6 +204,9 @@ func (x *index) dueLeftovers(s *scope, now time.Time, patience time.Duration) (d
 		default:
 			due = append(due, l.cautiousDeletion())
 		}
+	}
+	if len(due)+len(retained) > 0 { // a virtual host may be free afterwards
+		m.expectLeftover(now.Add(firstRetry))
 	}
 	return due, retained
 }
@@ -279,14 +326,14 @@ func (r *Reconciler) removed(s *scope, x removal, result object.Result, revision
 	switch isDeletion := x.change.Delete != ""; {
 	case isDeletion && result.Outcome == object.Deleted:
 		m.learn(int(x.id.kind), x.Key.Sum(), object.Sum{}, result.Revision)
-		if _, departed := m.departed[x.id]; !departed && r.index.records.get(x.id) == nil {
+		if _, departed := m.policyOf(x.leftover, x.Key.Sum()); !departed && r.index.records.get(x.id) == nil {
 			r.eventOfBroker(s, corev1.EventTypeNormal, "LeftoverDeleted", fmt.Sprintf("deleted %s: its object %s does not exist", x.Key, x.mark.object))
 		}
 	case isDeletion && result.Outcome == object.Unchanged:
 		m.learn(int(x.id.kind), x.Key.Sum(), object.Sum{}, revision)
 	case result.Outcome == object.Updated, result.Outcome == object.Unchanged:
 		x.Spec = x.change.Spec
-		r.eventOfBroker(s, corev1.EventTypeWarning, "LeftoverDisabled", fmt.Sprintf("disabled %s: its object %s does not exist, and unless it comes within %s the user is deleted", x.Key, x.mark.object, r.options.ReleaseAfter))
+		r.eventOfBroker(s, corev1.EventTypeWarning, "LeftoverDisabled", fmt.Sprintf("disabled %s until an object declares it: its object was %s", x.Key, x.mark.object))
 	default:
 		if x.retry.IsZero() {
 			r.eventOfBroker(s, corev1.EventTypeWarning, "LeftoverKept", fmt.Sprintf("no object declares %s any more, and it stays for now: %s", x.Key, result.Message))

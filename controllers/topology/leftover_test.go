@@ -132,6 +132,38 @@ var _ = Describe("A resource that no object declares", func() {
 		Eventually(b.having(object.KindQueue), waitTimeout).Should(ConsistOf("retained", "late"))
 	})
 
+	It("keeps its virtual host as long as it has messages", func(ctx SpecContext) {
+		serves.start()
+		vhost := &v1.VirtualHost{ObjectMeta: in(b.namespace, "shop"), Spec: v1.VirtualHostSpec{BrokerRef: toBroker, DeletionPolicy: v1.DeletionDelete}}
+		full := queue("full", "")
+		full.Spec.VHost = "shop"
+		create(ctx, vhost, full)
+		expectReason(ctx, condition.Synced, vhost, full)
+		put(ctx, b, "shop", "full")
+		b.hibernate(ctx)
+		remove(ctx, full, vhost)
+		expectGone(ctx, full, vhost)
+		b.wake(ctx)
+		Eventually(eventsOf(ctx, b.namespace, "LeftoverKept"), waitTimeout).ShouldNot(BeEmpty())
+		Expect(b.node.Purge("shop", "full")).To(Equal(1))
+		Eventually(b.having(object.KindVirtualHost), waitTimeout).Should(ConsistOf("/"))
+	})
+
+	It("cannot log in while another User with its name waits", func(ctx SpecContext) {
+		serves.start()
+		former := &v1.User{ObjectMeta: in(b.namespace, "former"), Spec: v1.UserSpec{BrokerRef: toBroker}}
+		create(ctx, former)
+		expectReason(ctx, condition.Synced, former)
+		b.hibernate(ctx)
+		remove(ctx, former)
+		expectGone(ctx, former)
+		next := &v1.User{ObjectMeta: in(b.namespace, "next"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "former", PasswordSecretRef: &v1.PasswordReference{Name: "missing"}}}
+		create(ctx, next)
+		expectReason(ctx, condition.SecretNotFound, next)
+		b.wake(ctx)
+		Eventually(func() string { return b.has(object.KindUser, "former") }, waitTimeout).Should(ContainSubstring(`"disabled":true`))
+	})
+
 	It("cannot log in after a restore, and is deleted later unless it has data", func(ctx SpecContext) {
 		operator := serves.start()
 		user := &v1.User{ObjectMeta: in(b.namespace, "former"), Spec: v1.UserSpec{BrokerRef: toBroker}}

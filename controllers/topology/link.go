@@ -241,6 +241,10 @@ func (r *Reconciler) loadLinkSecrets(ctx context.Context, s *scope) {
 // resolve gives an entry the spec of its link with the values of its Secrets, and the sum of that spec.
 func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1.Runner, read map[types.NamespacedName]*corev1.Secret) error {
 	refuse := func(why condition.State) { e.follows = nil; e.decide(why) }
+	if name := misusedPrefix(l); name != "" {
+		refuse(condition.Stuck(condition.Invalid, fmt.Sprintf("%q is not the name of a Secret: name a User in the end's userRef", name)))
+		return nil
+	}
 	var versions []string
 	values := make(map[v1.SecretKeyReference]string)
 	for _, ref := range SecretsOf(l) {

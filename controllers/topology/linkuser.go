@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -17,6 +18,23 @@ import (
 
 // secretOfUser and the name of a User stand for the User's binding, where the name of a Secret is expected. No Secret has such a name.
 const secretOfUser = "User/"
+
+// misusedPrefix returns a name of a Secret in a spec that begins with secretOfUser; empty if there is none. Such a reference would
+// send a user's password to an address of the author's choice.
+func misusedPrefix(l v1.Runner) string {
+	for _, end := range l.Ends() {
+		end.UserRef = nil
+		for _, f := range secretFieldsOf(end, new(object.LinkEnd)) {
+			if strings.HasPrefix(f.ref.Name, secretOfUser) {
+				return f.ref.Name
+			}
+		}
+	}
+	return ""
+}
+
+// linkKeys are the keys of a binding that a link reads. A copy of another key under such a name could pass a password off as a URL.
+var linkKeys = []string{"amqp_url", "amqps_url", "mqtt_url", "mqtts_url", resource.KeyCA}
 
 // schemeOf returns the scheme without TLS for the protocol of an end.
 func schemeOf(protocol string) string {
@@ -57,8 +75,7 @@ func (r *Reconciler) valueOfUser(ctx context.Context, namespace, name, key strin
 		return string(b.Data[key]), version, nil, nil
 	}
 	for _, scheme := range []string{key + "s", key} {
-		_, isAlias := u.SecretTemplate().Keys[scheme+"_url"] // which could pass a password off as a URL
-		if url := b.Data[scheme+"_url"]; len(url) > 0 && !isAlias {
+		if url := b.Data[scheme+"_url"]; len(url) > 0 {
 			return string(url), version, nil, nil
 		}
 	}

@@ -25,7 +25,7 @@ func (r *Reconciler) dropImpossiblePlans(ctx context.Context, s *scope) {
 		}
 		ends, err := r.terminating(ctx, e.object.GetNamespace())
 		if e.failed = err; err == nil && ends {
-			e.planned, e.released, e.unapproved = false, true, true
+			e.planned, e.released, e.retains = false, true, true
 			e.decide(condition.Waiting(condition.Pending, "left in the broker"))
 			r.event(e, corev1.EventTypeWarning, "Abandoned", fmt.Sprintf("it was under plan when its namespace was deleted: %s is left in the broker, if it is there", e.kind.name))
 		}

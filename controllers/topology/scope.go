@@ -82,7 +82,7 @@ type entry struct {
 	discards   bool   // its change may lose the messages of a link or a rule
 	vanished   bool   // it was deleted before it had a finalizer
 	expired    bool   // it is a Ban that has ended
-	unapproved bool   // it was deleted under plan, and cannot wait for a decision
+	retains    bool   // it is deleted, and its resource stays whatever its policy is
 	plan       *v1.Plan
 	stallsAt   time.Time // when its status is to report that it has waited too long
 }

@@ -188,6 +188,9 @@ func (r *Reconciler) compare(s *scope) []*entry {
 			continue
 		}
 		have := r.index.has(s.brokerState, e)
+		if (e.planned || isOnce(e.object)) && e.given(s.incarnation) && e.lacksOnlyMark(have) { // a new ref would start such a link again
+			e.wanted.Ref, e.sum = e.ref(), have
+		}
 		e.expired = !e.deleting && HasExpired(e.object)
 		switch {
 		case e.expired && have == (object.Sum{}):
@@ -199,8 +202,6 @@ func (r *Reconciler) compare(s *scope) []*entry {
 		case e.deleting, e.newSecrets(), have == e.sum && e.resend && e.mayResend():
 			asked = append(asked, e)
 		case have == e.sum:
-			e.decide(condition.OK(condition.Synced, ""))
-		case e.given(s.incarnation) && e.lacksOnlyMark(have) && (e.planned || isOnce(e.object)):
 			e.decide(condition.OK(condition.Synced, ""))
 		case e.lacksOnlyMark(have), e.differs(s):
 			asked = append(asked, e)

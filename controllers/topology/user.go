@@ -38,6 +38,8 @@ const (
 	annotationSource = "messaging.turnstone.dev/password-source"
 	// annotationRevision is the spec.passwordRevision whose password the binding has.
 	annotationRevision = "messaging.turnstone.dev/password-revision"
+	// annotationCopied marks a password that once came from a Secret of users. It is replaced when the binding is to be shared.
+	annotationCopied = "messaging.turnstone.dev/password-copied"
 	// keyNext is the key in which older versions kept a password that the broker may have already, before clients get it.
 	keyNext = "nextPassword"
 )
@@ -49,6 +51,8 @@ type secret struct {
 	version string
 	// source is the value of annotationSource, empty for generated passwords.
 	source string
+	// copied means that the binding keeps a password whose source the User no longer names.
+	copied bool
 }
 
 // given reports whether there is a password or a hash of one.
@@ -74,6 +78,7 @@ func (r *Reconciler) loadPasswords(ctx context.Context, s *scope) {
 // password determines the password of a user. Its binding is created before the broker is called, and changed after.
 func (r *Reconciler) password(ctx context.Context, s *scope, e *entry, u *v1.User) error {
 	if err := checkTemplate(u.SecretTemplate()); err != nil {
+		e.follows = nil
 		e.decide(condition.Stuck(condition.Invalid, err.Error()))
 		return nil
 	}
@@ -194,7 +199,10 @@ func (r *Reconciler) madePassword(ctx context.Context, s *scope, e *entry, u *v1
 	if had != nil {
 		e.secret.password = string(had.Data[resource.KeyPassword])
 	}
-	if had != nil && (e.secret.password == "" || had.Annotations[annotationRevision] != revisionText(u)) {
+	e.secret.copied = had != nil && had.Annotations[annotationSource]+had.Annotations[annotationCopied] != ""
+	wouldLeak := e.secret.copied && u.SecretTemplate().Metadata.Labels[labelShared] == "true"
+	if had != nil && (e.secret.password == "" || wouldLeak || had.Annotations[annotationRevision] != revisionText(u)) {
+		e.secret.copied = false
 		e.secret.password = cmp.Or(string(had.Data[keyNext]), nextPassword(key, u, cmp.Or(e.secret.password, had.ResourceVersion)))
 	}
 	const bytes = 8

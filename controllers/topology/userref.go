@@ -87,15 +87,19 @@ func (m *brokerState) grantsChanged(r *record, grantee object.Sum) {
 	}
 }
 
-// onlyVirtualHost returns the virtual host of a user's Permissions if they all have the same, and else "/".
+// onlyVirtualHost returns the virtual host of a user's Permissions if they all have the same, and else "/". Permissions do not count
+// if they are only planned, or come from another namespace that is restricted.
 func (x *index) onlyVirtualHost(m *brokerState, u *v1.User) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	only := ""
 	for _, grantee := range []object.Sum{userKey(u.Namespace, u.Name), object.Key{Kind: object.KindUser, Name: u.NameInBroker()}.Sum()} {
 		for r := range m.referring[grantee] {
+			v := m.verdicts[r.namespace.Value()]
 			switch vhost := r.vhost(); {
-			case int(r.kind) != permissionKind || !m.verdicts[r.namespace.Value()].covers(vhost):
+			case int(r.kind) != permissionKind || !v.covers(vhost):
+			case r.planned && m.have(r) == (object.Sum{}):
+			case v.hosts != "" && r.namespace.Value() != u.Namespace:
 			case only != "" && only != vhost:
 				return object.DefaultVirtualHost
 			default:

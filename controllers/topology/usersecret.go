@@ -38,7 +38,7 @@ const (
 )
 
 // ownAnnotations are those that the operator writes and removes.
-var ownAnnotations = []string{annotationSource, annotationRevision, annotationKeyRevision, annotationUser, annotationBroker, annotationLabels, annotationAnnotations}
+var ownAnnotations = []string{annotationSource, annotationCopied, annotationRevision, annotationKeyRevision, annotationUser, annotationBroker, annotationLabels, annotationAnnotations}
 
 // checkTemplate returns why the API server would refuse a Secret.
 func checkTemplate(t v1.UserSecret) error {
@@ -48,6 +48,9 @@ func checkTemplate(t v1.UserSecret) error {
 		apivalidation.ValidateAnnotations(t.Metadata.Annotations, path.Child("metadata", "annotations")),
 	)
 	for key := range t.Keys {
+		if slices.Contains(linkKeys, key) {
+			faults = append(faults, field.Invalid(path.Child("keys"), key, "the operator writes this key: choose another name"))
+		}
 		for _, why := range validation.IsConfigMapKey(key) {
 			faults = append(faults, field.Invalid(path.Child("keys"), key, why))
 		}
@@ -90,6 +93,7 @@ func (r *Reconciler) sourceBinding(ctx context.Context, e *entry, u *v1.User) (s
 }
 
 func (e *entry) foreignBinding(name string) {
+	e.follows = nil
 	e.decide(condition.Stuck(condition.SecretNotFound, fmt.Sprintf("Secret %q exists and is not the operator's Secret of this User: delete it, or set spec.secret.name", name)))
 }
 
@@ -161,6 +165,9 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1.Us
 			delete(b.Annotations, key)
 		}
 	}
+	if e.secret.copied {
+		b.Annotations[annotationCopied] = "true"
+	}
 	return b, nil
 }
 
@@ -219,6 +226,9 @@ func (r *Reconciler) writeBindings(ctx context.Context, s *scope) {
 		if err != nil || had == nil { // the cache is behind: the next reconcile sees it
 			return err
 		}
+		if !belongs(had, u) {
+			return nil
+		}
 		if !e.state.Ready {
 			return r.updateAuthorities(ctx, s, u, had)
 		}
@@ -265,7 +275,7 @@ func isUpToDate(had, wanted *corev1.Secret) bool {
 // updateAuthorities updates ca.crt alone. The clients of a User that is not Ready still use its binding, and a rotation of the
 // broker's authority does not wait for them.
 func (r *Reconciler) updateAuthorities(ctx context.Context, s *scope, u *v1.User, had *corev1.Secret) error {
-	if _, external := connection.SecretOf(s.broker.Name); external || !belongs(had, u) || !r.isFor(ctx, s, had) {
+	if _, external := connection.SecretOf(s.broker.Name); external || !r.isFor(ctx, s, had) {
 		return nil
 	}
 	from, err := r.waysIn(ctx, s)

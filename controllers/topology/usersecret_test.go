@@ -119,6 +119,45 @@ var _ = Describe("The Secret of a User", func() {
 		patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"broker-admin"},"secret":{"name":null,"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
 		expectReason(ctx, condition.SecretNotShared, user)
 		Expect(secretIn(ctx, b.namespace, name).Labels).NotTo(HaveKey("messaging.turnstone.dev/shared"))
+
+		By("nor in several steps")
+		patch(ctx, user, `{"spec":{"secret":null}}`)
+		expectReason(ctx, condition.Synced, user)
+		given := value(ctx, name, "password")
+		patch(ctx, user, `{"spec":{"passwordSecretRef":null}}`)
+		expectReason(ctx, condition.Synced, user)
+		patch(ctx, user, `{"spec":{"secret":{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
+		expectReason(ctx, condition.Synced, user)
+		Expect(value(ctx, name, "password")).NotTo(Equal(given))
+	})
+
+	It("does not go to an address that a Link chooses", func(ctx SpecContext) {
+		link := &v1.Link{ObjectMeta: in(b.namespace, "out"), Spec: v1.LinkSpec{
+			BrokerRef: toBroker, User: "admin", Source: v1.LinkEnd{Queue: "out"},
+			Target: v1.LinkEnd{URLs: []string{"amqp://far.example"}, Username: "u", PasswordSecretRef: &v1.SecretKeyReference{Name: "User/shop", Key: "amqp"}, Queue: "q"},
+		}}
+		create(ctx, link)
+		expectReason(ctx, condition.Invalid, link)
+		Expect(b.objects(object.KindLink)).To(BeEmpty())
+	})
+
+	It("follows neither a planned Permission nor that of another tenant", func(ctx SpecContext) {
+		tenant := newNamespace(ctx, "tenant")
+		patch(ctx, b.messageBroker(), `{"spec":{"allowedNamespaces":{"restricted":[{"names":["`+tenant+`"],"virtualHosts":["theirs"]}]}}}`)
+		b.apply(ctx, "", object.KindVirtualHost, "", "theirs", object.VirtualHostSpec{}, "")
+		theirs := &v1.Permission{ObjectMeta: in(tenant, "p"), Spec: v1.PermissionSpec{BrokerRef: v1.BrokerReference{Name: b.name, Namespace: b.namespace}, VHost: "theirs", User: "shop"}}
+		create(ctx, theirs)
+		expectReason(ctx, condition.Synced, theirs)
+		Expect(value(ctx, name, "vhost")).To(Equal("/"))
+		b.apply(ctx, "", object.KindVirtualHost, "", "ours", object.VirtualHostSpec{}, "")
+		planned := &v1.Permission{ObjectMeta: in(b.namespace, "p"), Spec: v1.PermissionSpec{BrokerRef: toBroker, VHost: "ours", User: "shop"}}
+		planned.Annotations = underPlan()
+		create(ctx, planned)
+		expectReason(ctx, condition.Planned, planned)
+		Expect(value(ctx, name, "vhost")).To(Equal("/"))
+		carryOut(ctx, planned)
+		expectReason(ctx, condition.Synced, planned)
+		Expect(value(ctx, name, "vhost")).To(Equal("ours"))
 	})
 
 	It("gives the end of a Link its address and login, and the link follows it", func(ctx SpecContext) {

@@ -141,8 +141,7 @@ func TestSampleIsWhole(t *testing.T) {
 	secret := []string{ // of a user: nothing that export writes
 		"password", "passwordHash", "scram", "noPassword", "overlapSeconds", "previous", "primaryKey", "secondaryKey", "noKeys", "sealedKeys",
 	}
-	ownTests := []string{"held", "noAccess", "sealed", "standbyFor", "typeIsDefault"}
-	secret = append(secret, "automatic") // nor does it write the bans that the broker makes
+	ownTests := []string{"automatic", "held", "noAccess", "sealed", "standbyFor", "typeIsDefault"}
 	had := make(map[object.Kind]map[string]any)
 	for _, kind := range object.Kinds {
 		if specs[kind] == nil {

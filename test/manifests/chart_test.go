@@ -293,7 +293,7 @@ func TestNewValuesCanBeMissing(t *testing.T) {
 			args = append(args, "--set", key+"=null")
 		}
 	}
-	with, without := helm(t, withPrometheus), helm(t, args...)
+	with, without := helm(t, withPrometheus, "--set", "crds.enabled=auto"), helm(t, args...)
 	if len(args) < 4 || show(t, with) != show(t, without) {
 		t.Errorf("%v makes another operator", args)
 	}

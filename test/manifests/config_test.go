@@ -109,6 +109,7 @@ func TestImagesAreTheValues(t *testing.T) {
 // mayDelete reports whether a rule is about objects that the operator removes, none of which holds data, or whose owners it changes.
 func mayDelete(rule any) bool {
 	removed := []any{"services", "networkpolicies", "statefulsets", "ingresses", "httproutes", "tcproutes", "tlsroutes", "certificates", "cronjobs", "podmonitors", "pods", "backups"}
+	removed = append(removed, "queues", "bindings") // the parts of Subscriptions
 	adopted := []any{"secrets", "persistentvolumeclaims", "configmaps", "serviceaccounts", "poddisruptionbudgets"}
 	resources, _ := rule.(map[string]any)["resources"].([]any)
 	for _, r := range resources {

@@ -587,3 +587,17 @@ spec:
   - own
   type: pump
   vhost: /
+---
+apiVersion: messaging.turnstone.dev/v1
+kind: Ban
+metadata:
+  name: client-pump-user-app-network-192.0.2.0-24
+spec:
+  brokerRef:
+    name: broker
+  expires: "2100-01-02T03:04:05Z"
+  reason: stolen
+  target:
+    clientID: pump
+    network: 192.0.2.0/24
+    user: app

@@ -211,6 +211,8 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups
+  - bindings
+  - queues
   verbs:
   - create
   - delete
@@ -222,6 +224,7 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups/status
+  - bans/status
   - bindings/status
   - devicegroups/status
   - devicepolicies/status
@@ -236,6 +239,7 @@ rules:
   - queues/status
   - roles/status
   - rules/status
+  - subscriptions/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status
@@ -244,7 +248,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
-  - bindings
+  - bans
   - devicegroups
   - devicepolicies
   - devices
@@ -255,9 +259,9 @@ rules:
   - permissions
   - policies
   - provisioningtemplates
-  - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts
@@ -320,6 +324,7 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups
+  - bans
   - bindings
   - devicegroups
   - devicepolicies
@@ -334,6 +339,7 @@ rules:
   - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts
@@ -360,6 +366,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
+  - bans
   - bindings
   - devicegroups
   - devicepolicies
@@ -373,6 +380,7 @@ rules:
   - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts

@@ -192,6 +192,8 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups
+  - bindings
+  - queues
   verbs:
   - create
   - delete
@@ -203,6 +205,7 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups/status
+  - bans/status
   - bindings/status
   - devicegroups/status
   - devicepolicies/status
@@ -217,6 +220,7 @@ rules:
   - queues/status
   - roles/status
   - rules/status
+  - subscriptions/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status
@@ -225,7 +229,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
-  - bindings
+  - bans
   - devicegroups
   - devicepolicies
   - devices
@@ -236,9 +240,9 @@ rules:
   - permissions
   - policies
   - provisioningtemplates
-  - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts
@@ -301,6 +305,7 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups
+  - bans
   - bindings
   - devicegroups
   - devicepolicies
@@ -315,6 +320,7 @@ rules:
   - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts
@@ -341,6 +347,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
+  - bans
   - bindings
   - devicegroups
   - devicepolicies
@@ -354,6 +361,7 @@ rules:
   - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts

@@ -193,6 +193,8 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups
+  - bindings
+  - queues
   verbs:
   - create
   - delete
@@ -204,6 +206,7 @@ rules:
   - messaging.turnstone.dev
   resources:
   - backups/status
+  - bans/status
   - bindings/status
   - devicegroups/status
   - devicepolicies/status
@@ -218,6 +221,7 @@ rules:
   - queues/status
   - roles/status
   - rules/status
+  - subscriptions/status
   - topicpolicies/status
   - users/status
   - virtualhosts/status
@@ -226,7 +230,7 @@ rules:
 - apiGroups:
   - messaging.turnstone.dev
   resources:
-  - bindings
+  - bans
   - devicegroups
   - devicepolicies
   - devices
@@ -237,9 +241,9 @@ rules:
   - permissions
   - policies
   - provisioningtemplates
-  - queues
   - roles
   - rules
+  - subscriptions
   - topicpolicies
   - users
   - virtualhosts
