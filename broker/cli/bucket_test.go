@@ -169,7 +169,8 @@ func TestCopyHoldsItsLinksAndLeavesTheBackups(t *testing.T) {
 		t.Errorf("the same broker has its links held: %+v", done)
 	}
 	dir = t.TempDir()
-	done := succeed(t, "restore", "--owner", "drill/shop", "--data", dir, place)
+	t.Setenv(variableOwner, "drill/shop")
+	done := succeed(t, "restore", "--data", dir, place)
 	drill := serveSmall(t, dir)
 	if !done.Held || done.Owner != "production/shop" || !isHeld(drill) {
 		t.Errorf("the copy runs its links: %+v", done)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -89,6 +90,7 @@ func (s *scope) confirm(ctx context.Context, c *adminapi.Client) error {
 		return err
 	}
 	s.keys = keysOf(state)
+	s.capability.answer = new(slices.Contains(state.Abilities, adminapi.AbilityRestorePolicies))
 	if state, err = s.hand(ctx, c, state); err != nil {
 		return err
 	}

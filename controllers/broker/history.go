@@ -44,11 +44,14 @@ func readHistory(ctx context.Context, s *scope) (wait, error) {
 		return wait{}, err
 	}
 	s.served = s.lastImage(set)
-	if s.broker.Spec.Storage.Ephemeral {
-		return wait{}, nil
+	if !s.broker.Spec.Storage.Ephemeral {
+		if err := s.readClaims(ctx, set); err != nil {
+			return wait{}, err
+		}
 	}
-	if err := s.readClaims(ctx, set); err != nil || s.volume == nil { // the pod's first start creates it
-		return wait{}, err
+	s.readCapability(set)
+	if s.volume == nil { // the pod's first start creates it
+		return wait{}, nil
 	}
 	switch {
 	case !s.isOfPredecessor(s.volume):
@@ -139,6 +142,9 @@ func (s *scope) hadOpenAdminPort(ctx context.Context) (bool, error) {
 // recordImage records the image of a serving broker, and the source of its restored data. It is the last step.
 func recordImage(ctx context.Context, s *scope) (wait, error) {
 	s.serves()
+	if err := s.recordCapability(ctx); err != nil {
+		return wait{}, err
+	}
 	if s.applied != "" && (s.keys != nil || s.volume != nil && s.volume.Annotations[annotationImage] != s.served) {
 		if err := s.record(ctx, annotationKeys, strings.Join(s.keys, " ")); err != nil {
 			return wait{}, err

@@ -31,6 +31,8 @@ type origin struct {
 	// Owner is the broker that made the backup, if that is known. IsCopy means that nothing shows it to be this broker.
 	Owner  string `json:"owner,omitempty"`
 	IsCopy bool   `json:"isCopy,omitempty"`
+	// Unheld means that the restore has not paused the links of a copy, and that spec.restore.links has not let them run since.
+	Unheld bool `json:"unheld,omitempty"`
 	// Surveyed is the place of spec.backup, once it is known that Earlier is its newest backup from before Time, or that it has none.
 	Surveyed string `json:"surveyed,omitempty"`
 	Earlier  string `json:"earlier,omitempty"`
@@ -67,7 +69,12 @@ func (s *scope) readOrigin() {
 	if s.origin.Pending && pod != nil {
 		if said, hasEnded := resource.RestoreResult(pod); hasEnded {
 			s.origin = s.originOf(said)
+			// An ephemeral broker whose pod names no owner is from an earlier operator, under which its links ran.
+			s.origin.Unheld = s.origin.IsCopy && !said.Held && (!s.broker.Spec.Storage.Ephemeral || resource.HasRestoreOwner(&pod.Spec))
 		}
+	}
+	if r := s.broker.Spec.Restore; r != nil && r.Links == v1.LinksRunning {
+		s.origin.Unheld = false
 	}
 }
 

@@ -61,19 +61,34 @@ func (s *scope) presentPod(running *appsv1.StatefulSet) *corev1.PodSpec {
 	return nil
 }
 
-// checkRestore keeps pods that serve from being replaced by pods whose image would refuse the flags of their restore.
+// checkRestore keeps the flags of a restore from pods whose image would refuse them.
 func (s *scope) checkRestore(ctx context.Context, running, wanted *appsv1.StatefulSet) (wait, error) {
 	isNew := resource.HasRestorePolicies(&wanted.Spec.Template.Spec) && !resource.HasRestorePolicies(s.presentPod(running))
-	if !isNew || !s.keepsOtherImage(resource.ImageOf(wanted)) {
+	image := resource.ImageOf(wanted)
+	switch {
+	case !isNew:
 		return wait{}, nil
+	case s.keepsOtherImage(image):
+		return s.askRestore(ctx)
+	case s.isIncapable(image):
+		return wait{}, s.restoreRefusal()
 	}
+	return wait{}, nil
+}
+
+func (s *scope) restoreRefusal() error {
+	return &refusal{condition.InvalidConfiguration, fmt.Sprintf(
+		"image %s cannot skip a restore or pause links: upgrade the broker with spec.image, or revert spec.restore", s.served)}
+}
+
+// askRestore asks the running broker whether its image has the flags of a restore.
+func (s *scope) askRestore(ctx context.Context) (wait, error) {
 	state, known := s.configState(ctx)
 	switch {
 	case !known:
 		return wait{condition.BrokerUnavailable, "spec.restore waits until the broker says whether its image supports it", waitingEvery}, nil
 	case !slices.Contains(state.Abilities, adminapi.AbilityRestorePolicies):
-		return wait{}, &refusal{condition.InvalidConfiguration, fmt.Sprintf(
-			"image %s cannot skip a restore or pause links: upgrade the broker with spec.image, or revert spec.restore", s.served)}
+		return wait{}, s.restoreRefusal()
 	}
 	return wait{}, nil
 }

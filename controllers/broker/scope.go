@@ -57,6 +57,7 @@ type scope struct {
 	origin     origin                        // of the data, by traceOrigin
 	size       apiresource.Quantity          // of the volume, by volumes
 	served     string                        // the image with which the broker served last, by readHistory and recordImage
+	capability capability                    // of that image
 	applied    string                        // the image of the StatefulSet, by statefulSet
 	recreating bool                          // the StatefulSet needs another claim template: it is deleted, and a later reconcile makes it again
 	template   string                        // a hash of the wanted template, by statefulSet

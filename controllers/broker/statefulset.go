@@ -162,6 +162,8 @@ func (s *scope) podWith(d resource.Defaults, running *appsv1.StatefulSet, image 
 	}
 	if s.hasData() {
 		resource.SkipRestore(&wanted.Spec.Template.Spec, s.presentPod(running), s.broker, s.start())
+	} else if !s.isCapable(image) {
+		resource.KeepRestore(&wanted.Spec.Template.Spec, s.presentPod(running), s.broker)
 	}
 	if s.mountsLoginFiles(running) {
 		resource.MountLoginFiles(&wanted.Spec.Template.Spec, s.broker)

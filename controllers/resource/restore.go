@@ -2,7 +2,6 @@ package resource
 
 import (
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
@@ -18,10 +17,14 @@ const (
 	flagIfEmpty     = "--if-empty"
 	flagIfAvailable = "--if-available"
 	flagHoldLinks   = "--hold-links"
-	flagOwner       = "--owner="
 )
 
-func isLinkFlag(arg string) bool { return arg == flagHoldLinks || strings.HasPrefix(arg, flagOwner) }
+// variableOwner stands for the flag --owner of backup and restore. An older image ignores a variable, and would refuse a flag.
+const variableOwner = "TURNSTONE_BACKUP_OWNER"
+
+func isOwner(v corev1.EnvVar) bool { return v.Name == variableOwner }
+
+func isLinkFlag(arg string) bool { return arg == flagHoldLinks }
 func isSkipFlag(arg string) bool { return arg == flagIfEmpty || arg == flagIfAvailable }
 
 // RestoreSource returns the address of the backup from which a broker starts.
@@ -46,7 +49,7 @@ func restoreBackup(p *corev1.PodSpec, b *v1.MessageBroker, image string) {
 	case r.Links == v1.LinksPaused:
 		c.Args = append(c.Args, flagHoldLinks)
 	case r.Links == "" && Prefix(b, r.S3) != BackupOwner(b):
-		c.Args = append(c.Args, flagOwner+BackupOwner(b))
+		c.Env = append(c.Env, corev1.EnvVar{Name: variableOwner, Value: BackupOwner(b)})
 	}
 	if r.Policy == v1.RestoreIfAvailable {
 		c.Args = append(c.Args, flagIfAvailable)
@@ -79,16 +82,17 @@ const (
 // SkipRestore adapts the pod of a broker whose volume has data, so that the restore leaves that data alone, and runs only if the volume
 // is lost. Running is the present pod, or nil.
 //
-// The pod keeps the flags about links that it has, since they have had their effect: spec.restore.links: Running restarts nothing.
+// The pod keeps the settings about links that it has, since they have had their effect: spec.restore.links: Running restarts nothing.
 func SkipRestore(wanted, running *corev1.PodSpec, b *v1.MessageBroker, start Start) {
 	c := restoreIn(wanted)
 	if c == nil || b.Spec.Restore == nil {
 		return
 	}
 	var had []string
+	var hadEnv []corev1.EnvVar
 	isRestored := start != StartOther
 	if was := restoreIn(running); was != nil && slices.Contains(was.Args, RestoreSource(b)) {
-		had = was.Args
+		had, hadEnv = was.Args, was.Env
 		isRestored = !slices.ContainsFunc(had, isSkipFlag)
 	}
 	if (had != nil || start == StartUnasked) && b.Spec.Restore.Links != v1.LinksPaused {
@@ -97,10 +101,33 @@ func SkipRestore(wanted, running *corev1.PodSpec, b *v1.MessageBroker, start Sta
 			at := slices.IndexFunc(append(slices.Clone(c.Args), flagIfEmpty), isSkipFlag)
 			c.Args = slices.Insert(c.Args, at, had[i])
 		}
+		if i := slices.IndexFunc(hadEnv, isOwner); i < 0 {
+			c.Env = slices.DeleteFunc(c.Env, isOwner)
+		} else if !slices.ContainsFunc(c.Env, isOwner) {
+			c.Env = slices.Insert(c.Env, min(i, len(c.Env)), hadEnv[i])
+		}
 	}
 	if !isRestored && !slices.ContainsFunc(c.Args, isSkipFlag) {
 		c.Args = append(c.Args, flagIfEmpty)
 	}
+}
+
+// KeepRestore leaves the owner out of a restore that the present pod, which may be nil, runs without it from the same image and source.
+// It is for images that may ignore the owner, whose pods would restart for nothing.
+func KeepRestore(wanted, running *corev1.PodSpec, b *v1.MessageBroker) {
+	c, was := restoreIn(wanted), restoreIn(running)
+	if c == nil || was == nil || b.Spec.Restore == nil {
+		return
+	}
+	if was.Image == c.Image && slices.Contains(was.Args, RestoreSource(b)) && !HasRestoreOwner(running) {
+		c.Env = slices.DeleteFunc(c.Env, isOwner)
+	}
+}
+
+// HasRestoreOwner reports whether a pod asks its restore to pause the links of another broker's backup.
+func HasRestoreOwner(p *corev1.PodSpec) bool {
+	c := restoreIn(p)
+	return c != nil && slices.ContainsFunc(c.Env, isOwner)
 }
 
 // HasRestorePolicies reports whether a pod, which may be nil, needs an image with client.AbilityRestorePolicies.

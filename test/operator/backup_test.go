@@ -168,8 +168,8 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		Expect(reread(ctx, policy).Spec.Egress).To(HaveLen(2), "the pod reaches the store")
 		first := template(ctx, o).Spec.InitContainers[0]
 		Expect(first.Args).To(HaveExactElements(
-			"restore", "--data", "/var/lib/turnstone/data", "--result", "/dev/termination-log", "s3://backups/production/orders/20260102T030000Z",
-			"--owner="+o.Namespace+"/broker"))
+			"restore", "--data", "/var/lib/turnstone/data", "--result", "/dev/termination-log", "s3://backups/production/orders/20260102T030000Z"))
+		Expect(first.Env).To(ContainElement(corev1.EnvVar{Name: "TURNSTONE_BACKUP_OWNER", Value: o.Namespace + "/broker"}))
 
 		pod := firstPod(o)
 		pod.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "restore", Image: "a"}}, Containers: []corev1.Container{{Name: "broker", Image: "a"}}}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -21,6 +20,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // actAsOlder replaces the admin API of a broker by that of an image without STOMP, and gives the operator a newer image. The API answers
@@ -103,10 +103,46 @@ var _ = Describe("A broker that keeps its image", func() {
 		bind(ctx, o, "any")
 		b.pods.start(ctx, o)
 		before := template(ctx, b.settle(ctx, o))
-		Expect(slices.IndexFunc(before.Spec.InitContainers[0].Args, func(arg string) bool { return strings.HasPrefix(arg, "--owner") })).To(Equal(-1))
+		Expect(resource.HasRestoreOwner(&before.Spec)).To(BeFalse())
 		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore.Links = "" })
 		Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
 	}, NodeTimeout(time.Minute))
+
+	It("keeps the restore of an earlier operator while it has no data", func(ctx SpecContext) {
+		for _, isEphemeral := range []bool{false, true} {
+			b := newBench(api)
+			namespace := newNamespace(ctx)
+			write(ctx, namespace, "store", storeKeys)
+			o := b.settle(ctx, newBroker(ctx, namespace, func(s *v1.MessageBrokerSpec) {
+				s.Image, s.Storage.Ephemeral = "broker:old", isEphemeral
+				s.Restore = &v1.Restore{S3: store, Links: v1.LinksRunning} // which has the template of that operator
+				s.Restore.S3.Prefix = "production/orders"
+			}))
+			before := template(ctx, o)
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore.Links = "" })
+			Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
+			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = b.Image })
+			Expect(resource.HasRestoreOwner(new(template(ctx, b.settle(ctx, o)).Spec))).To(BeTrue())
+		}
+	}, NodeTimeout(time.Minute))
+
+	DescribeTable("gets a restore during hibernation only if it has shown the ability", func(ctx SpecContext, hasShown bool) {
+		b := newBench(api)
+		o, _ := b.serving(ctx)
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
+		ended(ctx, setOf(ctx, b.settle(ctx, o)))
+		b.settle(ctx, o)
+		b.Image = "broker:next"
+		if !hasShown {
+			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "data-broker-0"}}
+			for _, record := range []client.Object{claim, setOf(ctx, o)} {
+				Expect(api.Patch(ctx, record, merge(`{"metadata": {"annotations": {"messaging.turnstone.dev/capable-image": null}}}`))).To(Succeed())
+			}
+		}
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore = &v1.Restore{S3: store} })
+		Expect(resource.HasRestorePolicies(new(template(ctx, b.settle(ctx, o)).Spec))).To(Equal(hasShown))
+		Expect(readiness(o).Reason == condition.InvalidConfiguration).To(Equal(!hasShown))
+	}, Entry("a newer image", true, NodeTimeout(time.Minute)), Entry("an older image", false, NodeTimeout(time.Minute)))
 
 	It("has the last line of a failed start in its status", func(ctx SpecContext) {
 		b := newBench(api)

@@ -440,7 +440,6 @@ spec:
     - --result
     - /dev/termination-log
     - s3://backups/production/orders
-    - --owner=default/broker
     env:
     - name: AWS_ACCESS_KEY_ID
       valueFrom:
@@ -464,6 +463,8 @@ spec:
       value: /etc/turnstone/store
     - name: AWS_ENDPOINT_URL_S3
       value: http://store:9000
+    - name: TURNSTONE_BACKUP_OWNER
+      value: default/broker
     image: registry.example/turnstone:1
     name: restore
     resources:
