@@ -38,6 +38,8 @@ type archived struct {
 	Pinned bool `json:"pinned,omitempty"`
 	// Earlier is the newest backup in the bucket from before --began.
 	Earlier string `json:"earlier,omitempty"`
+	// Began repeats --began. Without it, an empty Earlier says nothing.
+	Began time.Time `json:"began,omitzero"`
 	// Owner is the broker that made a restored backup, if that is known. Held means that the restore holds links and rules.
 	Owner string `json:"owner,omitempty"`
 	Held  bool   `json:"held,omitempty"`
@@ -247,7 +249,7 @@ func temporary(err error) bool {
 
 // upload stores a backup in a bucket, and then deletes those of the same data that are too many.
 func (o *backupOptions) upload(ctx context.Context, place *s3.Place, done archived, b *client.Backup, archive outgoing) (archived, error) {
-	done.Earlier = o.earlier(b.Incarnation)
+	done.Earlier, done.Began = o.earlier(b.Incarnation), o.beganAt
 	as := s3.Object{Name: backup.NameAt(done.Time, b.Incarnation) + archive.suffix, Owner: o.owner, Pinned: o.pin, Unrelated: done.Earlier != ""}
 	stored, err := place.Put(ctx, as, archive, backup.MaxSize(b.Bytes))
 	if err != nil {

@@ -112,7 +112,7 @@ func listBackups(stdout io.Writer) *cobra.Command {
 		Use: "list s3://BUCKET/PREFIX", Short: "List the backups in a bucket, the oldest first", Args: cobra.ExactArgs(1), Long: s3Help,
 		RunE: func(_ *cobra.Command, args []string) error {
 			err := l.list(args[0], stdout)
-			return writeResult(result, archived{Earlier: l.earlier("")}, err)
+			return writeResult(result, archived{Earlier: l.earlier(""), Began: l.beganAt}, err)
 		},
 	}
 	l.addBegan(cmd)

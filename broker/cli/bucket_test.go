@@ -103,7 +103,7 @@ func TestDataThatBeganEmptyIsNotPreferred(t *testing.T) {
 	store := useBucket(t)
 	kept := succeed(t, backUp(serveSmall(t, t.TempDir()))...)
 	t.Setenv(variableBegan, time.Now().Format(time.RFC3339Nano))
-	if found := succeed(t, "backup", "list", place); found.Earlier != kept.Name {
+	if found := succeed(t, "backup", "list", place); found.Earlier != kept.Name || found.Began.IsZero() || !kept.Began.IsZero() {
 		t.Errorf("list finds %+v", found)
 	}
 	empty := serveSmall(t, t.TempDir())
@@ -125,7 +125,7 @@ func TestDataThatBeganEmptyIsNotPreferred(t *testing.T) {
 		t.Errorf("with only such backups a restore says %q", failure)
 	}
 	last = succeed(t, backUp(empty, "--keep", "1")...)
-	if done := succeed(t, "restore", "--data", t.TempDir(), place); done.Name != last.Name || last.Earlier != "" {
+	if done := succeed(t, "restore", "--data", t.TempDir(), place); done.Name != last.Name || last.Earlier != "" || last.Began.IsZero() {
 		t.Errorf("without earlier backups a restore takes %s, after %+v", done.Name, last)
 	}
 }

@@ -35,8 +35,9 @@ func backups(ctx context.Context, s *scope) (wait, error) {
 		no = taken
 		err = s.remove(ctx, resource.Foreign(s.broker, resource.CronJobKind, resource.BackupName(s.broker.Name)))
 	}
+	unmarked := s.unmarked(s.broker.Spec.Backup.S3)
 	if no == nil {
-		no, err = s.scheduleBackups(ctx)
+		no, err = s.scheduleBackups(ctx, unmarked != nil || s.awaitsOrigin())
 	}
 	if err != nil {
 		return wait{}, err
@@ -50,7 +51,16 @@ func backups(ctx context.Context, s *scope) (wait, error) {
 		s.again(no.after)
 		return wait{}, nil
 	}
-	return wait{}, s.backupResults(ctx)
+	if err := s.backupResults(ctx); err != nil || unmarked == nil {
+		return wait{}, err
+	}
+	status := metav1.ConditionUnknown
+	if unmarked.reason == condition.EarlierBackups {
+		status = metav1.ConditionFalse
+	}
+	s.note(condition.BackupSucceeded, status, unmarked.reason, unmarked.message)
+	s.again(unmarked.after)
+	return wait{}, nil
 }
 
 // unscheduled begins the messages about CronJobs that the API server refuses.
@@ -64,12 +74,15 @@ func (s *scope) subject() resource.Subject {
 }
 
 // scheduleBackups applies the objects that make backups.
-func (s *scope) scheduleBackups(ctx context.Context) (*trouble, error) {
+func (s *scope) scheduleBackups(ctx context.Context, isSuspended bool) (*trouble, error) {
 	b, subject := s.Defaults.Fill(s.broker), s.subject()
 	if err := s.admit(ctx, b, resource.BackupPolicy(b)); err != nil {
 		return refused(err, unscheduled)
 	}
 	jobs := []*batchv1.CronJob{resource.Backup(b, subject)}
+	if isSuspended {
+		jobs[0].Spec.Suspend = new(true)
+	}
 	if b.Spec.Backup.Verify {
 		jobs = append(jobs, resource.Verification(b, subject.Image))
 	}
@@ -195,7 +208,7 @@ func (s *scope) backupResult(ctx context.Context, j *ended) error {
 		if s.backup.LastWarning = condition.Message(said.Warning); said.Warning != "" {
 			s.emitEvent(corev1.EventTypeWarning, condition.BackupStored, fmt.Sprintf("Job %s: %s", j.name, said.Warning))
 		}
-		if err := s.noteEarlier(ctx, said.Earlier); err != nil {
+		if err := s.noteEarlier(ctx, said); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -42,7 +43,7 @@ func (s *scope) observeSubject(ctx context.Context, store v1.S3) (*trouble, erro
 		}
 	}
 	s.readOrigin()
-	if no := s.prefixTaken(store); no != nil {
+	if no := cmp.Or(s.prefixTaken(store), s.unmarked(store)); no != nil {
 		return no, nil
 	}
 	if no, err := s.storeSecret(ctx, store.SecretName); no != nil || err != nil {

@@ -151,10 +151,35 @@ func (s *scope) prefixTaken(store v1.S3) *trouble {
 	return nil
 }
 
-// survey finds out by a Job whether a broker has begun empty although the place of spec.backup has backups.
+// awaitsOrigin reports whether new volumes have yet to show how their data begins. A Job that started meanwhile would wait for the broker,
+// and then store a backup of empty data without its mark.
+func (s *scope) awaitsOrigin() bool {
+	isKnown := !s.origin.Time.IsZero() || s.lasts(s.volume) || s.recorded > 0 || slices.ContainsFunc(s.pods, serves)
+	return !s.broker.Spec.Storage.Ephemeral && (s.origin.Pending || !isKnown)
+}
+
+// unmarked returns why the broker must not store backups in a place: its image cannot mark them, so a restore would prefer them to the
+// backups from before the data began empty.
+func (s *scope) unmarked(store v1.S3) *trouble {
+	o, schedule, image := s.origin, s.broker.Spec.Backup, s.subject().Image
+	place, prefix := resource.Place(s.broker, store), resource.Prefix(s.broker, store)
+	switch {
+	case o.beganEmpty().IsZero() || s.volume == nil || s.isCapable(image) || schedule == nil || resource.Place(s.broker, schedule.S3) != place:
+		return nil
+	case o.Surveyed != place:
+		return &trouble{condition.Scheduled, "backups wait until a Job shows whether prefix " + prefix + " has earlier backups", false, pollInterval}
+	case o.Earlier != "":
+		return &trouble{condition.EarlierBackups, fmt.Sprintf("backups are suspended, since image %s cannot mark them as unrelated to the earlier backups in "+
+			"prefix %s: upgrade the broker with spec.image, choose another s3.prefix, or delete the earlier backups", image, prefix), false, refusedEvery}
+	}
+	return nil
+}
+
+// survey finds out by a Job whether a broker has begun empty although the place of spec.backup has backups. While that suspends the
+// backups, whose results would show a change, the Job is made again whenever it has expired.
 func (s *scope) survey(ctx context.Context, jobs []batchv1.Job) error {
 	b, began := s.Defaults.Fill(s.broker), s.origin.beganEmpty()
-	if began.IsZero() || s.volume == nil || s.origin.Surveyed == resource.Place(b, b.Spec.Backup.S3) {
+	if began.IsZero() || s.volume == nil || s.origin.Surveyed == resource.Place(b, b.Spec.Backup.S3) && s.unmarked(b.Spec.Backup.S3) == nil {
 		return nil
 	}
 	wanted := resource.Survey(b, s.Image, began)
@@ -177,7 +202,7 @@ func (s *scope) survey(ctx context.Context, jobs []batchv1.Job) error {
 			"the broker began empty, and Job %s cannot tell whether its prefix has backups: %s", end.name, said.Error))
 		return nil
 	}
-	return s.noteEarlier(ctx, said.Earlier)
+	return s.noteEarlier(ctx, said)
 }
 
 func (s *scope) createSurvey(ctx context.Context, j *batchv1.Job) error {
@@ -192,12 +217,12 @@ func (s *scope) createSurvey(ctx context.Context, j *batchv1.Job) error {
 	return err
 }
 
-// noteEarlier records the newest backup in the place of spec.backup from before the data began empty.
-func (s *scope) noteEarlier(ctx context.Context, name string) error {
-	if s.origin.beganEmpty().IsZero() {
+// noteEarlier records the newest backup in the place of spec.backup from before the data began empty, if the Job knew when that was.
+func (s *scope) noteEarlier(ctx context.Context, said resource.JobResult) error {
+	if began := s.origin.beganEmpty(); began.IsZero() || said.Began.Unix() != began.Unix() {
 		return nil
 	}
 	s.origin.Surveyed = resource.Place(s.broker, s.broker.Spec.Backup.S3)
-	s.origin.Earlier = name
+	s.origin.Earlier = said.Earlier
 	return s.recordOrigin(ctx)
 }

@@ -23,8 +23,9 @@ type JobResult struct {
 	Pinned bool      `json:"pinned,omitempty"`
 	// Oldest is the oldest backup of the same data that the schedule has left; empty from an older image.
 	Oldest string `json:"oldest,omitempty"`
-	// Earlier is the newest backup from before the data began empty.
-	Earlier string `json:"earlier,omitempty"`
+	// Earlier is the newest backup from before the data began empty, at Began. Began is zero if the program did not know that time.
+	Earlier string    `json:"earlier,omitempty"`
+	Began   time.Time `json:"began,omitzero"`
 	// Owner is the BackupOwner of a restored backup, if it has one. Held means that the restore has paused links and rules.
 	Owner string `json:"owner,omitempty"`
 	Held  bool   `json:"held,omitempty"`

@@ -150,6 +150,34 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		Expect(note(o, condition.BackupSucceeded)).To(because(metav1.ConditionUnknown, condition.Scheduled))
 	}, NodeTimeout(time.Minute))
 
+	DescribeTable("do not displace those from before an empty start", func(ctx SpecContext, image string, canMark bool) {
+		b := newBench(api)
+		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+			s.Image, s.Backup = image, &v1.BackupSchedule{Schedule: "0 3 * * *", S3: store}
+		})
+		write(ctx, o.Namespace, "store", storeKeys)
+		isSuspended := func() bool {
+			b.settle(ctx, b.settle(ctx, o))
+			return *reread(ctx, &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker-backup"}}).Spec.Suspend
+		}
+		Expect(isSuspended()).To(BeTrue(), "there is no claim")
+		began := bind(ctx, o, "any").CreationTimestamp.UTC().Format(time.RFC3339)
+		Expect(isSuspended()).To(BeTrue(), "there is no pod")
+		pod := firstPod(o)
+		pod.Spec.Containers = []corev1.Container{{Name: "broker", Image: image}}
+		Expect(api.Create(ctx, pod)).To(Succeed())
+		Expect(isSuspended()).To(Equal(!canMark), "nothing is known of the prefix")
+
+		end(ctx, o, "broker-backup", "first", b.now, true, `{"earlier":"kept","began":"`+began+`"}`)
+		Expect(isSuspended()).To(Equal(!canMark))
+		Expect(note(o, condition.BackupSucceeded).Reason == condition.EarlierBackups).To(Equal(!canMark))
+		end(ctx, o, "broker-backup", "unaware", b.now.Add(time.Hour), true, `{}`)
+		Expect(note(b.settle(ctx, o), condition.DataRestored)).To(because(metav1.ConditionFalse, condition.EarlierBackups))
+		end(ctx, o, "broker-backup", "aware", b.now.Add(2*time.Hour), true, `{"began":"`+began+`"}`)
+		Expect(isSuspended()).To(BeFalse())
+		Expect(note(o, condition.DataRestored)).To(Equal(metav1.Condition{}))
+	}, Entry("the operator's image", "broker:test", true, NodeTimeout(time.Minute)), Entry("an older image", "broker:old", false, NodeTimeout(time.Minute)))
+
 	It("begin a new broker", func(ctx SpecContext) {
 		b := newBench(api)
 		b.Logs = func(_ context.Context, pod types.NamespacedName, container string) (string, error) {
