@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -62,7 +63,8 @@ func (s *scope) observeSubject(ctx context.Context, store v1.S3) (*trouble, erro
 	return nil, err
 }
 
-// annotationReferenced is, in the first claim, spec.restore with the store and the name of its Backup. That may be deleted afterwards.
+// annotationReferenced is spec.restore.backupRef with the store and the name of its Backup, which may be deleted afterwards. It is on the
+// StatefulSet and on the first claim, since a broker may lack either.
 const annotationReferenced = "messaging.turnstone.dev/referenced"
 
 // resolveBackup gives the scope's copy of spec.restore the store and the name of the Backup that it names. If it cannot, awaitBackup waits.
@@ -75,26 +77,50 @@ func resolveBackup(ctx context.Context, s *scope) (wait, error) {
 	if err := s.Live.Get(ctx, client.ObjectKey{Namespace: s.broker.Namespace, Name: r.BackupRef.Name}, o); client.IgnoreNotFound(err) != nil {
 		return wait{}, fmt.Errorf("get Backup %s: %w", r.BackupRef.Name, err)
 	}
-	var was v1.Restore
-	wasResolved := s.volume != nil && json.Unmarshal([]byte(s.volume.Annotations[annotationReferenced]), &was) == nil &&
-		was.BackupRef != nil && *was.BackupRef == *r.BackupRef
+	set, err := s.statefulSet(ctx)
+	if err != nil {
+		return wait{}, err
+	}
+	was := s.referenced(set)
+	isStored := o.Status.Name != "" && o.Status.S3 != nil
 	switch {
-	case wasResolved && s.hasData():
+	case was != nil && (s.hasData() || s.broker.Spec.Storage.Ephemeral && !isStored):
 		r.S3 = was.S3
 		r.Name = was.Name
-	case o.Status.Name != "" && o.Status.S3 != nil:
+	case isStored:
 		r.S3 = *o.Status.S3
 		r.Name = o.Status.Name
-		text, err := json.Marshal(r)
-		if err != nil {
-			return wait{}, err
-		}
-		return wait{}, s.record(ctx, annotationReferenced, string(text))
 	case s.hasData():
 		s.broker.Spec.Restore = nil
 		s.note(condition.DataRestored, metav1.ConditionFalse, condition.BackupNotFound, backupNotFound(r))
+		return wait{}, nil
+	default:
+		return wait{}, nil
 	}
-	return wait{}, nil
+	text, err := json.Marshal(v1.Restore{BackupRef: r.BackupRef, S3: r.S3, Name: r.Name})
+	if err != nil {
+		return wait{}, err
+	}
+	s.reference = string(text)
+	return wait{}, s.record(ctx, annotationReferenced, s.reference)
+}
+
+// referenced returns what the StatefulSet, which may be nil, or else the first claim records for spec.restore.backupRef; nil if neither does.
+func (s *scope) referenced(set *appsv1.StatefulSet) *v1.Restore {
+	var records []string
+	if set != nil {
+		records = append(records, set.Annotations[annotationReferenced])
+	}
+	if s.volume != nil {
+		records = append(records, s.volume.Annotations[annotationReferenced])
+	}
+	for _, text := range records {
+		var was v1.Restore
+		if json.Unmarshal([]byte(text), &was) == nil && was.BackupRef != nil && *was.BackupRef == *s.broker.Spec.Restore.BackupRef {
+			return &was
+		}
+	}
+	return nil
 }
 
 func backupNotFound(r *v1.Restore) string {

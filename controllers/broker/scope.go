@@ -55,6 +55,7 @@ type scope struct {
 	volume     *corev1.PersistentVolumeClaim // of the first pod, by readHistory; nil if there is none
 	everyPort  bool                          // see annotationEveryPort, by readHistory
 	origin     origin                        // of the data, by traceOrigin
+	reference  string                        // see annotationReferenced, by resolveBackup; empty without one
 	size       apiresource.Quantity          // of the volume, by volumes
 	served     string                        // the image with which the broker served last, by readHistory and recordImage
 	capability capability                    // of that image

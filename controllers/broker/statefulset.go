@@ -160,6 +160,9 @@ func (s *scope) podWith(d resource.Defaults, running *appsv1.StatefulSet, image 
 	if err != nil {
 		return nil, err
 	}
+	if s.reference != "" {
+		metav1.SetMetaDataAnnotation(&wanted.ObjectMeta, annotationReferenced, s.reference)
+	}
 	if s.hasData() {
 		resource.SkipRestore(&wanted.Spec.Template.Spec, s.presentPod(running), s.broker, s.start())
 	} else if !s.isCapable(image) {

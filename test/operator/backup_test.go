@@ -228,6 +228,33 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		Expect(template(ctx, b.settle(ctx, o))).To(Equal(restored))
 	}, NodeTimeout(time.Minute))
 
+	DescribeTable("stay in the pods when their Backup is deleted", func(ctx SpecContext, isEphemeral bool) {
+		b := newBench(api)
+		namespace := newNamespace(ctx)
+		write(ctx, namespace, "store", storeKeys)
+		stored := &v1.Backup{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "seed"}}
+		stored.Spec.BrokerRef.Name = "other"
+		Expect(api.Create(ctx, stored)).To(Succeed())
+		stored.Status.Name, stored.Status.S3 = "20260102T030000Z", store.DeepCopy()
+		stored.Status.S3.Prefix = "production/orders"
+		Expect(api.Status().Update(ctx, stored)).To(Succeed())
+		o := b.settle(ctx, newBroker(ctx, namespace, func(s *v1.MessageBrokerSpec) {
+			s.Storage.Ephemeral = isEphemeral
+			s.Restore = &v1.Restore{BackupRef: &v1.LocalReference{Name: stored.Name}}
+		}))
+		before := template(ctx, o)
+		Expect(before.Spec.InitContainers).To(HaveLen(1))
+		Expect(api.Delete(ctx, stored)).To(Succeed())
+		if !isEphemeral {
+			bind(ctx, o, "any") // which has no record, like a claim that replaces a lost one
+		}
+		b.pods.start(ctx, o)
+		Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
+		ended(ctx, setOf(ctx, o))
+		Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
+		Expect(readiness(o).Reason).NotTo(Equal(condition.BackupNotFound))
+	}, Entry("ephemeral", true, NodeTimeout(time.Minute)), Entry("with a new claim", false, NodeTimeout(time.Minute)))
+
 	It("are not restored over the data of a broker that began empty", func(ctx SpecContext) {
 		b := newBench(api)
 		o, running := b.serving(ctx)
