@@ -96,6 +96,13 @@ func (x *index) gap(m *brokerState) {
 	x.wakeNow(m)
 }
 
+// unfollowed records that no stream delivers the changes of a broker, so that its next reconcile compares everything.
+func (x *index) unfollowed(m *brokerState) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	m.verified = false
+}
+
 // wakeNow requests a reconcile within a moment, which gathers related changes: a queue that is deleted is deleted
 // with its bindings.
 func (x *index) wakeNow(m *brokerState) {

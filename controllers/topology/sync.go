@@ -39,6 +39,8 @@ func (r *Reconciler) applyToBroker(ctx context.Context, s *scope) {
 	r.index.answered(s.brokerState)
 	if r.index.named(s.brokerState) {
 		r.streams.follow(s)
+	} else {
+		r.index.unfollowed(s.brokerState)
 	}
 }
 
