@@ -163,7 +163,7 @@ var _ = Describe("Argo CD and Flux", func() {
 		Eventually(allReady(ctx, samples(n))).Should(BeEmpty())
 		o.stop()
 		for _, u := range all {
-			if u.GetKind() == "Backup" { // no Job runs here
+			if needsMore(u) {
 				says(ctx, u, condition.OK(condition.BackupStored, ""))
 			}
 			expect(now(ctx, u), "Healthy", "", status.CurrentStatus)

@@ -243,6 +243,12 @@ var _ = Describe("Monitoring", func() {
 		backup.Namespace, backup.Name = n, "measured"
 		Expect(api.Create(ctx, backup)).To(Succeed())
 
+		for _, u := range allSamples(n) { // the kinds that the tree lacks
+			if kind := u.GetKind(); strings.HasPrefix(kind, "Device") || slices.Contains([]string{"ProvisioningTemplate", "Ban", "Subscription"}, kind) {
+				Expect(api.Create(ctx, u)).To(Succeed())
+			}
+		}
+
 		o.makeLargeBacklog(ctx, b)
 
 		change(ctx, b, func(s *v1.MessageBrokerSpec) { s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", S3: store} })

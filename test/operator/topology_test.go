@@ -41,6 +41,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/foreign"
 	"github.com/turnstone-mq/turnstone/controllers/metrics"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 )
 
@@ -101,6 +102,7 @@ func startOperatorWith(namespace string, p *pods, releaseAfter time.Duration, wr
 	Expect(topology.SetupWithManager(ctx, m, topology.Options{
 		Connections: o.connections, Foreign: secrets, ReleaseAfter: releaseAfter, Namespaces: []string{namespace}, OnLinkChange: b.LinksChanged,
 	})).To(Succeed())
+	Expect(subscription.Setup(ctx, m)).To(Succeed())
 	metrics.Build("test", "none")
 	Expect(metrics.Objects(m)).To(Succeed())
 	ended := make(chan error, 1)
@@ -131,10 +133,15 @@ func (o *operator) serve(ctx context.Context, b *v1.MessageBroker) *pod {
 	return p
 }
 
-// samples are the objects of config/samples, in a namespace, without the Backup: it needs a bucket and a Job that runs.
+// samples are the objects of config/samples, in a namespace, that become Ready with the sample broker.
 func samples(namespace string) []*unstructured.Unstructured {
 	GinkgoHelper()
-	return slices.DeleteFunc(allSamples(namespace), func(u *unstructured.Unstructured) bool { return u.GetKind() == "Backup" })
+	return slices.DeleteFunc(allSamples(namespace), needsMore)
+}
+
+// needsMore reports whether a sample needs more than the sample broker: a bucket and a Job that runs, or a fleet.
+func needsMore(u *unstructured.Unstructured) bool {
+	return u.GetKind() == "Backup" || u.GetKind() == "ProvisioningTemplate"
 }
 
 func allSamples(namespace string) []*unstructured.Unstructured {

@@ -170,8 +170,8 @@ func TestEndpointPermissions(t *testing.T) {
 		if rt.path == "/v1/watch" {
 			continue // streams without end to an authorized user; TestWatch has it
 		}
-		if slices.ContainsFunc(a.managementRoutes(), func(m route) bool { return m.path == rt.path }) {
-			continue // TestManagementNeedsTag has it
+		if slices.ContainsFunc(slices.Concat(a.managementRoutes(), a.fleetRoutes()), func(m route) bool { return m.path == rt.path }) {
+			continue // TestManagementNeedsTag has it, and the tests of fleets have their permissions
 		}
 		for _, user := range []string{"", "plain", "eye", "root", "nobody"} {
 			request := `{"changes":[]}`
