@@ -39,7 +39,7 @@ var _ = Describe("An object that does not decode", Label("long"), func() {
 			for _, crd := range crds.CRDs {
 				spec := map[string]any{"brokerRef": map[string]any{"name": "missing"}}
 				if isBad {
-					spec["deletionPolicy"], spec["replicas"] = int64(5), int64(202701042300)
+					spec["deletionPolicy"], spec["probes"] = int64(5), int64(202701042300)
 				}
 				o := &unstructured.Unstructured{Object: map[string]any{"spec": spec, "metadata": map[string]any{"name": name, "namespace": "default"}}}
 				o.SetGroupVersionKind(v1.GroupVersion.WithKind(crd.Spec.Names.Kind))
@@ -76,7 +76,7 @@ var _ = Describe("An object that does not decode", Label("long"), func() {
 		for _, o := range watched {
 			Eventually(conditions).WithArguments(o).Should(stalled, o.GetKind())
 			Expect(o.GetAnnotations()).To(BeEmpty())
-			Expect(o.Object["spec"]).To(HaveKeyWithValue("replicas", int64(202701042300)))
+			Expect(o.Object["spec"]).To(HaveKeyWithValue("probes", int64(202701042300)))
 		}
 		for _, o := range create("good", false) {
 			Eventually(conditions).WithArguments(o).Should(And(Not(BeEmpty()), Not(stalled)), o.GetKind())
