@@ -99,7 +99,7 @@ type DevicePolicyStatus struct {
 	TopologyStatus `json:",inline"`
 }
 
-// DevicePolicy says what the devices may do whose credentials or groups have it.
+// DevicePolicy allows or denies actions of devices. Credentials and groups refer to it.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=dpol,categories=turnstone

@@ -18,7 +18,7 @@ var GroupVersion = schema.GroupVersion{Group: "messaging.turnstone.dev", Version
 // EarlierVersion is also served, with the same schema. Manifests and owner references may have it.
 const EarlierVersion = "v1alpha1"
 
-// IsServed reports whether an apiVersion is one of those of this API.
+// IsServed reports whether the CRDs serve an apiVersion.
 func IsServed(apiVersion string) bool {
 	return apiVersion == GroupVersion.String() || apiVersion == GroupVersion.Group+"/"+EarlierVersion
 }

@@ -47,7 +47,7 @@ type ProvisioningTemplateStatus struct {
 	TopologyStatus `json:",inline"`
 }
 
-// ProvisioningTemplate says what a fleet with the dialect aws-iot registers for a device that asks for it.
+// ProvisioningTemplate describes how a fleet with the dialect aws-iot registers a new device.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:shortName=ptpl,categories=turnstone

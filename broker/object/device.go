@@ -12,7 +12,7 @@ type Times struct {
 
 func (t *Times) omitUncompared() { *t = Times{} }
 
-// DevicePolicySpec says what the devices may do whose credentials or groups have the policy.
+// DevicePolicySpec allows or denies actions of devices. Credentials and groups refer to the policy.
 type DevicePolicySpec struct {
 	Statements []DeviceStatement `json:"statements,omitempty"`
 	// Document is the policy in the language of the fleet's dialect. The broker replaces Statements by its translation, which then takes no
@@ -49,7 +49,7 @@ type DeviceCondition struct {
 	IfAbsent bool `json:"ifAbsent,omitempty"`
 }
 
-// DeviceGroupSpec is a set of devices. Its members have its policies, and those of its ancestors.
+// DeviceGroupSpec is a set of devices. Its members have the group's policies and its ancestors' policies.
 type DeviceGroupSpec struct {
 	Parent      string            `json:"parent,omitempty"`
 	Description string            `json:"description,omitempty"`
@@ -58,7 +58,7 @@ type DeviceGroupSpec struct {
 	Times
 }
 
-// ProvisioningTemplateSpec says what the fleet's dialect registers for a device that asks for it.
+// ProvisioningTemplateSpec describes how the fleet's dialect registers a new device.
 type ProvisioningTemplateSpec struct {
 	// Body is the template in the language of the dialect.
 	Body        string `json:"body"`

@@ -46,7 +46,7 @@ spec:
     name: v1
     schema:
       openAPIV3Schema:
-        description: DevicePolicy says what the devices may do whose credentials or groups have it.
+        description: DevicePolicy allows or denies actions of devices. Credentials and groups refer to it.
         properties:
           apiVersion:
             description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'
@@ -349,7 +349,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: DevicePolicy says what the devices may do whose credentials or groups have it.
+        description: DevicePolicy allows or denies actions of devices. Credentials and groups refer to it.
         properties:
           apiVersion:
             description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'

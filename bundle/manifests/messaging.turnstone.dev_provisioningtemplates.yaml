@@ -49,7 +49,7 @@ spec:
     name: v1
     schema:
       openAPIV3Schema:
-        description: ProvisioningTemplate says what a fleet with the dialect aws-iot registers for a device that asks for it.
+        description: ProvisioningTemplate describes how a fleet with the dialect aws-iot registers a new device.
         properties:
           apiVersion:
             description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'
@@ -293,7 +293,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: ProvisioningTemplate says what a fleet with the dialect aws-iot registers for a device that asks for it.
+        description: ProvisioningTemplate describes how a fleet with the dialect aws-iot registers a new device.
         properties:
           apiVersion:
             description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'

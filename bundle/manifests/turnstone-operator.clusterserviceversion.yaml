@@ -467,8 +467,8 @@ spec:
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
       version: v1
-    - description: DevicePolicy says what the devices may do whose credentials or
-        groups have it.
+    - description: DevicePolicy allows or denies actions of devices. Credentials and
+        groups refer to it.
       displayName: DevicePolicy
       kind: DevicePolicy
       name: devicepolicies.messaging.turnstone.dev
@@ -562,8 +562,8 @@ spec:
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
       version: v1
-    - description: ProvisioningTemplate says what a fleet with the dialect aws-iot
-        registers for a device that asks for it.
+    - description: ProvisioningTemplate describes how a fleet with the dialect aws-iot
+        registers a new device.
       displayName: ProvisioningTemplate
       kind: ProvisioningTemplate
       name: provisioningtemplates.messaging.turnstone.dev

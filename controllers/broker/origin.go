@@ -46,7 +46,7 @@ func (o origin) beganEmpty() time.Time {
 	return o.Time
 }
 
-// traceOrigin reads the origin of the data, and records that of new data.
+// traceOrigin reads the data's origin, and records the origin of new data.
 func traceOrigin(ctx context.Context, s *scope) (wait, error) {
 	s.readOrigin()
 	return wait{}, s.recordOrigin(ctx)

@@ -16,7 +16,7 @@ import (
 // parameterOwner owns the parameters of spec.globalParameters in the broker. It differs from the owner of package topology.
 const parameterOwner = "turnstone-messagebroker"
 
-// parameters gives the broker exactly the global parameters of the spec, beside those of others. The condition records that it has any.
+// parameters gives the broker exactly the global parameters of the spec, and leaves other owners' parameters alone. The condition records that it has any.
 func parameters(ctx context.Context, s *scope) (wait, error) {
 	wanted := s.broker.Spec.GlobalParameters
 	if s.admin == nil || len(wanted) == 0 && s.condition(condition.ParametersApplied) == nil {

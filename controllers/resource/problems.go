@@ -44,7 +44,7 @@ func Problems(p *corev1.Pod) []string {
 // BrokerContainer is the name of the broker's container.
 const BrokerContainer = container
 
-// HasFailed reports whether the broker's container of a pod has ended with an error, and has not started again. Its log is then that of
+// HasFailed reports whether the broker's container of a pod has ended with an error, and has not started again. Its log then shows
 // the failed run.
 func HasFailed(p *corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {

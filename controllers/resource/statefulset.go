@@ -20,7 +20,7 @@ import (
 // AnnotationConfig restarts the pod when a key changes that needs a restart, and only then.
 const AnnotationConfig = "messaging.turnstone.dev/config"
 
-// AnnotationImage is the image that the operator has declared for a StatefulSet. A webhook may give the template that of a mirror.
+// AnnotationImage is the image that the operator has declared for a StatefulSet. A webhook may replace the template's image by a mirror's image.
 const AnnotationImage = "messaging.turnstone.dev/declared-image"
 
 const (

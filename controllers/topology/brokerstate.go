@@ -29,7 +29,7 @@ type brokerState struct {
 	unexamined map[object.Sum]uint8
 	leftovers  map[object.Sum]*leftover
 	// departed are the policies of deleted objects that may have leftovers.
-	departed map[legacy]departure
+	departed map[departureKey]departure
 	// total is the sum of the operator's resources in the broker, by kind.
 	total []digestSum
 	// living counts the records by vhostNamespace.
@@ -128,7 +128,7 @@ func newBrokerState(key types.NamespacedName) *brokerState {
 		referring: make(map[object.Sum]map[*record]struct{}), refers: make(map[*record]object.Sum), dirty: make([]map[*record]struct{}, len(kinds)), retries: make(map[*record]retry),
 		waiting: make(map[object.Sum]map[*record]struct{}), waits: make(map[*record][]object.Sum),
 		found: make(map[object.Sum]object.Object), depths: make(map[*record]*depth),
-		users: make(map[object.Sum]*record), unexamined: make(map[object.Sum]uint8), leftovers: make(map[object.Sum]*leftover), departed: make(map[legacy]departure),
+		users: make(map[object.Sum]*record), unexamined: make(map[object.Sum]uint8), leftovers: make(map[object.Sum]*leftover), departed: make(map[departureKey]departure),
 	}
 	for i := range m.dirty {
 		m.dirty[i] = make(map[*record]struct{})

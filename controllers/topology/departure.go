@@ -24,23 +24,23 @@ type departure struct {
 	policy v1.DeletionPolicy
 }
 
-// A legacy is what a departure applies to: one resource if that holds data, and else all resources of an object.
-type legacy struct {
+// A departureKey is what a departure applies to: one resource if that holds data, and else all resources of an object.
+type departureKey struct {
 	object   id
 	resource object.Sum
 }
 
-func legacyOf(i id, resource object.Sum) legacy {
+func departureKeyOf(i id, resource object.Sum) departureKey {
 	if kinds[i.kind].holdsData() {
-		return legacy{resource: resource}
+		return departureKey{resource: resource}
 	}
-	return legacy{object: i}
+	return departureKey{object: i}
 }
 
 // policyOf returns the policy of the deleted object that has left a resource; departed is false if no such deletion was seen. Of
 // several objects that have shared a resource, the last may retain it.
 func (m *brokerState) policyOf(l *leftover, key object.Sum) (policy v1.DeletionPolicy, departed bool) {
-	d, ok := m.departed[legacyOf(l.id, key)]
+	d, ok := m.departed[departureKeyOf(l.id, key)]
 	return d.policy, ok && (d.object == l.id || d.policy == v1.DeletionRetain)
 }
 
@@ -52,11 +52,11 @@ func (x *index) noteDepartures(s *scope) {
 	m := s.brokerState
 	for _, e := range s.entries {
 		if e.deleting && e.released && !e.planned && e.left == nil && e.holds() && (!e.forbidden || e.object.Common().Applied != nil) {
-			m.departed[legacyOf(e.record.id, e.record.key)] = departure{e.record.id, e.lastPolicy()}
+			m.departed[departureKeyOf(e.record.id, e.record.key)] = departure{e.record.id, e.lastPolicy()}
 		}
 	}
 	if s.broker == nil {
-		maps.DeleteFunc(m.departed, func(_ legacy, d departure) bool { return d.policy != v1.DeletionRetain })
+		maps.DeleteFunc(m.departed, func(_ departureKey, d departure) bool { return d.policy != v1.DeletionRetain })
 	}
 }
 
@@ -67,11 +67,11 @@ func (x *index) forgetDeparted(m *brokerState) {
 	if len(m.departed) == 0 || len(m.unexamined) > 0 {
 		return
 	}
-	left := map[legacy]bool{}
+	left := map[departureKey]bool{}
 	for key, l := range m.leftovers {
-		left[legacyOf(l.id, key)] = true
+		left[departureKeyOf(l.id, key)] = true
 	}
-	maps.DeleteFunc(m.departed, func(of legacy, d departure) bool {
+	maps.DeleteFunc(m.departed, func(of departureKey, d departure) bool {
 		r := x.records.get(d.object)
 		return !left[of] && (r == nil || !r.deleting)
 	})

@@ -133,7 +133,7 @@ func (r *Reconciler) deviceSecret(ctx context.Context, d *v1.Device) (*corev1.Se
 	return had, nil
 }
 
-// isSecretOfDevice reports whether a Secret is that of a device or of an earlier one with its name, or was restored without its owner.
+// isSecretOfDevice reports whether a Secret belongs to a device or to an earlier device with its name, or was restored without its owner.
 func isSecretOfDevice(s *corev1.Secret, d *v1.Device) bool {
 	if owner := metav1.GetControllerOf(s); owner != nil {
 		return owner.Kind == string(object.KindDevice) && owner.Name == d.Name
@@ -158,7 +158,7 @@ func (r *Reconciler) loadGivenCredential(ctx context.Context, e *entry, ref *v1.
 	return nil
 }
 
-// hasFleetIn reports whether devices can reach a virtual host. The operator does not know that of an external broker.
+// hasFleetIn reports whether devices can reach a virtual host. The operator does not know an external broker's fleets.
 func (s *scope) hasFleetIn(vhost string) bool {
 	_, external := connection.SecretOf(s.broker.Name)
 	return external || resource.FleetHost(s.broker, vhost) != ""

@@ -97,7 +97,7 @@ func (e *entry) foreignBinding(name string) {
 	e.decide(condition.Stuck(condition.SecretNotFound, fmt.Sprintf("Secret %q exists and is not the operator's Secret of this User: delete it, or set spec.secret.name", name)))
 }
 
-// belongs reports whether a binding is that of a user. That includes the binding of an earlier User of the same name, before the garbage
+// belongs reports whether a binding belongs to a user. That includes the binding of an earlier User of the same name, before the garbage
 // collector deletes it, and one that a tool has restored without its owner.
 func belongs(b *corev1.Secret, u *v1.User) bool {
 	if owner := metav1.GetControllerOf(b); owner != nil {

@@ -207,7 +207,7 @@ func (s *Store) Owners(ctx context.Context, collection, after string) iter.Seq2[
 	}
 }
 
-// Count returns the number of documents in each collection that begins with a prefix, without those of objects. It reads all their keys.
+// Count returns the number of documents in each collection that begins with a prefix, without the documents of declared objects. It reads all their keys.
 func (s *Store) Count(ctx context.Context, prefix string) (map[string]int, error) {
 	counts := make(map[string]int)
 	for key, err := range s.keys(ctx, prefix, prefix) {
