@@ -36,7 +36,7 @@ tier_long() { ## everything, with a new seed; installs packages, needs root
   tier_long-unit
   tier_long-clients
   tier_long-operator
-  run fuzz kubernetes-long upgrade-cluster upgrade-kubernetes
+  run fuzz kubernetes-long argocd upgrade-cluster upgrade-kubernetes
 }
 tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
 tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects activemq-long image kills-long everything-long stalls large-messages soak-long exhaustion cluster-long cluster-random; }
@@ -140,10 +140,9 @@ step_lint-new() { ## ESLint and ShellCheck on new files
   hack/lint-new shellcheck
   hack/lint-new eslint
 }
-step_lint-long() { ## go vet of the broker for other platforms; golangci-lint's slowest checks, and its run on Argo CD's engine
+step_lint-long() { ## go vet of the broker for other platforms, and golangci-lint's slowest checks
   hack/lint deep
   hack/lint platforms
-  hack/lint gitops
 }
 step_api() { ## apidiff: the promised Go packages against the last release
   in_test ./apidiff
@@ -305,8 +304,7 @@ step_upgrade-cluster() { ## a cluster of the last release is upgraded node by no
 step_operator() { ## the operator against a real API server, without the specs that have the label "long"
   with_api_server in_test -short ./operator
 }
-step_operator-long() { ## the same with all specs, and Argo CD's engine
-  hack/gobin test/gitops . gitops
+step_operator-long() { ## the same with all specs
   with_api_server in_test -timeout 40m ./operator
 }
 step_operator-replicas-long() { ## all tests with replicas, and eight random sequences
@@ -326,6 +324,9 @@ step_kubernetes() { ## on a Kubernetes of three nodes: the samples, and a broker
 }
 step_kubernetes-long() { ## all end-to-end specs
   hack/e2e
+}
+step_argocd() { ## Argo CD installs the chart, and syncs, changes, reverts, prunes and deletes the GitOps tree
+  ARGOCD=1 hack/e2e
 }
 step_upgrade-kubernetes() { ## the upgrade from the chart and images of each release
   local commit

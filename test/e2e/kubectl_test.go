@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -56,6 +58,14 @@ func run(ctx context.Context, stdin string, program string, args ...string) (str
 
 func (n namespace) kubectl(ctx context.Context, args ...string) (string, error) {
 	return n.apply(ctx, "", args...)
+}
+
+// must is a kubectl that has to succeed.
+func (n namespace) must(ctx context.Context, args ...string) string {
+	GinkgoHelper()
+	out, err := n.kubectl(ctx, args...)
+	Expect(err).NotTo(HaveOccurred(), out)
+	return out
 }
 
 // apply is kubectl with manifests on its standard input.

@@ -75,7 +75,11 @@ func publishMQTT(l listener, credentials account) (publisher, error) {
 }
 
 func (p mqttPublisher) publish(ctx context.Context, body string) error {
-	t := p.client.Publish("plant/mqtt", 1, false, body)
+	return done(ctx, p.client.Publish("plant/mqtt", 1, false, body))
+}
+
+// done waits for the end of a request of MQTT.
+func done(ctx context.Context, t mqtt.Token) error {
 	select {
 	case <-t.Done():
 		return t.Error()

@@ -157,22 +157,15 @@ func (r *replicated) create(ctx SpecContext) {
 // copyQueues returns short queues that get every message too. They lie in many shards, so that a confirm needs the leaders on all pods.
 func copyQueues() string {
 	const pair = `---
-{apiVersion: %[1]s, kind: Queue, metadata: {name: %[2]s}, spec: {brokerRef: {name: main}, maxLength: 10}}
+{apiVersion: messaging.turnstone.dev/v1alpha1, kind: Queue, metadata: {name: %[1]s}, spec: {brokerRef: {name: main}, maxLength: 10}}
 ---
-{apiVersion: %[1]s, kind: Binding, metadata: {name: %[2]s}, spec: {brokerRef: {name: main}, source: amq.topic, destination: %[2]s, routingKey: "plant.#"}}
+{apiVersion: messaging.turnstone.dev/v1alpha1, kind: Binding, metadata: {name: %[1]s}, spec: {brokerRef: {name: main}, source: amq.topic, destination: %[1]s, routingKey: "plant.#"}}
 `
 	var manifests strings.Builder
 	for i := range 8 {
-		fmt.Fprintf(&manifests, pair, v1.GroupVersion, fmt.Sprint("copy-", i))
+		fmt.Fprintf(&manifests, pair, fmt.Sprint("copy-", i))
 	}
 	return manifests.String()
-}
-
-func (r *replicated) must(ctx context.Context, args ...string) string {
-	GinkgoHelper()
-	out, err := r.kubectl(ctx, args...)
-	Expect(err).NotTo(HaveOccurred())
-	return out
 }
 
 func (r *replicated) change(ctx context.Context, spec string) {

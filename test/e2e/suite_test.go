@@ -5,6 +5,7 @@ package e2e_test
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,8 +28,15 @@ func TestEndToEnd(t *testing.T) {
 	RunSpecs(t, "Turnstone end to end", suite)
 }
 
-var _ = AfterSuite(func(ctx SpecContext) {
-	said, err := operatorSpace.kubectl(ctx, "logs", "--selector=app.kubernetes.io/name=turnstone-operator", "--tail=-1")
-	Expect(err).NotTo(HaveOccurred())
+// images returns the names of this commit's images.
+func images() (operator, broker string) {
+	operator, broker, _ = strings.Cut(os.Getenv("TURNSTONE_E2E"), " ")
+	return operator, broker
+}
+
+var _ = AfterSuite(expectNoRefusals, NodeTimeout(time.Minute))
+
+func expectNoRefusals(ctx SpecContext) {
+	said := operatorSpace.must(ctx, "logs", "--selector=app.kubernetes.io/name=turnstone-operator", "--tail=-1")
 	Expect(said).NotTo(MatchRegexp(`is forbidden: User `), "the chart's roles let the operator do all that it wants")
-}, NodeTimeout(time.Minute))
+}
