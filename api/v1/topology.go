@@ -209,6 +209,9 @@ type Applied struct {
 	// DeletionPolicy is the policy that the broker has recorded with the resource.
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
+	// Revision of a resource with secrets in the broker. An earlier one there has come back with a backup.
+	// +optional
+	Revision int64 `json:"revision,omitempty"`
 }
 
 func nameOr(name string, o metav1.Object) string {

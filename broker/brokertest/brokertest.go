@@ -4,7 +4,6 @@ package brokertest
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"io"
 	"log/slog"
@@ -41,13 +40,14 @@ type Broker struct {
 	fleets *fleet.Service
 }
 
-// Start opens a broker on disk, which may be empty or hold the data of a stopped Broker. The admin API logs to log.
-func Start(t testing.TB, disk *vfs.Memory, log io.Writer) *Broker {
+// Start opens a broker on disk, which may be empty or hold the data of a stopped Broker. The incarnation identifies those data. The admin
+// API logs to log.
+func Start(t testing.TB, disk *vfs.Memory, incarnation string, log io.Writer) *Broker {
 	t.Helper()
 	c := config.Default()
 	c.Storage.SegmentBytes, c.Storage.Shards, c.Limits.MessageBytes = 4<<20, 2, 1<<20
 	c.Fleets = []config.Fleet{{VirtualHost: FleetHost, Dialect: config.DialectAWSIoT}}
-	h, err := hub.Open(hub.Options{Config: c, FS: disk, Dir: "data", Incarnation: rand.Text(), Logger: digests.Logger(t, disk, nil)})
+	h, err := hub.Open(hub.Options{Config: c, FS: disk, Dir: "data", Incarnation: incarnation, Logger: digests.Logger(t, disk, nil)})
 	if err != nil {
 		t.Fatal(err)
 	}

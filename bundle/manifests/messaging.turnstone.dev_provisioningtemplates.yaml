@@ -162,6 +162,10 @@ spec:
                   incarnation:
                     description: Incarnation identifies the broker's data directory. A broker that lost its data has a new one.
                     type: string
+                  revision:
+                    description: Revision of a resource with secrets in the broker. An earlier one there has come back with a backup.
+                    format: int64
+                    type: integer
                 required: [generation, incarnation]
                 type: object
               conditions:
@@ -406,6 +410,10 @@ spec:
                   incarnation:
                     description: Incarnation identifies the broker's data directory. A broker that lost its data has a new one.
                     type: string
+                  revision:
+                    description: Revision of a resource with secrets in the broker. An earlier one there has come back with a backup.
+                    format: int64
+                    type: integer
                 required: [generation, incarnation]
                 type: object
               conditions:

@@ -32,5 +32,11 @@ func HasExpired(o v1.Topology) bool {
 
 // mayShortenBan reports whether an entry may replace a longer ban: its own, or one that it is to adopt.
 func (e *entry) mayShortenBan() bool {
-	return e.kind.name == object.KindBan && (e.object.Common().Applied != nil || e.object.Managed().Adopt)
+	return e.kind.name == object.KindBan && (e.object.Common().Applied != nil && !e.mayHaveMoved() || e.object.Managed().Adopt)
+}
+
+// mayHaveMoved reports whether an edit may have given a Ban another target, to whose ban it has no claim.
+func (e *entry) mayHaveMoved() bool {
+	applied := e.object.Common().Applied
+	return e.kind.name == object.KindBan && !e.isHad && (applied == nil || applied.Generation != e.object.GetGeneration())
 }

@@ -6,6 +6,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -36,5 +37,18 @@ var _ = Describe("A Ban", func() {
 		Eventually(func() string { return sentence(ctx, ban) }, waitTimeout).Should(ContainSubstring("has ended"))
 		Expect(b.objects(object.KindBan)).To(BeEmpty())
 		expectReason(ctx, condition.Synced, ban)
+	})
+
+	It("does not take over an administrator's ban when its target changes", func(ctx SpecContext) {
+		b := newBroker(ctx)
+		startOperator(nil)
+		b.apply(ctx, "", object.KindBan, "", "user=thief", object.BanSpec{BanTarget: object.BanTarget{User: "thief"}}, "")
+		ban := &v1.Ban{ObjectMeta: in(b.namespace, "ban"), Spec: v1.BanSpec{BrokerRef: toBroker, Target: v1.BanTarget{User: "shop"}}}
+		ban.Spec.Expires = new(metav1.NewTime(time.Now().Add(time.Hour)))
+		create(ctx, ban)
+		expectReason(ctx, condition.Synced, ban)
+		patch(ctx, ban, `{"spec":{"target":{"user":"thief"}}}`)
+		Eventually(reason(ctx, ban), waitTimeout).Should(BeElementOf(condition.ResourceConflict, condition.Invalid))
+		Expect(b.has(object.KindBan, "user=thief")).NotTo(ContainSubstring("expires"))
 	})
 })

@@ -265,7 +265,7 @@ func (e *entry) adoption() object.Adoption {
 	standing := e.standing()
 	lost := standing > 0 && e.object.Common().ObservedGeneration == e.object.GetGeneration()
 	switch {
-	case standing < 0:
+	case standing < 0 && !e.mayHaveMoved():
 		return object.AdoptUnowned
 	case e.object.Managed().Adopt && !lost:
 		return object.AdoptAny

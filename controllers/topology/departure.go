@@ -22,6 +22,13 @@ func (e *entry) lastPolicy() v1.DeletionPolicy {
 type departure struct {
 	object id
 	policy v1.DeletionPolicy
+	// wasHolder is false for an object that has only claimed the resource. It decides about no resource of another object.
+	wasHolder bool
+}
+
+// wasHolder reports whether the broker has had an entry's resource for it, or for an object with which it shares that.
+func (e *entry) wasHolder() bool {
+	return e.object.Common().Applied != nil || e.shared() && !e.isNewUser() && e.kind.name != object.KindDevice
 }
 
 // A departureKey is what a departure applies to: one resource if that holds data, and else all resources of an object.
@@ -41,7 +48,7 @@ func departureKeyOf(i id, resource object.Sum) departureKey {
 // several objects that have shared a resource, the last may retain it.
 func (m *brokerState) policyOf(l *leftover, key object.Sum) (policy v1.DeletionPolicy, departed bool) {
 	d, ok := m.departed[departureKeyOf(l.id, key)]
-	return d.policy, ok && (d.object == l.id || d.policy == v1.DeletionRetain)
+	return d.policy, ok && (d.object == l.id || d.wasHolder && d.policy == v1.DeletionRetain)
 }
 
 // noteDepartures records the policies of the objects that a reconcile releases, for the resources that they leave in the broker. The
@@ -51,8 +58,15 @@ func (x *index) noteDepartures(s *scope) {
 	defer x.mu.Unlock()
 	m := s.brokerState
 	for _, e := range s.entries {
-		if e.deleting && e.released && !e.planned && e.left == nil && e.holds() && (!e.forbidden || e.object.Common().Applied != nil) {
-			m.departed[departureKeyOf(e.record.id, e.record.key)] = departure{e.record.id, e.lastPolicy()}
+		if !e.deleting || !e.released || e.planned || e.left != nil || !e.holds() || e.forbidden && e.object.Common().Applied == nil {
+			continue
+		}
+		key := departureKeyOf(e.record.id, e.record.key)
+		switch {
+		case e.kind.holdsData() && e.isRemoved:
+			delete(m.departed, key) // the deletion is complete, and does not apply to what a backup brings back
+		case !m.departed[key].wasHolder || e.wasHolder():
+			m.departed[key] = departure{e.record.id, e.lastPolicy(), e.wasHolder()}
 		}
 	}
 	if s.broker == nil {

@@ -78,7 +78,7 @@ type record struct {
 	traits         unique.Handle[traits]
 	epoch          uint8 // of the newest list that had it
 	settled        bool  // its status records that the broker has this generation
-	resend         bool  // the user was changed in the broker: its password may be another
+	resend         bool  // its resource may have other secrets in the broker
 	outageReported bool  // its status reports that the broker does not exist, is unreachable or is paused
 	taken          bool  // a reconcile is handling it
 	deleting       bool  // it has a deletionTimestamp

@@ -49,12 +49,22 @@ func kindIndex(name object.Kind) int {
 	return slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })
 }
 
-// awaitSupport keeps objects from a broker that does not know their kind, which might refuse their whole batch.
+// awaitSupport keeps objects from a broker that does not know their kind, which might refuse their whole batch. It also keeps
+// a deletion from a broker that cannot check its condition.
 func (s *scope) awaitSupport() {
 	for _, e := range s.entries {
 		if !e.decided && s.brokerState.lacks[e.kind.name] {
 			e.released = e.deleting
 			e.decide(condition.Waiting(condition.BrokerUnavailable, "this version of the broker has no "+e.kind.plural+": upgrade it"))
 		}
+		if !e.decided && e.deleting && s.brokerState.mightLoseData(e.kind.name, deletions[e.object.Deletion()]) {
+			e.decide(condition.Waiting(condition.DeletionBlocked, "this version of the broker cannot tell whether a virtual host has devices, sessions or "+
+				"retained messages: upgrade it, or set spec.deletionPolicy to Delete to lose them or to Retain to leave all in the broker"))
+		}
 	}
+}
+
+// mightLoseData reports whether the broker's version would take a virtual host without messages for empty, whatever else it has.
+func (m *brokerState) mightLoseData(kind object.Kind, how object.Deletion) bool {
+	return kind == object.KindVirtualHost && how == object.DeleteIfEmpty && m.lacks[object.KindDevice]
 }

@@ -24,11 +24,11 @@ import (
 //   - Its object declares another resource now, as after the edit of a Binding. It is deleted once the broker has the new one.
 //   - Its object was deleted while the broker did not answer. It is deleted by the object's policy when the broker answers again.
 //   - The operator has not seen its object, as after a restore. The object may be about to come, so the resource stays for
-//     Options.ReleaseAfter, and after that as long as it has data. A user is disabled meanwhile.
+//     Options.ReleaseAfter, and after that as long as it has data. A user or a device is disabled meanwhile.
 //
 // A retained resource loses its mark, and is no leftover.
 type leftover struct {
-	object.Object // only a user keeps its spec
+	object.Object // only a user and a device keep their specs
 	mark          mark
 	id            id // of its object
 	found         time.Time
@@ -53,11 +53,18 @@ func (r *Reconciler) removeLeftovers(ctx context.Context, s *scope) error {
 	if err := r.unmark(ctx, s, retained); err != nil {
 		return err
 	}
-	unclaimed, err := r.unclaimedUsers(ctx, s)
+	unclaimed, err := r.unclaimedLogins(ctx, s)
 	if err != nil {
 		return err
 	}
 	due = append(due, unclaimed...)
+	due = slices.DeleteFunc(due, func(x removal) bool {
+		isKept := s.brokerState.mightLoseData(x.Kind, x.change.Delete)
+		if isKept {
+			r.removed(s, x, object.Result{Outcome: object.Refused, Message: "this version of the broker cannot tell whether it is empty"}, 0)
+		}
+		return isKept
+	})
 	slices.SortFunc(due, func(a, b removal) int { return b.Compare(a.Key) })
 	for batch := range slices.Chunk(due, batchSize) {
 		if err := r.remove(ctx, s, batch); err != nil {
@@ -68,13 +75,13 @@ func (r *Reconciler) removeLeftovers(ctx context.Context, s *scope) error {
 	return nil
 }
 
-// unclaimedUsers returns the disabling of users whose own object is gone, while another User has their name and cannot be applied.
-func (r *Reconciler) unclaimedUsers(ctx context.Context, s *scope) (due []removal, err error) {
+// unclaimedLogins returns the disabling of users and devices whose own object is gone, while another one has their name and cannot be applied.
+func (r *Reconciler) unclaimedLogins(ctx context.Context, s *scope) (due []removal, err error) {
 	waiting, claimed := map[object.Sum]uint8{}, map[object.Sum]bool{}
 	r.index.mu.Lock()
 	for _, e := range s.entries {
 		switch key := e.record.key; {
-		case int(e.record.kind) != userKind || s.brokerState.have(e.record) == (object.Sum{}):
+		case !logsIn(e.kind.name) || s.brokerState.have(e.record) == (object.Sum{}):
 		case e.state.Ready || e.object.Common().Applied != nil || e.deleting || e.failed != nil:
 			claimed[key] = true
 		default:
@@ -89,7 +96,7 @@ func (r *Reconciler) unclaimedUsers(ctx context.Context, s *scope) (due []remova
 		if l == nil || external || l.mark.deletion == v1.DeletionRetain {
 			return
 		}
-		if u, err := r.index.user(l.id.namespace.Value(), l.id.name); err == nil && (u == nil || !v1.IsPlanned(u) && u.Status.Applied == nil) {
+		if own, err := r.index.objectOf(l.id); err == nil && (own == nil || !v1.IsPlanned(own) && own.Common().Applied == nil) {
 			due = append(due, l.disabling()...)
 		}
 	})
@@ -137,7 +144,7 @@ func (r *Reconciler) leftoverOf(s *scope, o *object.Object) *leftover {
 		return nil
 	}
 	l := &leftover{Object: object.Object{Key: o.Key, Ref: o.Ref}, mark: m, id: idOf(kindIndex(o.Kind), namespace, name), found: time.Now()}
-	if o.Kind == object.KindUser {
+	if logsIn(o.Kind) {
 		l.Spec = o.Spec
 	}
 	return l
@@ -253,17 +260,18 @@ func (l *leftover) cautiousDeletion() removal {
 	return r
 }
 
-// disabling returns the change that disables a user; none for other leftovers.
+// logsIn reports whether the resources of a kind have credentials, and the field disabled.
+func logsIn(k object.Kind) bool { return k == object.KindUser || k == object.KindDevice }
+
+// disabling returns the change that disables a user or a device; none for other leftovers.
 func (l *leftover) disabling() []removal {
-	if l.Kind != object.KindUser {
+	var spec map[string]json.RawMessage
+	if !logsIn(l.Kind) || json.Unmarshal(l.Spec, &spec) != nil || string(spec["disabled"]) == "true" {
 		return nil
 	}
-	spec, err := object.Decode[object.UserSpec](l.Object)
-	if err != nil || spec.Disabled {
-		return nil
-	}
-	spec.Disabled = true
+	spec["disabled"] = json.RawMessage("true")
 	o := l.Object
+	var err error
 	if o.Spec, err = json.Marshal(spec); err != nil {
 		return nil
 	}

@@ -192,6 +192,21 @@ var _ = Describe("A resource that no object declares", func() {
 		Eventually(eventsOf(ctx, b.namespace, "LeftoverKept"), waitTimeout).Should(ContainElement(ContainSubstring(`Queue "full"`)))
 	})
 
+	It("keeps its restored messages although the last object had the policy Delete", func(ctx SpecContext) {
+		serves.releaseAfter = time.Millisecond
+		serves.start()
+		full := queue("full", v1.DeletionDelete)
+		create(ctx, full)
+		expectReason(ctx, condition.Synced, full)
+		put(ctx, b, "/", "full")
+		backup := b.snapshot()
+		remove(ctx, full)
+		expectGone(ctx, full)
+		b.restore(ctx, backup)
+		Eventually(eventsOf(ctx, b.namespace, "LeftoverKept"), waitTimeout).ShouldNot(BeEmpty())
+		Expect(b.node.Purge("/", "full")).To(Equal(1))
+	})
+
 	It("stays if it is unmarked, or was declared for another broker", func(ctx SpecContext) {
 		store := func(name, ref string) {
 			o, err := object.New(object.KindQueue, "/", name, object.QueueSpec{Durable: true})

@@ -233,13 +233,13 @@ func (r *Reconciler) loadLinkSecrets(ctx context.Context, s *scope) {
 	read := make(map[types.NamespacedName]*corev1.Secret)
 	for _, e := range s.entries {
 		if l, ok := e.object.(v1.Runner); ok && (!e.decided || e.follows != nil) && !e.deleting && e.failed == nil {
-			e.failed = r.resolve(ctx, e, l, read)
+			e.failed = r.resolve(ctx, s, e, l, read)
 		}
 	}
 }
 
 // resolve gives an entry the spec of its link with the values of its Secrets, and the sum of that spec.
-func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1.Runner, read map[types.NamespacedName]*corev1.Secret) error {
+func (r *Reconciler) resolve(ctx context.Context, s *scope, e *entry, l v1.Runner, read map[types.NamespacedName]*corev1.Secret) error {
 	refuse := func(why condition.State) { e.follows = nil; e.decide(why) }
 	if name := misusedPrefix(l); name != "" {
 		refuse(condition.Stuck(condition.Invalid, fmt.Sprintf("%q is not the name of a Secret: name a User in the end's userRef", name)))
@@ -249,7 +249,7 @@ func (r *Reconciler) resolve(ctx context.Context, e *entry, l v1.Runner, read ma
 	values := make(map[v1.SecretKeyReference]string)
 	for _, ref := range SecretsOf(l) {
 		if user, ok := strings.CutPrefix(ref.Name, secretOfUser); ok {
-			value, version, why, err := r.valueOfUser(ctx, l.GetNamespace(), user, ref.Key)
+			value, version, why, err := r.valueOfUser(ctx, s, l.GetNamespace(), user, ref.Key)
 			if why != nil {
 				refuse(*why)
 			}

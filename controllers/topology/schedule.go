@@ -120,7 +120,6 @@ func (x *index) has(m *brokerState, e *entry) object.Sum {
 	if o, ok := m.found[key]; ok {
 		e.found = &o
 	}
-	e.resend = e.record.resend
 	if first := m.byKey[key]; first != nil {
 		return first.have
 	}

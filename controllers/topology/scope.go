@@ -50,12 +50,17 @@ type entry struct {
 	sum    object.Sum // of wanted
 	// found is the differing object of the broker, nil for none or when it is not known; drift has the differences.
 	found *object.Object
+	isHad bool // the broker has a resource of the operator under the wanted key
 	drift string
 	// missing is a missing Kubernetes object, as a key of brokerState.waiting; resend means that a password must be sent again.
 	missing object.Sum
 	resend  bool
 	secret  secret          // of a user; a link has only the version
 	link    json.RawMessage // the spec of a link with the values of its Secrets
+
+	// revokes means that the broker's password has ended, so that it gets no overlap; revokesKeys that its access keys have ended too.
+	revokes, revokesKeys bool
+	revision             uint64 // of its resource, if this reconcile has applied that
 
 	accessKey  accessKey        // of a user
 	credential deviceCredential // of a device
@@ -69,6 +74,7 @@ type entry struct {
 	decided    bool // state is final for this reconcile
 	deleting   bool
 	leaving    bool   // an earlier reconcile has released it: it may be gone already
+	isRemoved  bool   // the broker has confirmed that its resource is gone
 	released   bool   // its finalizer can be removed
 	postponed  bool   // it has no status yet: the next reconcile handles it
 	failed     error  // error of a call of the Kubernetes API: it is tried again

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -114,11 +115,15 @@ func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error 
 		condition.Set(&st.Conditions, o.GetGeneration(), shown)
 	}
 	e.reportDrift(st, o.GetGeneration())
+	revision := cmp.Or(st.Applied, &v1.Applied{}).Revision
 	switch {
 	case e.follows != nil:
 		st.Applied = nil // the broker got another object
 	case e.state.Ready && (!e.given(s.incarnation) || st.Applied != nil && st.Applied.DeletionPolicy == ""):
-		st.Applied = &v1.Applied{Generation: o.GetGeneration(), Incarnation: s.incarnation, DeletionPolicy: o.Deletion()}
+		st.Applied = &v1.Applied{Generation: o.GetGeneration(), Incarnation: s.incarnation, DeletionPolicy: o.Deletion(), Revision: revision}
+	}
+	if st.Applied != nil && e.revision != 0 && hasSecrets(int(e.record.kind)) {
+		st.Applied.Revision = int64(e.revision)
 	}
 	e.details(o)
 	if equality.Semantic.DeepEqual(o, e.object) {

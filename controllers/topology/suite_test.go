@@ -98,6 +98,7 @@ type broker struct {
 	namespace, name string
 	authority       authority
 	disk            *vfs.Memory
+	incarnations    map[*vfs.Memory]string
 
 	mu     sync.Mutex
 	node   *brokertest.Broker
@@ -161,7 +162,7 @@ func makeBroker(ctx context.Context) *broker {
 	ns := &corev1.Namespace{}
 	ns.GenerateName = "topology-"
 	Expect(api.Create(ctx, ns)).To(Succeed())
-	b := &broker{namespace: ns.Name, name: "broker", disk: vfs.NewMemory()}
+	b := &broker{namespace: ns.Name, name: "broker", disk: vfs.NewMemory(), incarnations: map[*vfs.Memory]string{}}
 	b.authority = newAuthority(b.name + "." + b.namespace + ".svc")
 	mb := &v1.MessageBroker{}
 	mb.Namespace, mb.Name = b.namespace, b.name
@@ -183,7 +184,10 @@ func (b *broker) secret(ctx context.Context, name string, data map[string]string
 func (b *broker) start() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.node = brokertest.Start(GinkgoTB(), b.disk, GinkgoWriter)
+	if b.incarnations[b.disk] == "" {
+		b.incarnations[b.disk] = rand.Text()
+	}
+	b.node = brokertest.Start(GinkgoTB(), b.disk, b.incarnations[b.disk], GinkgoWriter)
 	b.traffic.Lock()
 	b.serves = b.node
 	b.traffic.Unlock()

@@ -172,6 +172,9 @@ func (r *Reconciler) exchange(ctx context.Context, s *scope) error {
 	}
 	s.awaitSupport()
 	s.awaitConflictingUsers()
+	if err := s.examineCredentials(ctx, r.index); err != nil {
+		return err
+	}
 	doing, planned := apart(r.compare(s))
 	if err := r.applyUsersFirst(ctx, s, doing); err != nil {
 		return err
@@ -193,6 +196,7 @@ func (r *Reconciler) compare(s *scope) []*entry {
 		if (e.planned || isOnce(e.object)) && e.given(s.incarnation) && e.lacksOnlyMark(have) { // a new ref would start such a link again
 			e.wanted.Ref, e.sum = e.ref(), have
 		}
+		e.isHad = have != (object.Sum{})
 		e.expired = !e.deleting && HasExpired(e.object)
 		switch {
 		case e.expired && have == (object.Sum{}):

@@ -40,8 +40,6 @@ const (
 	annotationRevision = "messaging.turnstone.dev/password-revision"
 	// annotationCopied marks a password that once came from a Secret of users. It is replaced when the binding is to be shared.
 	annotationCopied = "messaging.turnstone.dev/password-copied"
-	// keyNext is the key in which older versions kept a password that the broker may have already, before clients get it.
-	keyNext = "nextPassword"
 )
 
 // secret has the password of a user for the broker and for its binding.
@@ -203,7 +201,7 @@ func (r *Reconciler) madePassword(ctx context.Context, s *scope, e *entry, u *v1
 	wouldLeak := e.secret.copied && u.SecretTemplate().Metadata.Labels[labelShared] == "true"
 	if had != nil && (e.secret.password == "" || wouldLeak || had.Annotations[annotationRevision] != revisionText(u)) {
 		e.secret.copied = false
-		e.secret.password = cmp.Or(string(had.Data[keyNext]), nextPassword(key, u, cmp.Or(e.secret.password, had.ResourceVersion)))
+		e.secret.password = nextPassword(key, u, cmp.Or(e.secret.password, had.ResourceVersion))
 	}
 	const bytes = 8
 	e.secret.version = hex.EncodeToString(code(key, e.secret.password)[:bytes])
@@ -281,12 +279,12 @@ func (e *entry) withPassword() (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec.PrimaryKey, spec.SecondaryKey, spec.NoKeys = e.accessKey.current, e.accessKey.previous, e.accessKey.removed
+	spec.PrimaryKey, spec.SecondaryKey, spec.NoKeys = e.accessKey.current, e.accessKey.previous, e.accessKey.removed || e.revokesKeys
 	if spec.NoPassword = e.secret == noPassword; spec.NoPassword {
 		return json.Marshal(spec)
 	}
 	spec.Password, spec.PasswordHash = e.secret.password, namedHash(e.secret.hash)
-	if o := e.object.(*v1.User).Spec.RotationOverlap; o != nil {
+	if o := e.object.(*v1.User).Spec.RotationOverlap; o != nil && !e.revokes {
 		spec.OverlapSeconds = int64(o.Duration / time.Second)
 	}
 	return json.Marshal(spec)

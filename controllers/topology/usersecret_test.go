@@ -160,6 +160,38 @@ var _ = Describe("The Secret of a User", func() {
 		Expect(value(ctx, name, "vhost")).To(Equal("ours"))
 	})
 
+	It("does not lend a password from another Secret to a Link of a broker elsewhere", func(ctx SpecContext) {
+		elsewhere := newBroker(ctx)
+		patch(ctx, elsewhere.messageBroker(), `{"spec":{"allowedNamespaces":{"names":["`+b.namespace+`"],"administrators":true}}}`)
+		elsewhere.apply(ctx, "", object.KindUser, "", "linker", object.UserSpec{NoPassword: true}, "")
+		b.secret(ctx, "private", map[string]string{"password": "t0p"})
+		patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"private"}}}`)
+		expectReason(ctx, condition.Synced, user)
+		link := &v1.Link{ObjectMeta: in(b.namespace, "out"), Spec: v1.LinkSpec{
+			BrokerRef: v1.BrokerReference{Name: "broker", Namespace: elsewhere.namespace}, User: "linker", Source: v1.LinkEnd{Queue: "out"},
+			Target: v1.LinkEnd{UserRef: &v1.LocalReference{Name: "shop"}, Queue: "orders"},
+		}}
+		create(ctx, link)
+		expectReason(ctx, condition.SecretNotShared, link)
+		Expect(elsewhere.objects(object.KindLink)).To(BeEmpty())
+		patch(ctx, secretIn(ctx, b.namespace, "private"), `{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}`)
+		patch(ctx, user, `{"spec":{"secret":{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
+		expectReason(ctx, condition.Synced, link)
+	})
+
+	It("lets a Link wait while its URLs are blank", func(ctx SpecContext) {
+		b.hibernate(ctx)
+		expectReason(ctx, condition.BrokerUnavailable, user)
+		patch(ctx, secretIn(ctx, b.namespace, name), `{"stringData":{"amqps_url":" ","amqp_url":" , "}}`)
+		link := &v1.Link{ObjectMeta: in(b.namespace, "out"), Spec: v1.LinkSpec{
+			BrokerRef: toBroker, User: "admin", Source: v1.LinkEnd{Queue: "out"}, Target: v1.LinkEnd{UserRef: &v1.LocalReference{Name: "shop"}, Queue: "orders"},
+		}}
+		create(ctx, link)
+		Eventually(reason(ctx, link), waitTimeout).Should(BeElementOf(condition.SecretNotFound, condition.Invalid))
+		b.wake(ctx)
+		expectReason(ctx, condition.Synced, user, link)
+	})
+
 	It("gives the end of a Link its address and login, and the link follows it", func(ctx SpecContext) {
 		link := &v1.Link{ObjectMeta: in(b.namespace, "out"), Spec: v1.LinkSpec{
 			BrokerRef: toBroker, User: "admin", Source: v1.LinkEnd{Queue: "out"},

@@ -55,12 +55,11 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 	defer r.index.mu.Unlock()
 	wasWatched := m.verified
 	m.verified = true
-	// Digests include neither passwords nor their bindings, nor the secrets of links and rules.
+	// Digests include neither secrets nor their bindings.
 	m.touchAll(r.index, func(u *record) bool {
-		isUser := int(u.id.kind) == userKind
-		isUnseen := !wasWatched && !isUser && hasSecrets(int(u.id.kind)) && !u.taken
+		isUnseen := !wasWatched && hasSecrets(int(u.id.kind))
 		u.resend = u.resend || isUnseen
-		return (isUser || isRefreshed(int(u.id.kind))) && !u.taken || isUnseen
+		return !u.taken && (isUnseen || int(u.id.kind) == userKind || isRefreshed(int(u.id.kind)))
 	})
 	return nil
 }
@@ -303,6 +302,7 @@ func (x *index) result(m *brokerState, e *entry, result object.Result, revision 
 	default:
 		return
 	}
+	e.revision, e.isRemoved = at, have == (object.Sum{})
 	if at >= m.overtaken[e.record] {
 		delete(m.overtaken, e.record)
 	}

@@ -30,11 +30,15 @@ func argumentsOf(o *object.Object) object.Arguments {
 	return nil
 }
 
-// dataIn is CountData for all objects of a virtual host.
+// dataIn is CountData for all objects of a virtual host. The owner's own objects count too: it has retained those that the draft has not
+// deleted.
 func (d *Draft) dataIn(host object.Key) (data object.Data) {
 	for _, k := range d.childrenOf(host) {
 		if o := d.get(k); o != nil {
 			CountData(&data, o, d.owner)
+			if counter := kinds[o.Kind].counter; counter != nil && o.Owner != "" && o.Owner == d.owner {
+				*counter(&data)++
+			}
 		}
 	}
 	return data

@@ -1,0 +1,154 @@
+package topology_test
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/topology"
+)
+
+// snapshot returns a copy of the data of a broker, which it restarts for that.
+func (b *broker) snapshot() *vfs.Memory {
+	b.stop()
+	defer b.start()
+	return b.backup()
+}
+
+// restore replaces the data of a broker as the manual does.
+func (b *broker) restore(ctx context.Context, backup *vfs.Memory) {
+	b.hibernate(ctx)
+	b.disk = backup
+	b.wake(ctx)
+}
+
+var _ = Describe("A credential that has ended", func() {
+	var (
+		b        *broker
+		serves   serving
+		operator *operator
+		user     *v1.User
+	)
+	stored := func() object.Object {
+		users := b.node.Objects(object.KindUser)
+		return users[slices.IndexFunc(users, func(o object.Object) bool { return o.Name == "shop" })]
+	}
+	login := func(g Gomega) object.UserSpec {
+		spec, err := object.Decode[object.UserSpec](stored())
+		g.Expect(err).NotTo(HaveOccurred())
+		return spec
+	}
+	// giveKey stores an access key as for a User with spec.accessKey.
+	giveKey := func(ctx context.Context) {
+		o := stored()
+		var err error
+		o.Spec, err = json.Marshal(object.UserSpec{SealedKeys: object.SealedKeys{Primary: "sealed"}})
+		Expect(err).NotTo(HaveOccurred())
+		Expect(b.node.Apply(ctx, topology.DefaultOwner, object.Change{Object: o})).To(ConsistOf(HaveField("Outcome", object.Updated)))
+	}
+	declarePump := func(ctx context.Context) *v1.Device {
+		policy := &v1.DevicePolicy{ObjectMeta: in(b.namespace, "all"), Spec: v1.DevicePolicySpec{BrokerRef: toBroker}}
+		policy.Spec.Statements = []v1.DeviceStatement{{Actions: []string{"connect"}, Resources: []string{"*"}}}
+		pump := &v1.Device{ObjectMeta: in(b.namespace, "pump"), Spec: v1.DeviceSpec{BrokerRef: toBroker, Policies: []string{"all"}}}
+		create(ctx, policy, pump)
+		expectReason(ctx, condition.Synced, pump)
+		return pump
+	}
+	expectOnlyAnotherPassword := func(former object.UserSpec) {
+		GinkgoHelper()
+		Eventually(login, waitTimeout).Should(HaveField("PasswordHash", Not(Equal(former.PasswordHash))))
+		Expect(login(Default)).To(And(HaveField("Previous", BeNil()), HaveField("SealedKeys", BeZero())))
+	}
+	BeforeEach(func(ctx SpecContext) {
+		b = newBroker(ctx)
+		b.reportsReady(ctx)
+		serves = serving{namespace: b.namespace, releaseAfter: time.Hour}
+		operator = serves.start()
+		user = &v1.User{ObjectMeta: in(b.namespace, "shop"), Spec: v1.UserSpec{BrokerRef: toBroker}}
+		create(ctx, user)
+		expectReason(ctx, condition.Synced, user)
+	})
+
+	DescribeTable("does not come back with a restore", func(ctx SpecContext, restartsOperator, isVolumeSnapshot bool) {
+		declarePump(ctx)
+		token := func() string { return string(secretIn(ctx, b.namespace, topology.DeviceSecret("pump")).Data["token"]) }
+		admit := func() (string, error) { return b.node.AdmitDevice(ctx, "/", token()) }
+		giveKey(ctx)
+		former, formerToken, backup := login(Default), token(), b.snapshot()
+		patch(ctx, user, `{"spec":{"passwordRevision":1}}`)
+		patch(ctx, secretIn(ctx, b.namespace, topology.DeviceSecret("pump")), `{"data":{"token":null}}`)
+		expectReason(ctx, condition.Synced, user)
+		Eventually(token, waitTimeout).ShouldNot(BeElementOf("", formerToken))
+		Eventually(admit, waitTimeout).Should(Equal("pump"))
+		Expect(login(Default).Previous).NotTo(BeNil(), "a rotation has an overlap")
+
+		if isVolumeSnapshot {
+			b.incarnations[backup] = b.incarnations[b.disk]
+		}
+		if restartsOperator {
+			operator.stop()
+		}
+		b.restore(ctx, backup)
+		if restartsOperator {
+			serves.start()
+		}
+		expectOnlyAnotherPassword(former)
+		Eventually(admit, waitTimeout).Should(Equal("pump"))
+		Expect(b.node.AdmitDevice(ctx, "/", formerToken)).Error().To(HaveOccurred())
+	},
+		Entry("of a backup while the operator runs", false, false),
+		Entry("of a backup while the operator is away", true, false),
+		Entry("of a volume snapshot while the operator runs", false, true),
+		Entry("of a volume snapshot while the operator is away", true, true),
+	)
+
+	It("does not pass to a later User with the same name", func(ctx SpecContext) {
+		giveKey(ctx)
+		former := login(Default)
+		b.hibernate(ctx)
+		remove(ctx, user)
+		expectGone(ctx, user)
+		next := &v1.User{ObjectMeta: in(b.namespace, "next"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "shop"}}
+		create(ctx, next)
+		expectReason(ctx, condition.BrokerUnavailable, next)
+		b.wake(ctx)
+		expectReason(ctx, condition.Synced, next)
+		expectOnlyAnotherPassword(former)
+	})
+
+	It("is not retained by a User that the broker never had", func(ctx SpecContext) {
+		b.hibernate(ctx)
+		remove(ctx, user)
+		expectGone(ctx, user)
+		other := &v1.User{ObjectMeta: in(b.namespace, "other"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "shop", DeletionPolicy: v1.DeletionRetain}}
+		other.Spec.OwnershipPolicy, other.Spec.PasswordSecretRef = v1.OwnershipShared, &v1.PasswordReference{Name: "own"}
+		b.secret(ctx, "own", map[string]string{"password": "own"})
+		create(ctx, other)
+		expectReason(ctx, condition.BrokerUnavailable, other)
+		remove(ctx, other)
+		expectGone(ctx, other)
+		b.wake(ctx)
+		Eventually(b.having(object.KindUser), waitTimeout).ShouldNot(ContainElement("shop"))
+	})
+
+	It("of a deleted Device is refused after a restore", func(ctx SpecContext) {
+		pump := declarePump(ctx)
+		token, backup := string(secretIn(ctx, b.namespace, topology.DeviceSecret("pump")).Data["token"]), b.snapshot()
+		remove(ctx, pump)
+		expectGone(ctx, pump)
+		operator.stop()
+		b.restore(ctx, backup)
+		Expect(b.node.AdmitDevice(ctx, "/", token)).To(Equal("pump"))
+		serves.start()
+		Eventually(func() error { _, err := b.node.AdmitDevice(ctx, "/", token); return err }, waitTimeout).Should(HaveOccurred())
+		Expect(b.objects(object.KindDevice)).To(ConsistOf("pump"), "its object may be about to come")
+	})
+})
