@@ -169,8 +169,7 @@ func TestCopyHoldsItsLinksAndLeavesTheBackups(t *testing.T) {
 		t.Errorf("the same broker has its links held: %+v", done)
 	}
 	dir = t.TempDir()
-	t.Setenv(variableOwner, "drill/shop")
-	done := succeed(t, "restore", "--data", dir, place)
+	done := succeed(t, "restore", "--owner", "drill/shop", "--data", dir, place)
 	drill := serveSmall(t, dir)
 	if !done.Held || done.Owner != "production/shop" || !isHeld(drill) {
 		t.Errorf("the copy runs its links: %+v", done)

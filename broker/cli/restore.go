@@ -65,8 +65,7 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 	cmd.Flags().BoolVar(&o.ifEmpty, "if-empty", false, "do nothing if the directory has data")
 	cmd.Flags().BoolVar(&o.ifAvailable, "if-available", false, "as --if-empty, and also do nothing if the store confirms that s3://BUCKET/PREFIX has no backup")
 	cmd.Flags().BoolVar(&o.holdLinks, "hold-links", false, "make a copy, whose links and rules do not run until they are resumed")
-	cmd.Flags().StringVar(&o.owner, "owner", os.Getenv(variableOwner),
-		"as --hold-links, unless `NAME` is the backup's owner, or the PREFIX of a backup without an owner ("+variableOwner+")")
+	cmd.Flags().StringVar(&o.owner, "owner", "", "as --hold-links, unless `NAME` is the backup's owner, or the PREFIX of a backup without an owner")
 	cmd.MarkFlagsMutuallyExclusive("verify", "if-available")
 	resultFlag(cmd, &o.result)
 	return cmd

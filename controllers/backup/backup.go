@@ -247,8 +247,8 @@ func (s *scope) delete(ctx context.Context) (condition.State, error) {
 		}
 		s.noteStored(said)
 	}
-	if st.Name == "" {
-		return condition.State{Ready: true}, nil
+	if stored, isStored := resource.NotedStored(s.backup); st.Name == "" || isStored && stored.Namespace != s.backup.Namespace {
+		return condition.State{Ready: true}, nil // a copy in another namespace leaves the backup to the original
 	}
 	_, state, err := s.run(ctx, resource.TaskDelete)
 	if state.Stalled {

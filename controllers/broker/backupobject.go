@@ -90,7 +90,7 @@ func resolveBackup(ctx context.Context, s *scope) (wait, error) {
 	case isStored:
 		r.S3 = *o.Status.S3
 		r.Name = o.Status.Name
-	case s.hasData():
+	case s.hasData() && !s.broker.Spec.Storage.Ephemeral: // a pod without the restore would empty an ephemeral broker
 		s.broker.Spec.Restore = nil
 		s.note(condition.DataRestored, metav1.ConditionFalse, condition.BackupNotFound, backupNotFound(r))
 		return wait{}, nil
@@ -147,7 +147,9 @@ func (s *scope) recordScheduled(ctx context.Context, job string, said resource.J
 	}
 	err = s.Client.Create(ctx, newest, Owner)
 	if apierrors.IsAlreadyExists(err) { // a Job that was made by hand may have the name of an earlier one
-		newest.Name = fmt.Sprintf("%s-%d", job, said.Time.Unix())
+		if newest, err = resource.ScheduledBackup(s.Defaults.Fill(s.broker), fmt.Sprintf("%s-%d", job, said.Time.Unix()), said); err != nil {
+			return err
+		}
 		err = s.createUnlessListed(ctx, newest, said.Name)
 	}
 	no, err := refused(err, "cannot create a Backup for Job "+job)

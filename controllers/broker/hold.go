@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -54,29 +53,6 @@ func (s *scope) releaseLinks(ctx context.Context, held []object.Object) (release
 			"links and rules that the restore has paused: %d, such as %s; %s", len(names), strings.Join(names[:min(len(names), maxNamedLinks)], ", "), remedy))
 	}
 	return released, nil
-}
-
-// noteUnheld reports the links and rules of a copy whose restore has not paused them.
-func (s *scope) noteUnheld(ctx context.Context, hasPolicy bool) {
-	if s.admin == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	all, err := s.listLinks(ctx)
-	switch {
-	case err != nil:
-		log.FromContext(ctx).Error(err, "cannot read the broker's links, retrying")
-		s.again(degradedEvery)
-	case len(all) == 0:
-		s.clear(condition.LinksRunning)
-	case hasPolicy:
-		s.note(condition.LinksRunning, metav1.ConditionFalse, condition.RestoredCopy,
-			"the restore has not paused this copy's links and rules, so no NetworkPolicy opens for any link or rule: set spec.restore.links to Running to open it")
-	default:
-		s.note(condition.LinksRunning, metav1.ConditionUnknown, condition.RestoredCopy,
-			"the restore has not paused this copy's links and rules, and the broker has no NetworkPolicy that stops them: delete them, or set spec.restore.links to Running")
-	}
 }
 
 // releaseLink writes a link or a rule without its hold, and with any fields of a newer broker. It returns why the broker refuses that.

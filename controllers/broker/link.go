@@ -35,10 +35,6 @@ func (r *Reconciler) LinksChanged(broker types.NamespacedName) {
 func links(ctx context.Context, s *scope) (wait, error) {
 	b := s.Defaults.Fill(s.broker)
 	hasPolicy := !disabled(b.Spec.NetworkPolicy)
-	if s.origin.Unheld {
-		s.noteUnheld(ctx, hasPolicy)
-		return wait{}, s.close(ctx, resource.LinksPolicy(b, nil, resource.LinkURLs{}))
-	}
 	mayHold := b.Spec.Restore != nil || s.condition(condition.LinksRunning) != nil
 	var urls resource.LinkURLs
 	if s.admin != nil && (hasPolicy || mayHold) {

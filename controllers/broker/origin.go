@@ -31,8 +31,6 @@ type origin struct {
 	// Owner is the broker that made the backup, if that is known. IsCopy means that nothing shows it to be this broker.
 	Owner  string `json:"owner,omitempty"`
 	IsCopy bool   `json:"isCopy,omitempty"`
-	// Unheld means that the restore has not paused the links of a copy, and that spec.restore.links has not let them run since.
-	Unheld bool `json:"unheld,omitempty"`
 	// Surveyed is the place of spec.backup, once it is known that Earlier is its newest backup from before Time, or that it has none.
 	Surveyed string `json:"surveyed,omitempty"`
 	Earlier  string `json:"earlier,omitempty"`
@@ -54,8 +52,9 @@ func traceOrigin(ctx context.Context, s *scope) (wait, error) {
 
 // readOrigin sets the origin from the claims and the first pod. Without claims, the data begins with each pod.
 func (s *scope) readOrigin() {
-	for _, claim := range s.claims {
-		if s.lasts(claim) && json.Unmarshal([]byte(claim.Annotations[annotationOrigin]), &s.origin) == nil {
+	for i, claim := range s.claims {
+		isOfMember := i == 0 || recordedReplicas(claim) > i
+		if s.lasts(claim) && isOfMember && json.Unmarshal([]byte(claim.Annotations[annotationOrigin]), &s.origin) == nil {
 			break
 		}
 	}
@@ -69,12 +68,10 @@ func (s *scope) readOrigin() {
 	if s.origin.Pending && pod != nil {
 		if said, hasEnded := resource.RestoreResult(pod); hasEnded {
 			s.origin = s.originOf(said)
-			// An ephemeral broker whose pod names no owner is from an earlier operator, under which its links ran.
-			s.origin.Unheld = s.origin.IsCopy && !said.Held && (!s.broker.Spec.Storage.Ephemeral || resource.HasRestoreOwner(&pod.Spec))
+			if s.broker.Spec.Storage.Ephemeral && said.Owner == "" && !resource.HasRestorePolicies(&pod.Spec) {
+				s.origin.IsCopy = false // the pod is from an earlier operator, under which the broker has used this prefix
+			}
 		}
-	}
-	if r := s.broker.Spec.Restore; r != nil && r.Links == v1.LinksRunning {
-		s.origin.Unheld = false
 	}
 }
 

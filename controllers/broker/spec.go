@@ -119,12 +119,13 @@ func (s *scope) render(ctx context.Context, before *corev1.ConfigMap, sources []
 	if s.config, err = resource.Config(s.broker, sources...); err != nil {
 		return &refusal{condition.InvalidConfiguration, err.Error()}
 	}
-	if s.keepsEncryption {
+	was, hasRun := configIn(before)
+	if s.keepsEncryption && (!hasRun || was.Auth.EncryptionKeyFile != "") {
 		resource.UseEncryption(&s.config)
 	}
 	s.restarting = restartKeys(before, s.config)
 	s.unchecked = nil
-	if was, ok := configIn(before); ok {
+	if hasRun {
 		if live, restart := config.Changed(was, s.config); len(live)+len(restart) == 0 {
 			return s.checkPending(ctx)
 		}

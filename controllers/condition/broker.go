@@ -69,12 +69,12 @@ const (
 	Queued                   = "Queued"                   // another broker is upgraded first
 	Upgrading                = "Upgrading"                // the pod restarts with another image
 	Restoring                = "Restoring"                // a new broker gets the data of a backup
-	Scheduled                = "Scheduled"                // the first backup, or verification, has not ended
+	Scheduled                = "Scheduled"                // the first backup or verification has not ended, or waits for a look at the prefix
 	BackupStored             = "BackupStored"             // it succeeded
 	BackupRestored           = "BackupRestored"           // the verification succeeded, or the data began with a backup
 	BackupFailed             = "BackupFailed"             // a backup, or a verification, failed
 	VolumeHasData            = "VolumeHasData"            // spec.restore is ignored, since the volume has other data
-	EarlierBackups           = "EarlierBackups"           // the data began empty although its prefix has backups
+	EarlierBackups           = "EarlierBackups"           // the data began empty although its prefix has backups; an older image then stores none
 	PrefixTaken              = "PrefixTaken"              // a copy would store its backups among those of the original
 	RestoredCopy             = "RestoredCopy"             // links and rules are paused until an object declares them, or spec.restore.links is Running
 	PrometheusMissing        = "PrometheusMissing"        // the cluster does not have the kind PodMonitor

@@ -107,7 +107,7 @@ func backupJob(b *v1.MessageBroker, of Subject, store v1.S3, recipients []string
 	c.Env = append([]corev1.EnvVar{
 		secretVariable("TURNSTONE_PASSWORD", AdminSecret(b.Name), KeyPassword, false),
 		{Name: "TURNSTONE_USER", Value: AdminUser + ":$(TURNSTONE_PASSWORD)"},
-		{Name: variableOwner, Value: BackupOwner(b)},
+		{Name: "TURNSTONE_BACKUP_OWNER", Value: BackupOwner(b)},
 	}, storeVariables(store, false)...)
 	if !of.Began.IsZero() {
 		c.Env = append(c.Env, corev1.EnvVar{Name: "TURNSTONE_BACKUP_BEGAN", Value: of.Began.UTC().Format(time.RFC3339)})

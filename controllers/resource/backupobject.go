@@ -103,19 +103,23 @@ const (
 type Stored struct {
 	Result JobResult `json:"result"`
 	S3     v1.S3     `json:"s3"`
+	// Namespace and Name are those of the Backup for which it was stored. NoteStored sets them.
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
 }
 
 // NoteStored records in a Backup for which backup it stands.
 func NoteStored(o *v1.Backup, s Stored) error {
+	s.Namespace, s.Name = o.Namespace, o.Name
 	text, err := json.Marshal(s)
 	metav1.SetMetaDataAnnotation(&o.ObjectMeta, annotationStored, string(text))
 	return err
 }
 
-// NotedStored returns the record of NoteStored, and reports whether there is one.
+// NotedStored returns the record of NoteStored, and reports whether there is one. A manifest that was copied under another name has none.
 func NotedStored(o *v1.Backup) (s Stored, isStored bool) {
 	err := json.Unmarshal([]byte(o.Annotations[annotationStored]), &s)
-	return s, err == nil && s.Result.Name != ""
+	return s, err == nil && s.Result.Name != "" && s.Name == o.Name
 }
 
 // ScheduledBackup returns the Backup for the result of a Job of the schedule. It has no owner, since it outlasts its broker.
@@ -124,7 +128,7 @@ func ScheduledBackup(b *v1.MessageBroker, job string, r JobResult) (*v1.Backup, 
 	o.Spec.S3 = StoreOf(o, b)
 	KeepFromPruning(o)
 	Inherit(o, b.Spec.InheritedMetadata)
-	return o, NoteStored(o, Stored{r, *o.Spec.S3})
+	return o, NoteStored(o, Stored{Result: r, S3: *o.Spec.S3})
 }
 
 // IsScheduled reports whether ScheduledBackup has made a Backup.

@@ -27,6 +27,9 @@ func Problems(p *corev1.Pod) []string {
 			out = append(out, fmt.Sprintf("container %s was restarted %d times; last it ended with %s", c.Name, c.RestartCount, ending(last)))
 		}
 	}
+	if strings.Contains(strings.Join(out, ""), "unknown flag") && HasRestorePolicies(&p.Spec) {
+		out = append(out, "the image can neither pause the links of a copy nor skip a restore: upgrade it with spec.image, or set spec.restore.links to Running and its policy to Required")
+	}
 	for _, c := range p.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
 			out = append(out, fmt.Sprintf("not scheduled: %s", c.Message))

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
@@ -17,15 +18,12 @@ const (
 	flagIfEmpty     = "--if-empty"
 	flagIfAvailable = "--if-available"
 	flagHoldLinks   = "--hold-links"
+	flagOwner       = "--owner="
 )
 
-// variableOwner stands for the flag --owner of backup and restore. An older image ignores a variable, and would refuse a flag.
-const variableOwner = "TURNSTONE_BACKUP_OWNER"
-
-func isOwner(v corev1.EnvVar) bool { return v.Name == variableOwner }
-
-func isLinkFlag(arg string) bool { return arg == flagHoldLinks }
-func isSkipFlag(arg string) bool { return arg == flagIfEmpty || arg == flagIfAvailable }
+func isOwnerFlag(arg string) bool { return strings.HasPrefix(arg, flagOwner) }
+func isLinkFlag(arg string) bool  { return arg == flagHoldLinks || isOwnerFlag(arg) }
+func isSkipFlag(arg string) bool  { return arg == flagIfEmpty || arg == flagIfAvailable }
 
 // RestoreSource returns the address of the backup from which a broker starts.
 func RestoreSource(b *v1.MessageBroker) string {
@@ -49,7 +47,7 @@ func restoreBackup(p *corev1.PodSpec, b *v1.MessageBroker, image string) {
 	case r.Links == v1.LinksPaused:
 		c.Args = append(c.Args, flagHoldLinks)
 	case r.Links == "" && Prefix(b, r.S3) != BackupOwner(b):
-		c.Env = append(c.Env, corev1.EnvVar{Name: variableOwner, Value: BackupOwner(b)})
+		c.Args = append(c.Args, flagOwner+BackupOwner(b))
 	}
 	if r.Policy == v1.RestoreIfAvailable {
 		c.Args = append(c.Args, flagIfAvailable)
@@ -82,17 +80,16 @@ const (
 // SkipRestore adapts the pod of a broker whose volume has data, so that the restore leaves that data alone, and runs only if the volume
 // is lost. Running is the present pod, or nil.
 //
-// The pod keeps the settings about links that it has, since they have had their effect: spec.restore.links: Running restarts nothing.
+// The pod keeps the flags about links that it has, since they have had their effect: spec.restore.links: Running restarts nothing.
 func SkipRestore(wanted, running *corev1.PodSpec, b *v1.MessageBroker, start Start) {
 	c := restoreIn(wanted)
 	if c == nil || b.Spec.Restore == nil {
 		return
 	}
 	var had []string
-	var hadEnv []corev1.EnvVar
 	isRestored := start != StartOther
 	if was := restoreIn(running); was != nil && slices.Contains(was.Args, RestoreSource(b)) {
-		had, hadEnv = was.Args, was.Env
+		had = was.Args
 		isRestored = !slices.ContainsFunc(had, isSkipFlag)
 	}
 	if (had != nil || start == StartUnasked) && b.Spec.Restore.Links != v1.LinksPaused {
@@ -101,11 +98,6 @@ func SkipRestore(wanted, running *corev1.PodSpec, b *v1.MessageBroker, start Sta
 			at := slices.IndexFunc(append(slices.Clone(c.Args), flagIfEmpty), isSkipFlag)
 			c.Args = slices.Insert(c.Args, at, had[i])
 		}
-		if i := slices.IndexFunc(hadEnv, isOwner); i < 0 {
-			c.Env = slices.DeleteFunc(c.Env, isOwner)
-		} else if !slices.ContainsFunc(c.Env, isOwner) {
-			c.Env = slices.Insert(c.Env, min(i, len(c.Env)), hadEnv[i])
-		}
 	}
 	if !isRestored && !slices.ContainsFunc(c.Args, isSkipFlag) {
 		c.Args = append(c.Args, flagIfEmpty)
@@ -113,21 +105,21 @@ func SkipRestore(wanted, running *corev1.PodSpec, b *v1.MessageBroker, start Sta
 }
 
 // KeepRestore leaves the owner out of a restore that the present pod, which may be nil, runs without it from the same image and source.
-// It is for images that may ignore the owner, whose pods would restart for nothing.
+// It is for images that may refuse that flag.
 func KeepRestore(wanted, running *corev1.PodSpec, b *v1.MessageBroker) {
 	c, was := restoreIn(wanted), restoreIn(running)
 	if c == nil || was == nil || b.Spec.Restore == nil {
 		return
 	}
 	if was.Image == c.Image && slices.Contains(was.Args, RestoreSource(b)) && !HasRestoreOwner(running) {
-		c.Env = slices.DeleteFunc(c.Env, isOwner)
+		c.Args = slices.DeleteFunc(c.Args, isOwnerFlag)
 	}
 }
 
 // HasRestoreOwner reports whether a pod asks its restore to pause the links of another broker's backup.
 func HasRestoreOwner(p *corev1.PodSpec) bool {
 	c := restoreIn(p)
-	return c != nil && slices.ContainsFunc(c.Env, isOwner)
+	return c != nil && slices.ContainsFunc(c.Args, isOwnerFlag)
 }
 
 // HasRestorePolicies reports whether a pod, which may be nil, needs an image with client.AbilityRestorePolicies.
@@ -136,10 +128,11 @@ func HasRestorePolicies(p *corev1.PodSpec) bool {
 	return c != nil && (slices.ContainsFunc(c.Args, isLinkFlag) || slices.ContainsFunc(c.Args, isSkipFlag))
 }
 
-// RestoreResult returns what a pod has restored, which has no name if that is nothing. It reports whether the restore has ended.
+// RestoreResult returns what a pod has restored, which has no name if that is nothing. It reports whether the restore has ended. A pod
+// without a restore may yet be replaced by one with a restore, until it has started.
 func RestoreResult(p *corev1.Pod) (r JobResult, hasEnded bool) {
 	if restoreIn(&p.Spec) == nil {
-		return r, true
+		return r, p.Status.Phase != corev1.PodPending
 	}
 	for _, c := range p.Status.InitContainerStatuses {
 		if end := c.State.Terminated; c.Name == RestoreContainer && end != nil && end.ExitCode == 0 {

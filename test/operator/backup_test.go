@@ -196,8 +196,8 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		Expect(reread(ctx, policy).Spec.Egress).To(HaveLen(2), "the pod reaches the store")
 		first := template(ctx, o).Spec.InitContainers[0]
 		Expect(first.Args).To(HaveExactElements(
-			"restore", "--data", "/var/lib/turnstone/data", "--result", "/dev/termination-log", "s3://backups/production/orders/20260102T030000Z"))
-		Expect(first.Env).To(ContainElement(corev1.EnvVar{Name: "TURNSTONE_BACKUP_OWNER", Value: o.Namespace + "/broker"}))
+			"restore", "--data", "/var/lib/turnstone/data", "--result", "/dev/termination-log", "s3://backups/production/orders/20260102T030000Z",
+			"--owner="+o.Namespace+"/broker"))
 
 		pod := firstPod(o)
 		pod.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "restore", Image: "a"}}, Containers: []corev1.Container{{Name: "broker", Image: "a"}}}
@@ -254,6 +254,18 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
 		Expect(readiness(o).Reason).NotTo(Equal(condition.BackupNotFound))
 	}, Entry("ephemeral", true, NodeTimeout(time.Minute)), Entry("with a new claim", false, NodeTimeout(time.Minute)))
+
+	It("do not empty an ephemeral broker while they are not stored", func(ctx SpecContext) {
+		b := newBench(api)
+		namespace := newNamespace(ctx)
+		write(ctx, namespace, "store", storeKeys)
+		o := b.settle(ctx, newBroker(ctx, namespace, func(s *v1.MessageBrokerSpec) { s.Storage.Ephemeral, s.Restore = true, &v1.Restore{S3: store} }))
+		b.pods.start(ctx, o)
+		before := template(ctx, b.settle(ctx, o))
+		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Restore = &v1.Restore{BackupRef: &v1.LocalReference{Name: "later"}} })
+		Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
+		Expect(readiness(o).Reason).To(Equal(condition.BackupNotFound))
+	}, NodeTimeout(time.Minute))
 
 	It("are not restored over the data of a broker that began empty", func(ctx SpecContext) {
 		b := newBench(api)

@@ -144,6 +144,14 @@ var _ = Describe("A broker that keeps its image", func() {
 		Expect(readiness(o).Reason == condition.InvalidConfiguration).To(Equal(!hasShown))
 	}, Entry("a newer image", true, NodeTimeout(time.Minute)), Entry("an older image", false, NodeTimeout(time.Minute)))
 
+	It("does not restart for an encryption key that its pods no longer mount", func(ctx SpecContext) {
+		b := newBench(api)
+		o, _ := b.serving(ctx)
+		before := template(ctx, o)
+		Expect(api.Create(ctx, resource.Encryption(o, []byte("of a former spec.serviceBus")))).To(Succeed())
+		Expect(template(ctx, b.settle(ctx, o))).To(Equal(before))
+	}, NodeTimeout(time.Minute))
+
 	It("has the last line of a failed start in its status", func(ctx SpecContext) {
 		b := newBench(api)
 		b.Logs = func(_ context.Context, _ types.NamespacedName, container string) (string, error) {

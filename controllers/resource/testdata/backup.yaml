@@ -440,6 +440,7 @@ spec:
     - --result
     - /dev/termination-log
     - s3://backups/production/orders
+    - --owner=default/broker
     env:
     - name: AWS_ACCESS_KEY_ID
       valueFrom:
@@ -463,8 +464,6 @@ spec:
       value: /etc/turnstone/store
     - name: AWS_ENDPOINT_URL_S3
       value: http://store:9000
-    - name: TURNSTONE_BACKUP_OWNER
-      value: default/broker
     image: registry.example/turnstone:1
     name: restore
     resources:

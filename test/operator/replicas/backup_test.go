@@ -74,10 +74,27 @@ func TestBackupIsStoredVerifiedAndRestored(t *testing.T) {
 	c.Expect(git.store.Keys()).To(ConsistOf("shop/"+o.Status.Name, "shop/"+o.Status.Name+".pinned", "shop/"+newest), "keep is 1")
 
 	c.loseEverything()
-	saved := named(c, &v1.Backup{Spec: v1.BackupSpec{BrokerRef: o.Spec.BrokerRef}}, "as-velero-restores-it")
-	saved.Annotations = o.Annotations
-	c.Expect(api.Create(t.Context(), saved)).To(Succeed())
+	c.delete(o)
+	c.awaitGone(o)
+	// recreate makes the Backup again without its status, as Velero does.
+	recreate := func(namespace, name string, policy v1.DeletionPolicy) *v1.Backup {
+		saved := &v1.Backup{Namespace: namespace, Name: name, Annotations: o.Annotations, Spec: v1.BackupSpec{BrokerRef: o.Spec.BrokerRef, DeletionPolicy: policy}}
+		c.Expect(api.Create(t.Context(), saved)).To(Succeed())
+		return saved
+	}
+	saved := recreate(o.Namespace, o.Name, "")
 	c.Expect(c.awaitBackup(saved, condition.BackupStored)).To(HaveSuffix(o.Status.Name))
+	clone := recreate(o.Namespace, "another", "")
+	c.awaitBackup(clone, condition.BrokerNotFound)
+	c.delete(clone)
+
+	drill := newCluster(t)
+	drill.startOperator()
+	copied := recreate(drill.key.Namespace, o.Name, v1.DeletionDelete)
+	drill.awaitBackup(copied, condition.BackupStored)
+	drill.delete(copied)
+	drill.awaitGone(copied) // without a Job, which would have to be run here
+
 	git.spec["restore"] = v1.Restore{BackupRef: &v1.LocalReference{Name: o.Name}}
 	git.sync(c)
 	c.expectMessage()
