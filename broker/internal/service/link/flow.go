@@ -169,6 +169,11 @@ func (f *flow) observe(ctx context.Context) {
 		if err := f.stall.check(); err != nil {
 			f.progress.fail(err)
 		}
+		if own, ok := queue.(*local.End); ok {
+			if err := own.Rebind(ctx); err != nil && ctx.Err() == nil {
+				f.progress.fail(fmt.Errorf("source: %w", err))
+			}
+		}
 		before := f.progress.snapshot()
 		if !counts || waiting+before.InFlight == 0 && before.State == client.LinkRunning && f.spec.Mode != object.LinkOnce {
 			continue

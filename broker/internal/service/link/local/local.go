@@ -47,7 +47,8 @@ type Options struct {
 type End struct {
 	Options
 	retainedSent   atomic.Bool
-	bufferSelector string // leaves other messages in the buffer
+	wasBound       atomic.Bool // its buffer has had its bindings
+	bufferSelector string      // leaves other messages in the buffer
 }
 
 // New returns an end in this broker.
@@ -123,9 +124,8 @@ func (e *End) own(ctx context.Context, q *hub.Queue) error {
 	return err
 }
 
-// bind gives the buffer the bindings of the link, and no others.
-func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
-	var wanted []hub.Binding
+// bindings returns the bindings that the buffer needs.
+func (e *End) bindings(v *hub.VirtualHost) (wanted []hub.Binding) {
 	if e.End.Exchange != "" {
 		wanted = append(wanted, hub.Binding{Source: e.End.Exchange, Destination: e.Buffer, Key: e.End.RoutingKey})
 	}
@@ -133,6 +133,27 @@ func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
 		key := BindingKey(v.TopicMapping().Key(f.Filter))
 		wanted = append(wanted, hub.Binding{Source: e.Hub.Configuration().MQTT.Exchange, Destination: e.Buffer, Key: key})
 	}
+	return wanted
+}
+
+// Rebind brings back bindings that the buffer has lost, as with an exchange that was deleted.
+func (e *End) Rebind(ctx context.Context) error {
+	v, err := e.Hub.VirtualHost(e.Access.VirtualHost())
+	if err != nil || !e.wasBound.Load() || v.Queues.Lookup(e.Buffer) == nil {
+		return nil // the pump reports what is missing
+	}
+	present := v.Exchanges.BindingsOf(e.Buffer)
+	for _, w := range e.bindings(v) {
+		if !slices.ContainsFunc(present, func(b hub.Binding) bool { return w.Source == b.Source && w.Key == b.Key }) {
+			return e.bind(ctx, v)
+		}
+	}
+	return nil
+}
+
+// bind gives the buffer the bindings of the link, and no others.
+func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
+	wanted := e.bindings(v)
 	present := v.Exchanges.BindingsOf(e.Buffer)
 	if e.IsCurrent != nil && !e.IsCurrent() { // asked afterwards, so no binding of a newer spec is removed
 		return nil
@@ -149,6 +170,7 @@ func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
 			return err
 		}
 	}
+	e.wasBound.Store(true)
 	return nil
 }
 

@@ -39,4 +39,14 @@ func TestBufferTakesTheDefaultTypeOfQueues(t *testing.T) {
 	for range 2 { // the second declaration finds the queue
 		check(buffer.Declare(t.Context()))
 	}
+
+	t.Run("and gets a lost binding back", func(t *testing.T) {
+		v, err := h.VirtualHost("jobs")
+		check(err)
+		check(v.Exchanges.Unbind(t.Context(), access, v.Exchanges.BindingsOf("link:copy")[0]))
+		check(buffer.Rebind(t.Context()))
+		if got := v.Exchanges.BindingsOf("link:copy"); len(got) != 1 || got[0].Source != "amq.fanout" {
+			t.Errorf("the bindings are %v", got)
+		}
+	})
 }
