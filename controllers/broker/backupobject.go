@@ -124,7 +124,7 @@ func (s *scope) referenced(set *appsv1.StatefulSet) *v1.Restore {
 }
 
 func backupNotFound(r *v1.Restore) string {
-	return fmt.Sprintf("spec.restore.backupRef: Backup %q does not exist, or is not stored yet: wait for it, or name the backup by s3 and name", r.BackupRef.Name)
+	return fmt.Sprintf("spec.restore.backupRef: Backup %q does not exist, has failed, or is not stored yet: see its status, or name the backup by s3 and name", r.BackupRef.Name)
 }
 
 // listBackups returns the Backups of the broker.

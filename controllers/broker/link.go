@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
@@ -15,7 +16,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -35,9 +35,8 @@ func (r *Reconciler) LinksChanged(broker types.NamespacedName) {
 func links(ctx context.Context, s *scope) (wait, error) {
 	b := s.Defaults.Fill(s.broker)
 	hasPolicy := !disabled(b.Spec.NetworkPolicy)
-	mayHold := b.Spec.Restore != nil || s.condition(condition.LinksRunning) != nil
 	var urls resource.LinkURLs
-	if s.admin != nil && (hasPolicy || mayHold) {
+	if s.admin != nil {
 		var err error
 		if urls, err = s.followLinks(ctx); err != nil {
 			log.FromContext(ctx).Error(err, "cannot read the broker's links, retrying")
@@ -54,7 +53,7 @@ func links(ctx context.Context, s *scope) (wait, error) {
 	return wait{}, s.apply(ctx, policy)
 }
 
-// followLinks handles the held links and rules, and returns the URLs of the others.
+// followLinks handles the held links and rules, records the brokers that the others name, and returns their URLs.
 func (s *scope) followLinks(ctx context.Context) (resource.LinkURLs, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -68,7 +67,12 @@ func (s *scope) followLinks(ctx context.Context) (resource.LinkURLs, error) {
 	if err != nil {
 		return resource.LinkURLs{}, err
 	}
-	return s.linkURLs(ctx, append(slices.DeleteFunc(all, isHeld), released...))
+	linked := map[linkedBroker]bool{}
+	urls, err := s.linkURLs(ctx, append(slices.DeleteFunc(all, isHeld), released...), linked)
+	if err != nil {
+		return urls, err
+	}
+	return urls, s.recordLinked(ctx, linked)
 }
 
 // listLinks returns all links and rules. Older brokers do not know the kinds, and have none.
@@ -85,8 +89,8 @@ func (s *scope) listLinks(ctx context.Context) (all []object.Object, _ error) {
 	return all, nil
 }
 
-// linkURLs returns the URLs of links and rules.
-func (s *scope) linkURLs(ctx context.Context, all []object.Object) (urls resource.LinkURLs, err error) {
+// linkURLs returns the URLs of links and rules, and adds the brokers that Link objects may name to a set.
+func (s *scope) linkURLs(ctx context.Context, all []object.Object, linked map[linkedBroker]bool) (urls resource.LinkURLs, err error) {
 	byUser := make(map[string][]string)
 	for _, o := range all {
 		var link object.LinkSpec
@@ -96,6 +100,11 @@ func (s *scope) linkURLs(ctx context.Context, all []object.Object) (urls resourc
 			return urls, fmt.Errorf("read %s: %w", o.Key, err)
 		}
 		own := slices.Concat(link.Source.URLs, link.Target.URLs)
+		if namespace, _, isDeclared := strings.Cut(o.Ref, "/"); isDeclared && o.Owner != "" {
+			for _, service := range resource.ServicesIn(s.broker, own) {
+				linked[linkedBroker{service, namespace}] = true
+			}
+		}
 		for _, a := range rule.AllActions() {
 			if a.Webhook != nil {
 				own = append(own, a.Webhook.URL)

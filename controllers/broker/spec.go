@@ -119,6 +119,7 @@ func (s *scope) render(ctx context.Context, before *corev1.ConfigMap, sources []
 	if s.config, err = resource.Config(s.broker, sources...); err != nil {
 		return &refusal{condition.InvalidConfiguration, err.Error()}
 	}
+	s.allowLinked(before)
 	was, hasRun := configIn(before)
 	if s.keepsEncryption && (!hasRun || was.Auth.EncryptionKeyFile != "") {
 		resource.UseEncryption(&s.config)

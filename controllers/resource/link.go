@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
@@ -110,6 +111,22 @@ func blocksOfTenants(allowed []netip.Prefix) []networkingv1.NetworkPolicyPeer {
 		}
 	}
 	return peers
+}
+
+// ServicesIn returns the Services that URLs name, as the pods of a broker resolve them.
+func ServicesIn(b *v1.MessageBroker, urls []string) (services []types.NamespacedName) {
+	for _, text := range urls {
+		u, err := url.Parse(text)
+		if err != nil {
+			continue
+		}
+		host := strings.ToLower(u.Hostname())
+		name, _, _ := strings.Cut(host, ".")
+		if namespace := serviceNamespace(host, b.Namespace); namespace != "" && len(validation.IsDNS1123Label(name)) == 0 {
+			services = append(services, types.NamespacedName{Namespace: namespace, Name: name})
+		}
+	}
+	return services
 }
 
 // serviceNamespace returns the namespace of a host of the form NAME or NAME.NAMESPACE.svc[.DOMAIN]; empty for other hosts.
