@@ -114,8 +114,9 @@ func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1.MessageBr
 		d.Broker = broker
 		out = append(out, d)
 	}
+	isOfLink := manifest.OfLinks(list.Objects)
 	for _, o := range list.Objects {
-		if _, left := has[o.Key]; left && !o.Kind.IsPassing() && !manifest.OfLink(o) {
+		if _, left := has[o.Key]; left && !o.Kind.IsPassing() && !isOfLink(o) {
 			out = append(out, leftOver(broker, o))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	parts "github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/manage"
@@ -28,8 +30,8 @@ func (p *plugin) exportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export BROKER [flags]",
 		Short: "Export a running broker's topology as manifests",
-		Long: "Export a running broker's topology as manifests, in a stable order. Passwords are not exported: the operator generates new ones unless you\n" +
-			"set spec.passwordSecretRef. Built-in resources are omitted (the virtual host /, the users admin and default). Resources that cannot\n" +
+		Long: "Export a running broker's topology as manifests, in a stable order. Passwords are not exported: the operator generates new ones unless a User\n" +
+			"has spec.passwordSecretRef. Built-in resources are omitted (the virtual host /, the users admin and default). Resources that cannot\n" +
 			"be exported are listed on standard error, with exit code 1.",
 		Example: "  kubectl turnstone export broker > topology.yaml\n  kubectl turnstone export old --to new | kubectl apply -f -",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
@@ -47,12 +49,17 @@ func (p *plugin) exportCommand() *cobra.Command {
 			if withNamespace {
 				t.Namespace = b.Namespace
 			}
-			sources := p.wanted(list.Objects, vhost, unmanaged)
-			for i := range sources {
-				sources[i].Declared = declaredLink(c.Context(), kube, sources[i].Object)
-			}
+			sources, subscriptions := withDeclarations(c.Context(), kube, p.wanted(list.Objects, vhost, unmanaged))
 			made, skipped := manifest.Export(sources, t)
-			if err := manifest.Write(p.Out, made); err != nil {
+			var all []client.Object
+			for _, o := range made {
+				all = append(all, o)
+			}
+			for _, s := range subscriptions {
+				s.Spec.BrokerRef = v1.BrokerReference{Name: t.Broker}
+				all = append(all, &v1.Subscription{APIVersion: v1.GroupVersion.String(), Kind: "Subscription", Namespace: t.Namespace, Name: s.Name, Spec: s.Spec})
+			}
+			if err := manifest.Write(p.Out, all); err != nil {
 				return err
 			}
 			report(p.Err, skipped)
@@ -70,7 +77,8 @@ func (p *plugin) exportCommand() *cobra.Command {
 func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (out []manifest.Source) {
 	for _, o := range objects {
 		in := o.VirtualHost == vhost || o.Kind == object.KindVirtualHost && o.Name == vhost
-		if vhost != "" && !in || unmanaged && o.Owner != "" || o.Kind.IsPassing() && o.Owner == "" {
+		isManaged := o.Owner != "" && o.Owner != object.LinkOwner // manifest.Export leaves out what links have made
+		if vhost != "" && !in || unmanaged && isManaged || o.Kind.IsPassing() && o.Owner == "" {
 			continue
 		}
 		out = append(out, manifest.Source{Object: o})
@@ -78,14 +86,32 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 	return out
 }
 
-// declaredLink returns the Link or the Rule that a broker's object belongs to; nil for other objects, and if it cannot be read.
-func declaredLink(ctx context.Context, c *cluster.Cluster, o object.Object) v1.Runner {
-	namespace, name, ok := strings.Cut(topology.ObjectOf(o.Ref), "/")
-	l := map[object.Kind]v1.Runner{object.KindLink: &v1.Link{}, object.KindRule: &v1.Rule{}}[o.Kind]
-	if l == nil || !ok || c.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, l) != nil {
-		return nil
+// withDeclarations gives sources their Kubernetes objects, as far as those can be read. It replaces the parts of Subscriptions by those.
+func withDeclarations(ctx context.Context, c *cluster.Cluster, sources []manifest.Source) (rest []manifest.Source, subscriptions []*v1.Subscription) {
+	declared, isListed := map[string]v1.Topology{}, map[string]bool{}
+	isExported := map[client.ObjectKey]bool{}
+	for _, s := range sources {
+		ref := topology.ObjectOf(s.Ref)
+		if namespace, _, ok := strings.Cut(ref, "/"); ok && s.Owner != object.LinkOwner && !isListed[namespace] {
+			isListed[namespace] = true
+			objects, _ := c.Topology(ctx, namespace, "") // without them, the manifests have what the broker has
+			for _, o := range objects {
+				declared[o.GetObjectKind().GroupVersionKind().Kind+" "+namespace+"/"+o.GetName()] = o
+			}
+		}
+		if s.Declared = declared[string(s.Kind)+" "+ref]; s.Declared != nil && s.Declared.GetLabels()[parts.Label] != "" {
+			key, whole := client.ObjectKey{Namespace: s.Declared.GetNamespace(), Name: s.Declared.GetLabels()[parts.Label]}, &v1.Subscription{}
+			if !isExported[key] && c.Client.Get(ctx, key, whole) == nil {
+				isExported[key], subscriptions = true, append(subscriptions, whole)
+			}
+			if isExported[key] {
+				continue
+			}
+		}
+		rest = append(rest, s)
 	}
-	return l
+	slices.SortFunc(subscriptions, func(a, b *v1.Subscription) int { return strings.Compare(a.Name, b.Name) })
+	return rest, subscriptions
 }
 
 // report prints the objects and fields that were skipped.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,6 +59,7 @@ type planned struct {
 
 	wanted object.Object
 	source v1.Topology
+	live   v1.Topology // the object in Kubernetes; nil if there is none, or if the API server was not asked
 }
 
 // planner plans the manifests of all brokers.
@@ -144,7 +146,7 @@ func (p *planner) applied(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return p.addEdits(ctx)
 }
 
 // load adds the topology objects, and reports skipped documents.
@@ -182,7 +184,9 @@ func (p *planner) admit(ctx context.Context, r *planned) error {
 	overtaken := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	err := retry.OnError(retry.DefaultBackoff, overtaken, func() error {
 		tried = r.source.DeepCopyObject().(v1.Topology)
-		return p.dryRun(ctx, tried)
+		var err error
+		r.live, err = p.dryRun(ctx, tried)
+		return err
 	})
 	switch {
 	case err == nil:
@@ -200,22 +204,23 @@ func (p *planner) admit(ctx context.Context, r *planned) error {
 	return nil
 }
 
-// dryRun updates or creates an object in a dry run. It fails if the operator or a user writes the object meanwhile.
-func (p *planner) dryRun(ctx context.Context, o v1.Topology) error {
-	live := o.DeepCopyObject().(client.Object)
+// dryRun updates or creates an object in a dry run, and returns the present object, if any. It fails if the operator or a user writes
+// the object meanwhile.
+func (p *planner) dryRun(ctx context.Context, o v1.Topology) (v1.Topology, error) {
+	live := reflect.New(reflect.TypeOf(o).Elem()).Interface().(v1.Topology)
 	err := p.cluster.Client.Get(ctx, client.ObjectKeyFromObject(o), live)
 	if apierrors.IsNotFound(err) {
-		return p.cluster.Client.Create(ctx, o, client.DryRunAll)
+		return nil, p.cluster.Client.Create(ctx, o, client.DryRunAll)
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 	o.SetResourceVersion(live.GetResourceVersion())
 	o.SetFinalizers(live.GetFinalizers())
 	o.SetOwnerReferences(live.GetOwnerReferences())
 	if err = p.cluster.Client.Update(ctx, o, client.DryRunAll); apierrors.IsNotFound(err) { // it was deleted, and its namespace may well exist
-		return apierrors.NewConflict(schema.GroupResource{}, o.GetName(), err)
+		return nil, apierrors.NewConflict(schema.GroupResource{}, o.GetName(), err)
 	}
-	return err
+	return live, err
 }
 
 // immutable is part of the message of every rule for immutable fields.

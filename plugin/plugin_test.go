@@ -33,6 +33,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	parts "github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/internal/console/top"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
@@ -191,7 +192,7 @@ var _ = Describe("plan", func() {
 			"        definition.max-length: 1 → 2\n" +
 			"        definition.overflow: (unset) → \"reject-publish\"\n" +
 			"  ?   binding/alone: wait: Binding \"none|queue|same|\" in vhost \"/\" refers to Exchange \"none\" in vhost \"/\", which does not exist: create it first, or in the same request\n" +
-			"  ?   permission/who: wait: User \"nobody\" does not exist in namespace \"" + b.namespace + "\"\n" +
+			"  ?   permission/who: wait: User \"nobody\" does not exist in namespace \"" + b.namespace + "\", or belongs to another broker\n" +
 			"MessageBroker " + b.namespace + "/other\n" +
 			"  ?   queue/elsewhere: wait: MessageBroker \"other\" does not exist in namespace \"" + b.namespace + "\"\n" +
 			"plan: 1 to create, 2 to update, 1 to recreate, 3 to wait, 2 refused, 2 unchanged; 3 messages would be lost\n"))
@@ -202,6 +203,33 @@ var _ = Describe("plan", func() {
 		r = run(ctx, b.namespace, strings.NewReader(queue("fresh", "")), "plan", "-f", "-", "--client", "-o", "json", "--address", b.url)
 		Expect(r.code).To(Equal(0), r.err)
 		Expect(r.out).To(And(ContainSubstring(`"action": "create"`), ContainSubstring(`"object": "Queue \"fresh\" in vhost \"/\""`)))
+	})
+})
+
+var _ = Describe("The objects that have more than the broker", func() {
+	It("are planned, exported and shown as they were written", func(ctx SpecContext) {
+		b := newBroker(ctx)
+		startOperator(b)
+		binding := head("Binding", "f") + "spec: {brokerRef: {name: broker}, source: amq.topic, destination: q, routingKey: a}\n"
+		user := head("User", "app") + "spec: {brokerRef: {name: broker}, secret: {name: conn}}\n"
+		apply(ctx, b.namespace, queue("q", ", deletionPolicy: Retain")+binding+user)
+		synced(ctx, b.namespace)
+		sub := &v1.Subscription{Namespace: b.namespace, Name: "audit", Spec: v1.SubscriptionSpec{BrokerRef: v1.BrokerReference{Name: brokerName}, Topic: "none"}}
+		Expect(api.Create(ctx, sub)).To(Succeed())
+		for _, part := range parts.Parts(sub) {
+			Expect(api.Create(ctx, part)).To(Succeed())
+		}
+
+		edited := strings.Replace(binding, "routingKey: a", "routingKey: b", 1) + strings.Replace(user, ", secret: {name: conn}", "", 1) +
+			head("Subscription", "audit") + "spec: {brokerRef: {name: broker}, topic: none, rules: [{name: red}]}\n"
+		Expect(run(ctx, b.namespace, strings.NewReader(edited), "plan", "-f", "-", "--address", b.url).out).To(And(
+			ContainSubstring("~   binding/f: replaces its present resource\n        routingKey: \"a\" → \"b\"\n"),
+			MatchRegexp(`~   user/app\n +secret.*conn.* → \(unset\)`), MatchRegexp(`-   binding/audit-.*: the rule \$Default`),
+		))
+		Eventually(func() string { return b.ask(ctx, "export", "broker").out }).Should(And(
+			ContainSubstring("name: conn"), ContainSubstring("deletionPolicy: Retain"), ContainSubstring("kind: Subscription"), Not(ContainSubstring("audit-subscription")),
+		))
+		Expect(b.ask(ctx, "status", "broker").out).To(And(ContainSubstring("subscription/audit"), Not(ContainSubstring("audit-subscription"))))
 	})
 })
 

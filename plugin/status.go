@@ -16,11 +16,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	parts "github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -150,6 +152,11 @@ func answer(yes bool, err error) error {
 	return err
 }
 
+// problemConditions are the conditions that report a problem when they are False, even of a broker that is Ready.
+var problemConditions = []string{
+	condition.PodsSpread, condition.CPURequested, condition.LinksRunning, condition.DataRestored, condition.BackupSucceeded, condition.FleetsReady,
+}
+
 func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1.MessageBroker, live bool) (brokerStatus, error) {
 	s := brokerStatus{
 		Namespace: b.Namespace, Name: b.Name, Mode: b.Status.Mode, MemberCount: b.Status.MemberCount, Version: b.Status.Version,
@@ -170,7 +177,7 @@ func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1.Message
 		s.Problems = append(s.Problems, "the operator has not reconciled the newest generation yet: is it running?")
 	}
 	for _, c := range s.Conditions {
-		if c.Status == metav1.ConditionFalse && (c.Type == condition.PodsSpread || c.Type == condition.CPURequested) {
+		if c.Status == metav1.ConditionFalse && slices.Contains(problemConditions, c.Type) {
 			s.Problems = append(s.Problems, c.Message)
 		}
 	}
@@ -186,7 +193,12 @@ func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1.Message
 		return s, err
 	}
 	for _, o := range objects {
-		s.addObject(o)
+		if o.GetLabels()[parts.Label] == "" { // its Subscription reports for it
+			s.addObject(o.GetObjectKind().GroupVersionKind().Kind, o, o.Common().Conditions)
+		}
+	}
+	if err := s.addOtherKinds(ctx, c, b); err != nil {
+		return s, err
 	}
 	if live {
 		s.addLive(ctx, p, c, b, pods)
@@ -214,14 +226,35 @@ func (s *brokerStatus) addPod(pod corev1.Pod) {
 	}
 }
 
-func (s *brokerStatus) addObject(o v1.Topology) {
-	kind := o.GetObjectKind().GroupVersionKind().Kind
+// addOtherKinds adds the Subscriptions and Backups of a broker, if the cluster has those kinds.
+func (s *brokerStatus) addOtherKinds(ctx context.Context, c *cluster.Cluster, b *v1.MessageBroker) error {
+	var subscriptions v1.SubscriptionList
+	var backups v1.BackupList
+	for _, list := range []client.ObjectList{&subscriptions, &backups} {
+		if err := c.Client.List(ctx, list, client.InNamespace(b.Namespace)); client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err) {
+			return cluster.Explain(err)
+		}
+	}
+	for i := range subscriptions.Items {
+		if o := &subscriptions.Items[i]; o.Spec.BrokerRef.Name == b.Name {
+			s.addObject("Subscription", o, o.Status.Conditions)
+		}
+	}
+	for i := range backups.Items {
+		if o := &backups.Items[i]; o.Spec.BrokerRef.Name == b.Name {
+			s.addObject("Backup", o, o.Status.Conditions)
+		}
+	}
+	return nil
+}
+
+func (s *brokerStatus) addObject(kind string, o client.Object, conditions []metav1.Condition) {
 	if n := len(s.Kinds); n == 0 || s.Kinds[n-1].Kind != kind {
 		s.Kinds = append(s.Kinds, kindStatus{Kind: kind})
 	}
 	count := &s.Kinds[len(s.Kinds)-1]
 	count.Total++
-	ready := meta.FindStatusCondition(o.Common().Conditions, condition.Ready)
+	ready := meta.FindStatusCondition(conditions, condition.Ready)
 	switch {
 	case ready == nil:
 		s.NotReady = append(s.NotReady, objectStatus{kind, o.GetName(), "Unknown", "the operator has not reconciled it yet"})

@@ -7,6 +7,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -25,19 +28,24 @@ type Target struct {
 type Source struct {
 	object.Object
 	At string
-	// Declared is the Kubernetes object of a link or a rule, whose references to Secrets are kept; nil for none.
-	Declared v1.Runner
+	// Declared is the Kubernetes object of the resource; nil for none. The manifest keeps those of its fields that the broker lacks.
+	Declared v1.Topology
 }
 
 // Export returns manifests for a broker's objects, in the order of keys. Objects that every broker has by default
 // are left out without a report; objects and fields that a manifest cannot have are reported as skipped. The
 // permissions and links of a user with a manifest refer to that, so that they wait for it.
 func Export(sources []Source, t Target) (out []v1.Topology, skipped []admin.Skipped) {
+	objects := make([]object.Object, len(sources))
+	for i, s := range sources {
+		objects[i] = s.Object
+	}
+	isOfLink := OfLinks(objects)
 	sources = slices.DeleteFunc(slices.Clone(sources), func(s Source) bool {
 		if s.At != "" && s.Kind == object.KindUser && firstUser(s.Name) {
 			skipped = append(skipped, admin.Skipped{What: s.At, Why: "the operator gives every broker a user of this name with a password of its own: give this one another name"})
 		}
-		return builtIn(s.Object) || OfLink(s.Object)
+		return builtIn(s.Object) || isOfLink(s.Object)
 	})
 	slices.SortFunc(sources, func(a, b Source) int { return a.Compare(b.Key) })
 	subjects := make([]subject, len(sources))
@@ -114,7 +122,44 @@ func (t Target) make(s Source, name string, users map[string]*v1.User) (v1.Topol
 	if err != nil {
 		return nil, err
 	}
-	return made, same(topology.Conceal(made, o), back)
+	if err := same(topology.Conceal(made, o), back); err != nil {
+		return nil, err
+	}
+	keepDeclared(made, s.Declared)
+	return made, nil
+}
+
+// onlyInKubernetes are the fields of specs that a broker does not have.
+var onlyInKubernetes = []string{
+	"DriftPolicy", "OwnershipPolicy", "Adopt", "DeletionPolicy", "Secret", "PasswordSecretRef", "PasswordHashSecretRef", "PasswordRevision", "RotationOverlap", "AccessKey",
+	"TokenSecretRef", "CertificateSecretRef",
+}
+
+// keepDeclared copies those fields from an object, which may be nil. Without them, applying a manifest would replace credentials.
+func keepDeclared(made, declared v1.Topology) {
+	if reflect.TypeOf(made) != reflect.TypeOf(declared) {
+		return
+	}
+	for _, name := range onlyInKubernetes {
+		if field := specField(made, name); field.IsValid() && !isDefault(declared, specField(declared, name).Interface()) {
+			field.Set(specField(declared, name))
+		}
+	}
+}
+
+// isDefault reports whether the API server fills in a value of one of those fields by itself.
+func isDefault(o v1.Topology, value any) bool {
+	switch value := value.(type) {
+	case v1.DeletionPolicy:
+		switch o.(type) {
+		case *v1.Queue, *v1.VirtualHost, *v1.Device, v1.Runner:
+			return value == v1.DeletionDeleteIfEmpty
+		}
+		return value == v1.DeletionDelete
+	case *metav1.Duration:
+		return value != nil && value.Duration == time.Hour
+	}
+	return value == v1.DriftCorrect || value == v1.OwnershipExclusive
 }
 
 // same returns an error with the difference between a manifest and its original.
@@ -205,8 +250,22 @@ func builtIn(o object.Object) bool {
 	return false
 }
 
-// OfLink reports whether a link has made an object for its own use, such as the queue in which it gathers messages. The owner of such
-// objects has the name of the links' user.
-func OfLink(o object.Object) bool { return o.Owner == object.LinkOwner }
+// OfLinks returns a function that reports whether a link or a rule has made one of some objects for its own use: the queue in which it
+// gathers messages, or a binding of that queue.
+func OfLinks(all []object.Object) func(object.Object) bool {
+	buffers := map[object.Key]bool{}
+	for _, o := range all {
+		if o.Owner == object.LinkOwner {
+			buffers[o.Key] = true
+		}
+	}
+	return func(o object.Object) bool {
+		if o.Kind != object.KindBinding || o.Owner != "" {
+			return buffers[o.Key]
+		}
+		b, err := object.Decode[object.BindingSpec](o)
+		return err == nil && b.DestinationType != object.DestinationExchange && buffers[object.Key{Kind: object.KindQueue, VirtualHost: o.VirtualHost, Name: b.Destination}]
+	}
+}
 
 func firstUser(name string) bool { return name == resource.AdminUser || name == resource.DefaultUser }

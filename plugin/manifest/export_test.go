@@ -219,7 +219,8 @@ func TestLinksAreExportedWithoutSecrets(t *testing.T) {
 	ruled := make2(t, object.KindRule, "/", "ruled", object.RuleSpec{User: "app", SQL: `SELECT * FROM "t"`, ErrorAction: &object.RuleAction{Webhook: webhook}})
 	buffer := make2(t, object.KindQueue, "/", "buffer", object.QueueSpec{Durable: true})
 	buffer.Owner = "turnstone-links"
-	made, skipped := Export(append(sources([]object.Object{hook, orphan, ruled, buffer}), Source{Object: declared, Declared: &v1.Link{
+	feed := object.BindingSpec{Source: "amq.topic", Destination: "buffer", DestinationType: object.DestinationQueue}
+	made, skipped := Export(append(sources([]object.Object{hook, orphan, ruled, buffer, make2(t, object.KindBinding, "/", "", feed)}), Source{Object: declared, Declared: &v1.Link{
 		Spec: v1.LinkSpec{Target: v1.LinkEnd{URLSecretRef: &v1.SecretKeyReference{Name: "own", Key: "uri"}}},
 	}}), Target{Broker: "broker"})
 	text, err := written(made)

@@ -55,8 +55,8 @@ func linkSecret(l v1.Runner, s Source) string {
 // of linkSecret.
 func referToSecrets(l v1.Runner, s Source) error {
 	var declared map[string]v1.LinkEnd
-	if s.Declared != nil {
-		declared = s.Declared.Ends()
+	if own, ok := s.Declared.(v1.Runner); ok {
+		declared = own.Ends()
 	}
 	unknown, ends := s.Ref != "" && s.Declared == nil, l.Ends() // its URLs may come from a Secret
 	_, err := topology.ChangeEnds(s.Object, func(name string, has *object.LinkEnd) error {

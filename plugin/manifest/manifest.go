@@ -8,13 +8,14 @@ import (
 	"fmt"
 	"io"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
 
 // Write writes objects as a stream of YAML documents. The same objects always give the same bytes.
-func Write(w io.Writer, objects []v1.Topology) error {
+func Write[O client.Object](w io.Writer, objects []O) error {
 	for i, o := range objects {
 		b, err := yaml.Marshal(o)
 		if err != nil {
