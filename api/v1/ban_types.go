@@ -30,12 +30,12 @@ type BanSpec struct {
 // BanTarget selects clients.
 // +kubebuilder:validation:XValidation:rule="has(self.clientID) || has(self.user) || has(self.network)",message="a ban needs clientID, user or network"
 type BanTarget struct {
-	// ClientID is a client id of MQTT.
+	// ClientID is a client id of MQTT, without wildcards.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	// +optional
 	ClientID string `json:"clientID,omitempty"`
-	// User is a user of any login source, or "anonymous" for clients without a name.
+	// User is a user of any login source, "device:NAME" for a device, or "anonymous" for clients without a name.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	// +optional

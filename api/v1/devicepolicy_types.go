@@ -57,7 +57,7 @@ type DeviceStatement struct {
 	// +listType=atomic
 	Actions []string `json:"actions"`
 	// Resources are client ids, topics or names of devices. In them * stands for any text, ? for one character, and ${NAME} for the value of
-	// a variable such as device.
+	// a variable such as device. The wildcards of MQTT, + and #, are plain characters.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=100
 	// +kubebuilder:validation:items:MaxLength=1024

@@ -24,7 +24,8 @@ type SubscriptionSpec struct {
 	// +kubebuilder:validation:MaxLength=255
 	// +optional
 	VHost string `json:"vhost,omitempty"`
-	// Topic is the name in the broker of an exchange. A topic of Service Bus is an Exchange of the type fanout.
+	// Topic is the name in the broker of an exchange. A topic of Service Bus is an Exchange of the type fanout. An exchange of another type
+	// needs rules with a routingKey.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=239
 	// +kubebuilder:validation:XValidation:rule="!self.startsWith('amq.')",message="names that begin with amq. are reserved for the broker: declare an Exchange for the topic"

@@ -161,7 +161,8 @@ metadata:
               "queue": "shop-retry"
             },
             "target": {
-              "exchange": "orders"
+              "exchange": "orders",
+              "routingKey": "orders.retry"
             },
             "userRef": {
               "name": "shop"

@@ -8,4 +8,4 @@ spec:
   userRef: {name: shop}
   paused: true
   source: {queue: shop-retry}
-  target: {exchange: orders}
+  target: {exchange: orders, routingKey: orders.retry}

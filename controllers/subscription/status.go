@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -109,7 +110,10 @@ func (s *scope) writeStatus(ctx context.Context) error {
 	if equality.Semantic.DeepEqual(before.Status, *st) {
 		return nil
 	}
-	if err := s.Status().Patch(ctx, sub, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
+	switch err := s.Status().Patch(ctx, sub, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); {
+	case apierrors.IsConflict(err): // the newer version causes another reconcile
+		return nil
+	case err != nil:
 		return fmt.Errorf("write status: %w", err)
 	}
 	if changed && state.Stalled {

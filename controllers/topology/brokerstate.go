@@ -45,7 +45,8 @@ type brokerState struct {
 
 	// Work for later reconciles.
 
-	dirty   []map[*record]struct{} // by kind, so that dependents come later
+	dirty   []map[*record]uint64 // by kind, so that dependents come later; each with its turn
+	turns   uint64
 	retries map[*record]retry
 	// waiting are records by the key that must exist first in the broker; waits is the reverse.
 	waiting map[object.Sum]map[*record]struct{}
@@ -125,13 +126,13 @@ func newBrokerState(key types.NamespacedName) *brokerState {
 	m := &brokerState{
 		key: key, records: make([]int, len(kinds)), byKey: make(map[object.Sum]*record), orphans: make(map[object.Sum]orphan), total: make([]digestSum, len(kinds)),
 		living: make(map[vhostNamespace]int), namespaces: make(map[unique.Handle[string]]int), verdicts: make(map[string]verdict),
-		referring: make(map[object.Sum]map[*record]struct{}), refers: make(map[*record]object.Sum), dirty: make([]map[*record]struct{}, len(kinds)), retries: make(map[*record]retry),
+		referring: make(map[object.Sum]map[*record]struct{}), refers: make(map[*record]object.Sum), dirty: make([]map[*record]uint64, len(kinds)), retries: make(map[*record]retry),
 		waiting: make(map[object.Sum]map[*record]struct{}), waits: make(map[*record][]object.Sum),
 		found: make(map[object.Sum]object.Object), depths: make(map[*record]*depth),
 		users: make(map[object.Sum]*record), unexamined: make(map[object.Sum]uint8), leftovers: make(map[object.Sum]*leftover), departed: make(map[departureKey]departure),
 	}
 	for i := range m.dirty {
-		m.dirty[i] = make(map[*record]struct{})
+		m.dirty[i] = make(map[*record]uint64)
 	}
 	return m
 }
@@ -249,12 +250,20 @@ func (m *brokerState) dropOrphan(key object.Sum) {
 
 // touch marks a record as dirty, and others with the same key.
 func (m *brokerState) touch(r *record) {
-	m.dirty[r.id.kind][r] = struct{}{}
+	m.enqueue(r)
 	if r.key == (object.Sum{}) {
 		return
 	}
 	for o := m.byKey[r.key]; o != nil; o = o.next {
-		m.dirty[o.id.kind][o] = struct{}{}
+		m.enqueue(o)
+	}
+}
+
+// enqueue gives a record the next turn, unless it has one.
+func (m *brokerState) enqueue(r *record) {
+	if dirty := m.dirty[r.id.kind]; dirty[r] == 0 {
+		m.turns++
+		dirty[r] = m.turns
 	}
 }
 
@@ -347,7 +356,7 @@ func (m *brokerState) touchAll(x *index, chosen func(*record) bool) {
 // maxAtOnce is how many objects a reconcile handles; the others follow in the next one, at once.
 const maxAtOnce = 1000
 
-// take returns the records for a reconcile, in order of dependency, and marks them as clean. Those with the same key come together.
+// take returns the records for a reconcile, in order of dependency and of age, and marks them as clean. Those with the same key come together.
 func (x *index) take(m *brokerState, now time.Time) []*record {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -358,9 +367,12 @@ func (x *index) take(m *brokerState, now time.Time) []*record {
 	}
 	var taken []*record
 	for _, dirty := range m.dirty {
-		for r := range dirty {
+		for _, r := range inTurn(dirty) {
 			if len(taken) >= maxAtOnce {
 				return taken
+			}
+			if dirty[r] == 0 { // it came with its group
+				continue
 			}
 			for o := range m.group(r) {
 				delete(dirty, o)
@@ -370,6 +382,24 @@ func (x *index) take(m *brokerState, now time.Time) []*record {
 		}
 	}
 	return taken
+}
+
+// inTurn returns dirty records, the longest waiting first.
+func inTurn(dirty map[*record]uint64) []*record {
+	type waiting struct {
+		turn   uint64
+		record *record
+	}
+	all := make([]waiting, 0, len(dirty))
+	for r, turn := range dirty {
+		all = append(all, waiting{turn, r})
+	}
+	slices.SortFunc(all, func(a, b waiting) int { return cmp.Compare(a.turn, b.turn) })
+	records := make([]*record, len(all))
+	for i, w := range all {
+		records[i] = w.record
+	}
+	return records
 }
 
 // group returns the records with the same key as r.
@@ -413,7 +443,7 @@ func backoff(failures int) time.Duration {
 
 // backlog reports whether there are records that no reconcile has handled yet.
 func (m *brokerState) backlog() bool {
-	return slices.ContainsFunc(m.dirty, func(d map[*record]struct{}) bool { return len(d) > 0 })
+	return slices.ContainsFunc(m.dirty, func(d map[*record]uint64) bool { return len(d) > 0 })
 }
 
 // due returns the time until the next reconcile: zero for never.

@@ -110,6 +110,41 @@ var _ = Describe("A credential that has ended", func() {
 		Entry("of a volume snapshot while the operator is away", true, true),
 	)
 
+	It("has no overlap left once the User says so", func(ctx SpecContext) {
+		patch(ctx, user, `{"spec":{"passwordRevision":1}}`)
+		expectReason(ctx, condition.Synced, user)
+		Expect(login(Default).Previous).NotTo(BeNil())
+		patch(ctx, user, `{"spec":{"rotationOverlap":"0s"}}`)
+		expectReason(ctx, condition.Synced, user)
+		Expect(login(Default).Previous).To(BeNil())
+	})
+
+	Describe("while the Secret of the password is missing", func() {
+		var former object.UserSpec
+		var backup *vfs.Memory
+		BeforeEach(func(ctx SpecContext) {
+			former, backup = login(Default), b.snapshot()
+			b.secret(ctx, "given", map[string]string{"password": "given"})
+			patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"given"},"tags":["monitoring"]}}`)
+			expectReason(ctx, condition.Synced, user)
+			Expect(api.Delete(ctx, secretIn(ctx, b.namespace, "given"))).To(Succeed())
+			expectReason(ctx, condition.SecretNotFound, user)
+		})
+
+		It("is disabled as the User says", func(ctx SpecContext) {
+			patch(ctx, user, `{"spec":{"disabled":true,"tags":null}}`)
+			Eventually(login, waitTimeout).Should(And(HaveField("Disabled", BeTrue()), HaveField("Tags", BeEmpty())))
+		})
+
+		It("is disabled after a restore, until the Secret is back", func(ctx SpecContext) {
+			b.restore(ctx, backup)
+			Eventually(login, waitTimeout).Should(HaveField("Disabled", BeTrue()))
+			b.secret(ctx, "given", map[string]string{"password": "given"})
+			expectOnlyAnotherPassword(former)
+			Expect(login(Default).Disabled).To(BeFalse())
+		})
+	})
+
 	It("does not pass to a later User with the same name", func(ctx SpecContext) {
 		giveKey(ctx)
 		former := login(Default)

@@ -2,14 +2,18 @@ package topology
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
 // deviceKind and deviceGroupKind are indexes in kinds.
@@ -62,7 +66,7 @@ func attributesOf(given map[string]v1.DeviceAttribute) map[string]string {
 }
 
 // needsInFleet returns the keys of the groups and policies that an object refers to.
-func needsInFleet(o object.Object) (keys []object.Sum) {
+func needsInFleet(o object.Object) (keys []object.Key) {
 	var groups, policies []string
 	switch o.Kind {
 	case object.KindDevice:
@@ -75,25 +79,55 @@ func needsInFleet(o object.Object) (keys []object.Sum) {
 			groups = []string{s.Parent}
 		}
 	}
-	for kind, names := range map[object.Kind][]string{object.KindDeviceGroup: groups, object.KindDevicePolicy: policies} {
-		for _, name := range names {
-			keys = append(keys, object.Key{Kind: kind, VirtualHost: o.VirtualHost, Name: name}.Sum())
-		}
+	for _, name := range groups {
+		keys = append(keys, object.Key{Kind: object.KindDeviceGroup, VirtualHost: o.VirtualHost, Name: name})
+	}
+	for _, name := range policies {
+		keys = append(keys, object.Key{Kind: object.KindDevicePolicy, VirtualHost: o.VirtualHost, Name: name})
 	}
 	return keys
 }
 
-// describeFleets reads the members of the groups that the broker has, and has a device say that no listener leads to it. After an error
-// the groups keep their numbers until the next reading.
+// lostInFleet returns a group or a policy that an entry names, and that the registry no longer has. The broker checks only new names.
+// IsLost has the answers of this reconcile.
+func (s *scope) lostInFleet(ctx context.Context, e *entry, isLost map[object.Key]bool) (object.Key, bool) {
+	for _, k := range needsInFleet(e.wanted) {
+		if _, isKnown := isLost[k]; !isKnown {
+			var err error
+			if k.Kind == object.KindDeviceGroup {
+				_, err = s.admin.DeviceGroup(ctx, k.VirtualHost, k.Name)
+			} else {
+				_, err = s.admin.DevicePolicy(ctx, k.VirtualHost, k.Name)
+			}
+			answer, isAnswer := errors.AsType[*admin.Error](err)
+			isLost[k] = isAnswer && answer.Status == http.StatusNotFound
+		}
+		if isLost[k] {
+			return k, true
+		}
+	}
+	return object.Key{}, false
+}
+
+// describeFleets reads the members of the groups that the broker has, and has devices and groups say why they cannot connect. After an
+// error the groups keep their numbers until the next reading.
 func (r *Reconciler) describeFleets(ctx context.Context, s *scope) {
 	ctx, cancel := context.WithTimeout(ctx, linksTimeout)
 	defer cancel()
+	isLost := map[object.Key]bool{}
 	for _, e := range s.entries {
 		if !e.state.Ready || e.deleting || s.admin == nil {
 			continue
 		}
+		if k, lost := s.lostInFleet(ctx, e, isLost); lost {
+			e.decide(condition.Waiting(condition.Missing, fmt.Sprintf("%s no longer exists: create it again, or remove its name here", k)))
+			continue
+		}
 		switch o := e.object.(type) {
 		case *v1.Device:
+			if len(o.Spec.Policies)+len(o.Spec.Groups) == 0 && e.state.Message == "" {
+				e.state.Message = "the device cannot connect: give it spec.policies, or spec.groups with policies"
+			}
 			if !s.hasFleetIn(o.Spec.VHost) && e.state.Message == "" {
 				e.state.Message = fmt.Sprintf("the device cannot connect: add a fleet for vhost %q to spec.fleets of the MessageBroker", o.Spec.VHost)
 			}

@@ -63,6 +63,13 @@ var _ = Describe("A fleet", func() {
 		Expect(admit(first)()).To(Equal("pump"))
 		Expect(string(secret.Data["mqtt_url"])).To(HavePrefix("mqtts://pump:" + first + "@broker-"))
 
+		By("reporting a policy that is deleted")
+		remove(ctx, policy)
+		expectReason(ctx, condition.Missing, group)
+		policy = &v1.DevicePolicy{ObjectMeta: place(b, "own"), Spec: policy.Spec}
+		create(ctx, policy)
+		expectReason(ctx, condition.Synced, group)
+
 		By("adopting a Secret without an owner")
 		merge(ctx, secret, `{"metadata":{"ownerReferences":null}}`)
 		Eventually(func(g Gomega) []metav1.OwnerReference {

@@ -2,8 +2,10 @@ package topology
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
+	"time"
 	"unique"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -114,4 +116,19 @@ func BenchmarkRecordSetAgainstMap(b *testing.B) {
 			return churn.Map(func(key int) id { return all[key].id }, func(key int) *record { return all[key] })
 		})
 	})
+}
+
+func TestLongestWaitingRecordsAreTakenFirst(t *testing.T) {
+	x, m := newIndex(DefaultOwner, 0), newBrokerState(types.NamespacedName{})
+	var records []*record
+	for i := range 3 * maxAtOnce {
+		records = append(records, numbered(2*i))
+		m.touch(records[i])
+		m.touch(records[0])
+	}
+	for want := range slices.Chunk(records, maxAtOnce) {
+		if got := x.take(m, time.Now()); !slices.Equal(got, want) {
+			t.Fatalf("a batch of %d begins with %s instead of %s", len(got), got[0].name, want[0].name)
+		}
+	}
 }

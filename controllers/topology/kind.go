@@ -23,12 +23,18 @@ type kind struct {
 	translate func(o v1.Topology, s *scope) (object.Object, error)
 }
 
-// kinds are all kinds of objects in a broker, in the order of their dependencies.
+// kinds are all kinds of objects in a broker, in the order of their dependencies. Those that decide about logins come first, so
+// that a reconcile handles them before thousands of queues.
 var kinds = []kind{
 	{object.KindVirtualHost, "virtualhosts", &v1.VirtualHost{}, &v1.VirtualHostList{}, virtualHost},
 	{object.KindUser, "users", &v1.User{}, &v1.UserList{}, user},
 	{object.KindPermission, "permissions", &v1.Permission{}, &v1.PermissionList{}, permission},
 	{object.KindRole, "roles", &v1.Role{}, &v1.RoleList{}, role},
+	{object.KindDevicePolicy, "devicepolicies", &v1.DevicePolicy{}, &v1.DevicePolicyList{}, devicePolicy},
+	{object.KindDeviceGroup, "devicegroups", &v1.DeviceGroup{}, &v1.DeviceGroupList{}, deviceGroup},
+	{object.KindProvisioningTemplate, "provisioningtemplates", &v1.ProvisioningTemplate{}, &v1.ProvisioningTemplateList{}, provisioningTemplate},
+	{object.KindDevice, "devices", &v1.Device{}, &v1.DeviceList{}, device},
+	{object.KindBan, "bans", &v1.Ban{}, &v1.BanList{}, ban},
 	{object.KindTopicPolicy, "topicpolicies", &v1.TopicPolicy{}, &v1.TopicPolicyList{}, topicPolicy},
 	{object.KindPolicy, "policies", &v1.Policy{}, &v1.PolicyList{}, policy},
 	{object.KindOperatorPolicy, "operatorpolicies", &v1.OperatorPolicy{}, &v1.OperatorPolicyList{}, operatorPolicy},
@@ -37,11 +43,11 @@ var kinds = []kind{
 	{object.KindBinding, "bindings", &v1.Binding{}, &v1.BindingList{}, binding},
 	{object.KindLink, "links", &v1.Link{}, &v1.LinkList{}, link},
 	{object.KindRule, "rules", &v1.Rule{}, &v1.RuleList{}, rule},
-	{object.KindDevicePolicy, "devicepolicies", &v1.DevicePolicy{}, &v1.DevicePolicyList{}, devicePolicy},
-	{object.KindDeviceGroup, "devicegroups", &v1.DeviceGroup{}, &v1.DeviceGroupList{}, deviceGroup},
-	{object.KindProvisioningTemplate, "provisioningtemplates", &v1.ProvisioningTemplate{}, &v1.ProvisioningTemplateList{}, provisioningTemplate},
-	{object.KindDevice, "devices", &v1.Device{}, &v1.DeviceList{}, device},
-	{object.KindBan, "bans", &v1.Ban{}, &v1.BanList{}, ban},
+}
+
+// laterKinds are the kinds that older versions of the broker lack.
+var laterKinds = []object.Kind{
+	object.KindLink, object.KindRule, object.KindBan, object.KindDevicePolicy, object.KindDeviceGroup, object.KindProvisioningTemplate, object.KindDevice,
 }
 
 // kindIndex returns the index of a kind in kinds; -1 if Kubernetes has no objects of it.

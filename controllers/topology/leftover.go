@@ -2,7 +2,6 @@ package topology
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,8 +22,8 @@ import (
 //
 //   - Its object declares another resource now, as after the edit of a Binding. It is deleted once the broker has the new one.
 //   - Its object was deleted while the broker did not answer. It is deleted by the object's policy when the broker answers again.
-//   - The operator has not seen its object, as after a restore. The object may be about to come, so the resource stays for
-//     Options.ReleaseAfter, and after that as long as it has data. A user or a device is disabled meanwhile.
+//   - The operator has not seen its object, as after a restore. The object may be about to come, so the resource stays
+//     until the MessageBroker is Options.ReleaseAfter old, and after that as long as it has data. A user or a device is disabled meanwhile.
 //
 // A retained resource loses its mark, and is no leftover.
 type leftover struct {
@@ -144,6 +143,9 @@ func (r *Reconciler) leftoverOf(s *scope, o *object.Object) *leftover {
 		return nil
 	}
 	l := &leftover{Object: object.Object{Key: o.Key, Ref: o.Ref}, mark: m, id: idOf(kindIndex(o.Kind), namespace, name), found: time.Now()}
+	if !s.brokerState.swept { // its object went unseen; only the objects of a new MessageBroker may still be on their way
+		l.found = s.broker.CreationTimestamp.Time
+	}
 	if logsIn(o.Kind) {
 		l.Spec = o.Spec
 	}
@@ -260,22 +262,12 @@ func (l *leftover) cautiousDeletion() removal {
 	return r
 }
 
-// logsIn reports whether the resources of a kind have credentials, and the field disabled.
-func logsIn(k object.Kind) bool { return k == object.KindUser || k == object.KindDevice }
-
 // disabling returns the change that disables a user or a device; none for other leftovers.
 func (l *leftover) disabling() []removal {
-	var spec map[string]json.RawMessage
-	if !logsIn(l.Kind) || json.Unmarshal(l.Spec, &spec) != nil || string(spec["disabled"]) == "true" {
+	if !logsIn(l.Kind) || isDisabled(l.Object) {
 		return nil
 	}
-	spec["disabled"] = json.RawMessage("true")
-	o := l.Object
-	var err error
-	if o.Spec, err = json.Marshal(spec); err != nil {
-		return nil
-	}
-	return []removal{{leftover: l, change: object.Change{Object: o}}}
+	return []removal{{leftover: l, change: object.Change{Object: disabled(l.Object)}}}
 }
 
 // remove sends changes of leftovers to the broker.
@@ -335,7 +327,11 @@ func (r *Reconciler) removed(s *scope, x removal, result object.Result, revision
 	case isDeletion && result.Outcome == object.Deleted:
 		m.learn(int(x.id.kind), x.Key.Sum(), object.Sum{}, result.Revision)
 		if _, departed := m.policyOf(x.leftover, x.Key.Sum()); !departed && r.index.records.get(x.id) == nil {
-			r.eventOfBroker(s, corev1.EventTypeNormal, "LeftoverDeleted", fmt.Sprintf("deleted %s: its object %s does not exist", x.Key, x.mark.object))
+			text := fmt.Sprintf("deleted %s: its object %s does not exist", x.Key, x.mark.object)
+			if x.Kind == object.KindDevice {
+				text += "; if it has data, it stays in the registry without its credential"
+			}
+			r.eventOfBroker(s, corev1.EventTypeNormal, "LeftoverDeleted", text)
 		}
 	case isDeletion && result.Outcome == object.Unchanged:
 		m.learn(int(x.id.kind), x.Key.Sum(), object.Sum{}, revision)

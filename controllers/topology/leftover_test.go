@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -130,6 +131,28 @@ var _ = Describe("A resource that no object declares", func() {
 		Expect(b.objects(object.KindUser)).NotTo(ContainElement("former"))
 		Expect(b.node.Purge("/", "full")).To(Equal(1))
 		Eventually(b.having(object.KindQueue), waitTimeout).Should(ConsistOf("retained", "late"))
+	})
+
+	It("is deleted at once when an old broker wakes under a new operator", func(ctx SpecContext) {
+		operator := serves.start()
+		permission := &v1.Permission{ObjectMeta: in(b.namespace, "p"), Spec: v1.PermissionSpec{BrokerRef: toBroker, User: "app", Read: ".*"}}
+		b.apply(ctx, "", object.KindUser, "", "app", object.UserSpec{NoPassword: true}, "")
+		create(ctx, permission)
+		expectReason(ctx, condition.Synced, permission)
+		b.hibernate(ctx)
+		remove(ctx, permission)
+		expectGone(ctx, permission)
+		operator.stop()
+		serves.wrap = func(c client.WithWatch) client.Client {
+			return interceptor.NewClient(c, interceptor.Funcs{Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
+				err := c.Get(ctx, key, o)
+				o.SetCreationTimestamp(metav1.NewTime(o.GetCreationTimestamp().Add(-serves.releaseAfter)))
+				return err
+			}})
+		}
+		serves.start()
+		b.wake(ctx)
+		Eventually(b.having(object.KindPermission), waitTimeout).Should(BeEmpty())
 	})
 
 	It("keeps its virtual host as long as it has messages", func(ctx SpecContext) {

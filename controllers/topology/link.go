@@ -62,7 +62,7 @@ func runner[S any](o v1.Runner, sc *scope, kind object.Kind, given any, finish f
 		case u != nil:
 			*user = u.NameInBroker()
 		case o.GetDeletionTimestamp().IsZero(): // the broker keeps a link whose user is gone, so its deletion needs no User
-			return object.Object{}, &missingError{fmt.Sprintf("User %q does not exist in namespace %q", ref.Name, namespace), userKey(namespace, ref.Name)}
+			return object.Object{}, &missingError{fmt.Sprintf("User %q does not exist in namespace %q, or belongs to another broker", ref.Name, namespace), userKey(namespace, ref.Name)}
 		}
 	}
 	translated, err := object.New(kind, o.VirtualHost(), o.NameInBroker(), spec)

@@ -122,6 +122,9 @@ func planOf(e *entry, r object.Result) *v1.Plan {
 	switch {
 	case r.Outcome == object.Created:
 		p.Action = v1.PlanCreate
+		if a := e.object.Common().Applied; a != nil && a.Generation != e.object.GetGeneration() && !e.kind.holdsData() {
+			p.Message = "the new resource replaces the one that the object has had, which is deleted"
+		}
 	case r.Outcome == object.Deleted:
 		p.Action = v1.PlanDelete
 	case r.Outcome == object.Updated && r.Adopted:

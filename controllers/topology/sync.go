@@ -172,6 +172,9 @@ func (r *Reconciler) exchange(ctx context.Context, s *scope) error {
 	}
 	s.awaitSupport()
 	s.awaitConflictingUsers()
+	if err := s.applyWithoutCredentials(ctx, r.index); err != nil {
+		return err
+	}
 	if err := s.examineCredentials(ctx, r.index); err != nil {
 		return err
 	}
@@ -230,7 +233,7 @@ func (e *entry) mayResend() bool {
 func (e *entry) newSecrets() bool {
 	switch o := e.object.(type) {
 	case *v1.User:
-		return o.Status.PasswordVersion != e.passwordVersion() || e.accessKey.removed
+		return o.Status.PasswordVersion != e.passwordVersion() || e.accessKey.removed || endsOverlap(o)
 	case *v1.Device:
 		return o.Status.CredentialID != e.credential.id
 	case v1.Runner:
@@ -393,7 +396,7 @@ func (e *entry) refused(r object.Result) {
 	}
 	switch r.Reason {
 	case object.ReasonMissing:
-		e.decide(condition.Waiting(condition.Missing, r.Message))
+		e.decide(condition.Waiting(condition.Missing, strings.TrimSuffix(r.Message, " first, or in the same request")))
 	case object.ReasonUnavailable:
 		e.decide(condition.Waiting(condition.BrokerUnavailable, r.Message))
 	case object.ReasonNotEmpty:
@@ -409,7 +412,7 @@ func (e *entry) refused(r object.Result) {
 func remedy(r object.Reason) string {
 	switch r {
 	case object.ReasonNotEmpty:
-		return "; consume or delete them, or set spec.deletionPolicy to Delete to lose them or to Retain to leave all in the broker"
+		return "; consume or delete them, dead letters too, or set spec.deletionPolicy to Delete to lose them or to Retain to leave all in the broker"
 	case object.ReasonInUse:
 		return "; end what uses it, or set spec.deletionPolicy to Delete, or to Retain to leave it in the broker"
 	}

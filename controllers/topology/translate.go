@@ -55,7 +55,7 @@ func permission(o v1.Topology, sc *scope) (object.Object, error) {
 	if ref := p.Spec.UserRef; ref != nil {
 		u := sc.users[types.NamespacedName{Namespace: p.Namespace, Name: ref.Name}]
 		if u == nil {
-			return object.Object{}, &missingError{fmt.Sprintf("User %q does not exist in namespace %q", ref.Name, p.Namespace), userKey(p.Namespace, ref.Name)}
+			return object.Object{}, &missingError{fmt.Sprintf("User %q does not exist in namespace %q, or belongs to another broker", ref.Name, p.Namespace), userKey(p.Namespace, ref.Name)}
 		}
 		name = u.NameInBroker()
 	}

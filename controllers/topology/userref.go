@@ -87,25 +87,37 @@ func (m *brokerState) grantsChanged(r *record, grantee object.Sum) {
 	}
 }
 
-// onlyVirtualHost returns the virtual host of a user's Permissions if they all have the same, and else "/". Permissions do not count
-// if they are only planned, or come from another namespace that is restricted.
-func (x *index) onlyVirtualHost(m *brokerState, u *v1.User) string {
+// virtualHostsOf returns the virtual hosts of a user's Permissions, in order. Permissions do not count if they are only planned, or come
+// from another namespace that is restricted.
+func (x *index) virtualHostsOf(m *brokerState, u *v1.User) (all []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	only := ""
 	for _, grantee := range []object.Sum{userKey(u.Namespace, u.Name), object.Key{Kind: object.KindUser, Name: u.NameInBroker()}.Sum()} {
 		for r := range m.referring[grantee] {
 			v := m.verdicts[r.namespace.Value()]
-			switch vhost := r.vhost(); {
-			case int(r.kind) != permissionKind || !v.covers(vhost):
+			switch {
+			case int(r.kind) != permissionKind || !v.covers(r.vhost()):
 			case r.planned && m.have(r) == (object.Sum{}):
 			case v.hosts != "" && r.namespace.Value() != u.Namespace:
-			case only != "" && only != vhost:
-				return object.DefaultVirtualHost
 			default:
-				only = vhost
+				all = append(all, r.vhost())
 			}
 		}
 	}
-	return cmp.Or(only, object.DefaultVirtualHost)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// virtualHostOfSecret returns the virtual host to which a user's Secret leads: that in its spec, or the only one of its Permissions, or
+// "/". The advice is empty unless all Permissions are for others.
+func virtualHostOfSecret(u *v1.User, permitted []string) (vhost, advice string) {
+	vhost = object.DefaultVirtualHost
+	if len(permitted) == 1 {
+		vhost = permitted[0]
+	}
+	vhost = cmp.Or(u.SecretTemplate().VHost, vhost)
+	if len(permitted) > 0 && !slices.Contains(permitted, vhost) {
+		advice = fmt.Sprintf("its Secret leads to virtual host %q, in which it has no Permission: set spec.secret.vhost, for example to %q", vhost, permitted[0])
+	}
+	return vhost, advice
 }

@@ -94,7 +94,7 @@ func (r *Reconciler) sourceBinding(ctx context.Context, e *entry, u *v1.User) (s
 
 func (e *entry) foreignBinding(name string) {
 	e.follows = nil
-	e.decide(condition.Stuck(condition.SecretNotFound, fmt.Sprintf("Secret %q exists and is not the operator's Secret of this User: delete it, or set spec.secret.name", name)))
+	e.decide(condition.Stuck(condition.SecretNotFound, fmt.Sprintf("Secret %q exists and is not the operator's Secret of this User: choose another spec.secret.name", name)))
 }
 
 // belongs reports whether a binding belongs to a user. That includes the binding of an earlier User of the same name, before the garbage
@@ -144,7 +144,11 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1.Us
 			e.incomplete = new(condition.Waiting(condition.Pending, "spec.secret.endpoint is External, and the MessageBroker has no load balancer with an address: see its spec.service"))
 		}
 	}
-	resource.AddressVirtualHost(b, cmp.Or(t.VHost, r.index.onlyVirtualHost(s.brokerState, u)))
+	vhost, advice := virtualHostOfSecret(u, r.index.virtualHostsOf(s.brokerState, u))
+	if e.state.Ready {
+		e.state.Message = cmp.Or(e.state.Message, advice)
+	}
+	resource.AddressVirtualHost(b, vhost)
 	e.accessKey.addTo(b, s.broker, u)
 	e.addKeys(b, t.Keys)
 	b.Namespace = u.Namespace // which may be another than the broker's

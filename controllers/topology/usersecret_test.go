@@ -55,6 +55,9 @@ var _ = Describe("The Secret of a User", func() {
 		patch(ctx, user, `{"spec":{"secret":{"vhost":"eu/west"}}}`)
 		expectReason(ctx, condition.Synced, user)
 		Expect(value(ctx, name, "vhost")).To(Equal("eu/west"))
+		patch(ctx, user, `{"spec":{"secret":{"vhost":"eu/wets"}}}`)
+		expectReason(ctx, condition.Synced, user)
+		Expect(sentence(ctx, user)).To(ContainSubstring(`"eu/wets", in which it has no Permission`))
 	})
 
 	It("has the name, the metadata and the keys of its template, and keeps its password", func(ctx SpecContext) {

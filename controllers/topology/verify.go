@@ -35,9 +35,9 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 	}
 	s.revision = digests.Revision
 	m.lacks = map[object.Kind]bool{}
-	for _, k := range kinds[linkKind:] { // every version has the kinds before
-		if _, known := digests.Kinds[k.name]; !known {
-			m.lacks[k.name] = true
+	for _, k := range laterKinds {
+		if _, known := digests.Kinds[k]; !known {
+			m.lacks[k] = true
 		}
 	}
 	r.index.begin(m, digests.Incarnation, digests.Revision < newest)
@@ -318,7 +318,10 @@ func hasSecrets(kind int) bool { return kind == userKind || kind == deviceKind |
 
 // needs returns the keys of the objects that must exist in the broker before an object.
 func needs(o object.Object) []object.Sum {
-	out := needsInFleet(o)
+	var out []object.Sum
+	for _, k := range needsInFleet(o) {
+		out = append(out, k.Sum())
+	}
 	add := func(k object.Kind, vhost, name string) {
 		out = append(out, object.Key{Kind: k, VirtualHost: vhost, Name: name}.Sum())
 	}

@@ -166,6 +166,9 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		pod := firstPod(o)
 		pod.Spec.Containers = []corev1.Container{{Name: "broker", Image: image}}
 		Expect(api.Create(ctx, pod)).To(Succeed())
+		Expect(isSuspended()).To(BeTrue(), "the pod has not started")
+		pod.Status.Phase = corev1.PodRunning
+		Expect(api.Status().Update(ctx, pod)).To(Succeed())
 		Expect(isSuspended()).To(Equal(!canMark), "nothing is known of the prefix")
 
 		end(ctx, o, "broker-backup", "first", b.now, true, `{"earlier":"kept","began":"`+began+`"}`)

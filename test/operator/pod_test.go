@@ -113,7 +113,7 @@ func ready(ctx context.Context, set *appsv1.StatefulSet) {
 	p.Spec = corev1.PodSpec{Containers: []corev1.Container{{Name: "broker", Image: resource.ImageOf(set)}}, TerminationGracePeriodSeconds: template.Spec.TerminationGracePeriodSeconds}
 	p.Spec.Volumes = template.Spec.Volumes
 	Expect(api.Create(ctx, p)).To(Succeed())
-	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	p.Status.Phase, p.Status.Conditions = corev1.PodRunning, []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	Expect(api.Status().Update(ctx, p)).To(Succeed())
 }
 

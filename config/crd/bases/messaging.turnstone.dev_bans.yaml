@@ -129,7 +129,7 @@ spec:
                 description: Target selects the clients that match all of its fields, in all virtual hosts.
                 properties:
                   clientID:
-                    description: ClientID is a client id of MQTT.
+                    description: ClientID is a client id of MQTT, without wildcards.
                     maxLength: 255
                     minLength: 1
                     type: string
@@ -141,7 +141,7 @@ spec:
                     - message: network must be an address, or a network such as 192.0.2.0/24
                       rule: isIP(self) || isCIDR(self)
                   user:
-                    description: User is a user of any login source, or "anonymous" for clients without a name.
+                    description: User is a user of any login source, "device:NAME" for a device, or "anonymous" for clients without a name.
                     maxLength: 255
                     minLength: 1
                     type: string
@@ -388,7 +388,7 @@ spec:
                 description: Target selects the clients that match all of its fields, in all virtual hosts.
                 properties:
                   clientID:
-                    description: ClientID is a client id of MQTT.
+                    description: ClientID is a client id of MQTT, without wildcards.
                     maxLength: 255
                     minLength: 1
                     type: string
@@ -400,7 +400,7 @@ spec:
                     - message: network must be an address, or a network such as 192.0.2.0/24
                       rule: isIP(self) || isCIDR(self)
                   user:
-                    description: User is a user of any login source, or "anonymous" for clients without a name.
+                    description: User is a user of any login source, "device:NAME" for a device, or "anonymous" for clients without a name.
                     maxLength: 255
                     minLength: 1
                     type: string

@@ -348,7 +348,7 @@ spec:
                 description: SingleActiveConsumer delivers to one consumer at a time.
                 type: boolean
               topic:
-                description: Topic is the name in the broker of an exchange. A topic of Service Bus is an Exchange of the type fanout.
+                description: Topic is the name in the broker of an exchange. A topic of Service Bus is an Exchange of the type fanout. An exchange of another type needs rules with a routingKey.
                 maxLength: 239
                 minLength: 1
                 type: string
@@ -835,7 +835,7 @@ spec:
                 description: SingleActiveConsumer delivers to one consumer at a time.
                 type: boolean
               topic:
-                description: Topic is the name in the broker of an exchange. A topic of Service Bus is an Exchange of the type fanout.
+                description: Topic is the name in the broker of an exchange. A topic of Service Bus is an Exchange of the type fanout. An exchange of another type needs rules with a routingKey.
                 maxLength: 239
                 minLength: 1
                 type: string

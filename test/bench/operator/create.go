@@ -103,6 +103,7 @@ func create(ctx context.Context, b *bench, o options) error {
 	made := fmt.Sprintf("%d Queues, %d Exchanges and %d Bindings created at once", o.queues, o.exchanges, o.bindings)
 	b.add("120 s", seconds(last.Sub(begin)), "%s: all Ready (creating them took %s of it)", made, seconds(created))
 	b.add("2 s", seconds(first.Sub(begin)), "the first of them Ready")
+	b.add("60 s", seconds(watched.longestWait()), "the longest time from the creation of one until it is Ready")
 	b.add("1", fmt.Sprint(writes), "writes of a status at most")
 	b.add("400", fmt.Sprint(calls), "calls to the broker (%s)", which)
 	operator := 0
@@ -112,7 +113,30 @@ func create(ctx context.Context, b *bench, o options) error {
 	b.add("3", fmt.Sprintf("%.2f", 1+float64(operator)/float64(len(all))), "calls of the Kubernetes API per object, that which creates it included")
 	b.add("", fmt.Sprintf("%.1f s", cpu), "CPU of the operator for them")
 	b.add("", fmt.Sprintf("%.0f MB", peak), "memory of the operator at most")
+	if err := idle(ctx, b, op); err != nil {
+		return err
+	}
 	return drift(ctx, b, p, ns, o)
+}
+
+// idle counts the writes of an operator that has nothing to do, over two of its refreshes.
+func idle(ctx context.Context, b *bench, op *operator) error {
+	before, err := op.calls()
+	if err != nil {
+		return err
+	}
+	select {
+	case <-time.After(time.Minute):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	after, err := op.calls()
+	writes := 0
+	for _, method := range []string{"POST", "PUT", "PATCH", "DELETE"} {
+		writes += after[method] - before[method]
+	}
+	b.add("0", fmt.Sprint(writes), "writes in the minute afterwards")
+	return err
 }
 
 // one starts the operator and one broker.

@@ -18,6 +18,7 @@ import (
 // eyes watch the statuses of objects, by kind, namespace and name.
 type eyes struct {
 	mu     sync.Mutex
+	seen   map[string]time.Time // when it appeared
 	ready  map[string]time.Time // when it was Ready first
 	writes map[string]int       // of its status
 	last   map[string]string    // its status as it was last
@@ -25,7 +26,7 @@ type eyes struct {
 }
 
 func newEyes() *eyes {
-	return &eyes{ready: make(map[string]time.Time), writes: make(map[string]int), last: make(map[string]string), news: make(chan struct{}, 1)}
+	return &eyes{seen: map[string]time.Time{}, ready: map[string]time.Time{}, writes: map[string]int{}, last: map[string]string{}, news: make(chan struct{}, 1)}
 }
 
 // line is of a watch of objects, as much of it as matters here.
@@ -88,6 +89,9 @@ func (e *eyes) see(plural string, l line) {
 	key := plural + " " + l.Object.Metadata.Namespace + "/" + l.Object.Metadata.Name
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.seen[key].IsZero() {
+		e.seen[key] = time.Now()
+	}
 	if text := string(l.Object.Status); len(status.Conditions) > 0 && e.last[key] != text {
 		e.last[key] = text
 		e.writes[key]++
@@ -136,4 +140,14 @@ func (e *eyes) span() (first, last time.Time, writes int) {
 		writes = max(writes, n)
 	}
 	return first, last, writes
+}
+
+// longestWait returns the longest time from the creation of an object until it was Ready.
+func (e *eyes) longestWait() (longest time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key, at := range e.ready {
+		longest = max(longest, at.Sub(e.seen[key]))
+	}
+	return longest
 }

@@ -65,6 +65,8 @@ func unquoted(err error) error {
 
 func refusal(r minio.ErrorResponse) error {
 	switch {
+	case r.Code == "AuthorizationHeaderMalformed":
+		return fmt.Errorf("the store answers %s: check the region", r.Code)
 	case errorCode.MatchString(r.Code):
 		return fmt.Errorf("the store answers %s", r.Code)
 	case r.StatusCode != 0:

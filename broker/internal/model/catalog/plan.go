@@ -360,6 +360,7 @@ func (d *Draft) changedInPlace(before *object.Object, wanted object.Object) *obj
 // removes them.
 func (d *Draft) setPassword(o *object.Object, present object.UserSpec) (err error) {
 	u := Stored[object.UserSpec](o)
+	isDeclared := d.owner != "" && d.owner != Anyone && u.Password+u.PasswordHash != ""
 	switch {
 	case u.NoPassword:
 		u.Scram = nil
@@ -378,7 +379,9 @@ func (d *Draft) setPassword(o *object.Object, present object.UserSpec) (err erro
 	if err != nil {
 		return fmt.Errorf("hash password of user %q: %w", o.Name, err)
 	}
-	u.Previous = d.previous(u, present)
+	if u.Previous = d.previous(u, present); isDeclared && u.OverlapSeconds == 0 { // an owner states the overlap with every password
+		u.Previous = nil
+	}
 	if keys := &u.SealedKeys; !u.NoKeys {
 		keys.Primary, keys.Secondary = cmp.Or(keys.Primary, present.SealedKeys.Primary), cmp.Or(keys.Secondary, present.SealedKeys.Secondary)
 	}

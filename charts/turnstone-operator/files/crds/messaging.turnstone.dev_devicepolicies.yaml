@@ -169,7 +169,7 @@ spec:
                       description: Deny forbids the actions instead of allowing them.
                       type: boolean
                     resources:
-                      description: Resources are client ids, topics or names of devices. In them * stands for any text, ? for one character, and ${NAME} for the value of a variable such as device.
+                      description: 'Resources are client ids, topics or names of devices. In them * stands for any text, ? for one character, and ${NAME} for the value of a variable such as device. The wildcards of MQTT, + and #, are plain characters.'
                       items:
                         maxLength: 1024
                         type: string
@@ -476,7 +476,7 @@ spec:
                       description: Deny forbids the actions instead of allowing them.
                       type: boolean
                     resources:
-                      description: Resources are client ids, topics or names of devices. In them * stands for any text, ? for one character, and ${NAME} for the value of a variable such as device.
+                      description: 'Resources are client ids, topics or names of devices. In them * stands for any text, ? for one character, and ${NAME} for the value of a variable such as device. The wildcards of MQTT, + and #, are plain characters.'
                       items:
                         maxLength: 1024
                         type: string

@@ -12,6 +12,7 @@ spec:
     queue: shop-retry
   target:
     exchange: orders
+    routingKey: orders.retry
   userRef:
     name: shop
 status:

@@ -14,6 +14,7 @@ spec:
     queue: shop-retry
   target:
     exchange: orders
+    routingKey: orders.retry
   userRef:
     name: shop
 status:

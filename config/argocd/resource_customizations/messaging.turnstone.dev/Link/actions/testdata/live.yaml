@@ -12,5 +12,6 @@ spec:
     queue: shop-retry
   target:
     exchange: orders
+    routingKey: orders.retry
   userRef:
     name: shop

@@ -14,5 +14,6 @@ spec:
     queue: shop-retry
   target:
     exchange: orders
+    routingKey: orders.retry
   userRef:
     name: shop
