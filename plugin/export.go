@@ -49,8 +49,9 @@ func (p *plugin) exportCommand() *cobra.Command {
 			if withNamespace {
 				t.Namespace = b.Namespace
 			}
-			sources, subscriptions := withDeclarations(c.Context(), kube, p.wanted(list.Objects, vhost, unmanaged))
+			sources, subscriptions, unread := withDeclarations(c.Context(), kube, p.wanted(list.Objects, vhost, unmanaged))
 			made, skipped := manifest.Export(sources, t)
+			skipped = append(skipped, unread...)
 			var all []client.Object
 			for _, o := range made {
 				all = append(all, o)
@@ -86,17 +87,22 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 	return out
 }
 
-// withDeclarations gives sources their Kubernetes objects, as far as those can be read. It replaces the parts of Subscriptions by those.
-func withDeclarations(ctx context.Context, c *cluster.Cluster, sources []manifest.Source) (rest []manifest.Source, subscriptions []*v1.Subscription) {
+// withDeclarations gives sources their Kubernetes objects, and reports the kinds that cannot be read. It replaces the parts of
+// Subscriptions by those.
+func withDeclarations(ctx context.Context, c *cluster.Cluster, sources []manifest.Source) (rest []manifest.Source, subscriptions []*v1.Subscription, unread []admin.Skipped) {
 	declared, isListed := map[string]v1.Topology{}, map[string]bool{}
 	isExported := map[client.ObjectKey]bool{}
 	for _, s := range sources {
 		ref := topology.ObjectOf(s.Ref)
-		if namespace, _, ok := strings.Cut(ref, "/"); ok && s.Owner != object.LinkOwner && !isListed[namespace] {
-			isListed[namespace] = true
-			objects, _ := c.Topology(ctx, namespace, "") // without them, the manifests have what the broker has
+		namespace, _, isOfObject := strings.Cut(ref, "/")
+		if list := fmt.Sprintf("the %s objects of namespace %s", s.Kind, namespace); isOfObject && s.Owner != object.LinkOwner && slices.Contains(object.Kinds, s.Kind) && !isListed[list] {
+			isListed[list] = true
+			objects, err := c.ListKind(ctx, s.Kind, namespace, "")
+			if err != nil {
+				unread = append(unread, admin.Skipped{What: list, Why: "their manifests lack policies and references to Secrets: " + cluster.Explain(err).Error()})
+			}
 			for _, o := range objects {
-				declared[o.GetObjectKind().GroupVersionKind().Kind+" "+namespace+"/"+o.GetName()] = o
+				declared[string(s.Kind)+" "+namespace+"/"+o.GetName()] = o
 			}
 		}
 		if s.Declared = declared[string(s.Kind)+" "+ref]; s.Declared != nil && s.Declared.GetLabels()[parts.Label] != "" {
@@ -111,7 +117,7 @@ func withDeclarations(ctx context.Context, c *cluster.Cluster, sources []manifes
 		rest = append(rest, s)
 	}
 	slices.SortFunc(subscriptions, func(a, b *v1.Subscription) int { return strings.Compare(a.Name, b.Name) })
-	return rest, subscriptions
+	return rest, subscriptions, unread
 }
 
 // report prints the objects and fields that were skipped.

@@ -89,9 +89,13 @@ func (s *scope) listLinks(ctx context.Context) (all []object.Object, _ error) {
 	return all, nil
 }
 
-// linkURLs returns the URLs of links and rules, and adds the brokers that Link objects may name to a set.
+// linkURLs returns the URLs of links and rules, and adds to a set the brokers that Link objects of tenants may name.
 func (s *scope) linkURLs(ctx context.Context, all []object.Object, linked map[linkedBroker]bool) (urls resource.LinkURLs, err error) {
-	byUser := make(map[string][]string)
+	type declaredURLs struct {
+		ref  string
+		urls []string
+	}
+	byUser, declared := make(map[string][]string), make(map[string][]declaredURLs)
 	for _, o := range all {
 		var link object.LinkSpec
 		var rule object.RuleSpec
@@ -100,10 +104,8 @@ func (s *scope) linkURLs(ctx context.Context, all []object.Object, linked map[li
 			return urls, fmt.Errorf("read %s: %w", o.Key, err)
 		}
 		own := slices.Concat(link.Source.URLs, link.Target.URLs)
-		if namespace, _, isDeclared := strings.Cut(o.Ref, "/"); isDeclared && o.Owner != "" {
-			for _, service := range resource.ServicesIn(s.broker, own) {
-				linked[linkedBroker{service, namespace}] = true
-			}
+		if o.Owner != "" && len(own) > 0 {
+			declared[link.User] = append(declared[link.User], declaredURLs{o.Ref, own})
 		}
 		for _, a := range rule.AllActions() {
 			if a.Webhook != nil {
@@ -118,8 +120,16 @@ func (s *scope) linkURLs(ctx context.Context, all []object.Object, linked map[li
 	for user, own := range byUser {
 		if slices.Contains(administrators, user) {
 			urls.Administrators = append(urls.Administrators, own...)
-		} else {
-			urls.Tenants = append(urls.Tenants, own...)
+			continue
+		}
+		urls.Tenants = append(urls.Tenants, own...)
+		for _, link := range declared[user] {
+			namespace, _, isOfObject := strings.Cut(link.ref, "/")
+			for _, service := range resource.ServicesIn(s.broker, link.urls) {
+				if isOfObject {
+					linked[linkedBroker{service, namespace}] = true
+				}
+			}
 		}
 	}
 	return urls, err

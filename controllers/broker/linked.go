@@ -7,10 +7,13 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -70,10 +73,15 @@ func (s *scope) addressesOf(ctx context.Context, l linkedBroker) ([]string, erro
 		return service.Spec.ClusterIPs, nil
 	}
 	var users v1.UserList
-	if err := s.Live.List(ctx, &users, client.InNamespace(l.from), client.MatchingFields{"spec.brokerRef.name": b.Name}); err != nil {
+	err := s.Live.List(ctx, &users, client.InNamespace(l.from), client.MatchingFields{"spec.brokerRef.name": b.Name})
+	if err != nil && !apierrors.IsForbidden(err) { // the namespace may be another operator's
 		return nil, err
 	}
-	if !slices.ContainsFunc(users.Items, func(u v1.User) bool { return u.Spec.BrokerRef.Namespace == b.Namespace && u.Status.Binding != nil }) {
+	isAdmitted := func(u v1.User) bool {
+		ready := meta.FindStatusCondition(u.Status.Conditions, condition.Ready)
+		return u.Spec.BrokerRef.Namespace == b.Namespace && u.Status.Binding != nil && ready != nil && ready.Reason != condition.NamespaceNotAllowed
+	}
+	if !slices.ContainsFunc(users.Items, isAdmitted) {
 		return nil, nil
 	}
 	return service.Spec.ClusterIPs, nil

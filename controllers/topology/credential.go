@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -33,17 +34,20 @@ func (s *scope) examineCredentials(ctx context.Context, x *index) error {
 
 func (s *scope) examineCredential(e *entry, o *object.Object) {
 	applied := e.object.Common().Applied
-	switch m, isMarked := parseMark(o.Ref); {
+	m, isMarked := parseMark(o.Ref)
+	switch {
 	case e.isNewUser():
-		e.revokes = isMarked && m.deletion != v1.DeletionRetain
+		e.isOutdated = isMarked && m.deletion != v1.DeletionRetain
 	case applied != nil:
-		e.revokes = s.isOutdated(o, applied)
-		e.resend = e.revokes || int64(o.Revision) != applied.Revision
+		e.isOutdated = s.isOutdated(o, applied)
+		e.resend = e.isOutdated || int64(o.Revision) != applied.Revision
 	default:
 		e.resend = true
 	}
-	e.revokesKeys = e.revokes && !s.brokerState.lacks[object.KindRule] // a version without rules has no keys either
-	e.revokes = e.revokes || isDisabled(*o)
+	e.revokes = e.isOutdated || isDisabled(*o)
+	// Keys that were set in the broker stay with their object. A version without rules has no keys.
+	hasFormerKeys := m.hasKey || e.accessKey.current != "" || ObjectOf(o.Ref) != e.ref()
+	e.revokesKeys = e.isOutdated && hasFormerKeys && !s.brokerState.lacks[object.KindRule]
 }
 
 // isOutdated reports whether a resource has come back with a backup, and so may have a credential that has ended since.
@@ -51,13 +55,15 @@ func (s *scope) isOutdated(o *object.Object, applied *v1.Applied) bool {
 	return applied.Incarnation != s.incarnation || int64(o.Revision) < applied.Revision
 }
 
+// awaitsCredential are the reasons for which the credential of a translated object may be unknown.
+var awaitsCredential = []string{condition.SecretNotFound, condition.SecretNotShared, condition.ServiceBusMissing, condition.Invalid}
+
 // applyWithoutCredentials sends the specs of users and devices that wait for their credentials, so that they can be disabled and lose
 // tags meanwhile. It disables those with an outdated credential, and enables none.
 func (s *scope) applyWithoutCredentials(ctx context.Context, x *index) error {
 	keys, entries := map[object.Sum]uint8{}, map[object.Sum]*entry{}
 	for _, e := range s.entries {
-		waits := e.state.Reason == condition.SecretNotFound || e.state.Reason == condition.SecretNotShared
-		if !waits || !logsIn(e.kind.name) || e.deleting || e.planned || e.object.Common().Applied == nil {
+		if !slices.Contains(awaitsCredential, e.state.Reason) || e.sum == (object.Sum{}) || !logsIn(e.kind.name) || e.deleting || e.planned || e.object.Common().Applied == nil {
 			continue
 		}
 		if have := x.has(s.brokerState, e); have != (object.Sum{}) && (have != e.sum || x.isSuspect(e.record)) {

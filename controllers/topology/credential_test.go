@@ -8,6 +8,7 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -46,9 +47,12 @@ var _ = Describe("A credential that has ended", func() {
 		g.Expect(err).NotTo(HaveOccurred())
 		return spec
 	}
-	// giveKey stores an access key as for a User with spec.accessKey.
-	giveKey := func(ctx context.Context) {
+	// giveKey stores an access key as for a User with spec.accessKey, or else as the command line does.
+	giveKey := func(ctx context.Context, isDeclared bool) {
 		o := stored()
+		if isDeclared {
+			o.Ref += " with accessKey"
+		}
 		var err error
 		o.Spec, err = json.Marshal(object.UserSpec{SealedKeys: object.SealedKeys{Primary: "sealed"}})
 		Expect(err).NotTo(HaveOccurred())
@@ -81,8 +85,10 @@ var _ = Describe("A credential that has ended", func() {
 		declarePump(ctx)
 		token := func() string { return string(secretIn(ctx, b.namespace, topology.DeviceSecret("pump")).Data["token"]) }
 		admit := func() (string, error) { return b.node.AdmitDevice(ctx, "/", token()) }
-		giveKey(ctx)
+		operator.stop()
+		giveKey(ctx, true)
 		former, formerToken, backup := login(Default), token(), b.snapshot()
+		operator = serves.start()
 		patch(ctx, user, `{"spec":{"passwordRevision":1}}`)
 		patch(ctx, secretIn(ctx, b.namespace, topology.DeviceSecret("pump")), `{"data":{"token":null}}`)
 		expectReason(ctx, condition.Synced, user)
@@ -109,6 +115,16 @@ var _ = Describe("A credential that has ended", func() {
 		Entry("of a volume snapshot while the operator runs", false, true),
 		Entry("of a volume snapshot while the operator is away", true, true),
 	)
+
+	It("is not a key that was set in the broker", func(ctx SpecContext) {
+		giveKey(ctx, false)
+		b.restore(ctx, b.snapshot())
+		Eventually(func(g Gomega) string {
+			g.Expect(api.Get(ctx, client.ObjectKeyFromObject(user), user)).To(Succeed())
+			return user.Status.Applied.Incarnation
+		}, waitTimeout).Should(Equal(b.node.Incarnation()))
+		Expect(login(Default).SealedKeys.Primary).To(Equal("sealed"))
+	})
 
 	It("has no overlap left once the User says so", func(ctx SpecContext) {
 		patch(ctx, user, `{"spec":{"passwordRevision":1}}`)
@@ -146,7 +162,7 @@ var _ = Describe("A credential that has ended", func() {
 	})
 
 	It("does not pass to a later User with the same name", func(ctx SpecContext) {
-		giveKey(ctx)
+		giveKey(ctx, false)
 		former := login(Default)
 		b.hibernate(ctx)
 		remove(ctx, user)

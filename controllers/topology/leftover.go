@@ -22,8 +22,9 @@ import (
 //
 //   - Its object declares another resource now, as after the edit of a Binding. It is deleted once the broker has the new one.
 //   - Its object was deleted while the broker did not answer. It is deleted by the object's policy when the broker answers again.
-//   - The operator has not seen its object, as after a restore. The object may be about to come, so the resource stays
-//     until the MessageBroker is Options.ReleaseAfter old, and after that as long as it has data. A user or a device is disabled meanwhile.
+//   - The operator has not seen its object, as after a restore. The object may be about to come, so the resource stays for
+//     Options.ReleaseAfter, and after that as long as it has data. A user or a device is disabled meanwhile. For a broker that has had its
+//     objects before, that time counts from the creation of the MessageBroker.
 //
 // A retained resource loses its mark, and is no leftover.
 type leftover struct {
@@ -44,6 +45,7 @@ type removal struct {
 
 // removeLeftovers deletes the resources that are due, after the wanted ones were applied.
 func (r *Reconciler) removeLeftovers(ctx context.Context, s *scope) error {
+	s.hasItsObjects = !s.brokerState.swept && r.index.wasApplied(s.brokerState)
 	err := s.list(ctx, r.index.unexaminedIn(s.brokerState), func(key object.Sum, o *object.Object) { r.examine(s, key, o) })
 	if err != nil {
 		return err
@@ -143,7 +145,7 @@ func (r *Reconciler) leftoverOf(s *scope, o *object.Object) *leftover {
 		return nil
 	}
 	l := &leftover{Object: object.Object{Key: o.Key, Ref: o.Ref}, mark: m, id: idOf(kindIndex(o.Kind), namespace, name), found: time.Now()}
-	if !s.brokerState.swept { // its object went unseen; only the objects of a new MessageBroker may still be on their way
+	if s.hasItsObjects {
 		l.found = s.broker.CreationTimestamp.Time
 	}
 	if logsIn(o.Kind) {
@@ -162,6 +164,18 @@ func (r *Reconciler) examine(s *scope, key object.Sum, o *object.Object) {
 		m.leftovers[key] = l
 	}
 	delete(m.unexamined, key)
+}
+
+// wasApplied reports whether the status of any object shows that it has been in a broker.
+func (x *index) wasApplied(m *brokerState) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, r := range m.byKey {
+		if r.traits.Value().incarnation != "" {
+			return true
+		}
+	}
+	return false
 }
 
 func (x *index) unexaminedIn(m *brokerState) map[object.Sum]uint8 {

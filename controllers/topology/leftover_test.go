@@ -137,8 +137,9 @@ var _ = Describe("A resource that no object declares", func() {
 		operator := serves.start()
 		permission := &v1.Permission{ObjectMeta: in(b.namespace, "p"), Spec: v1.PermissionSpec{BrokerRef: toBroker, User: "app", Read: ".*"}}
 		b.apply(ctx, "", object.KindUser, "", "app", object.UserSpec{NoPassword: true}, "")
-		create(ctx, permission)
-		expectReason(ctx, condition.Synced, permission)
+		stays := queue("stays", "")
+		create(ctx, permission, stays)
+		expectReason(ctx, condition.Synced, permission, stays)
 		b.hibernate(ctx)
 		remove(ctx, permission)
 		expectGone(ctx, permission)

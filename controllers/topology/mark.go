@@ -18,20 +18,31 @@ import (
 type mark struct {
 	object, broker string // NAMESPACE/NAME
 	deletion       v1.DeletionPolicy
+	hasKey         bool // the access keys of the user are the operator's
 }
 
-const markFormat = "%s in %s deletionPolicy %s"
+const (
+	markFormat = "%s in %s deletionPolicy %s"
+	markOfKey  = " with accessKey"
+)
 
 func markOf(o v1.Topology) mark {
-	return mark{o.GetNamespace() + "/" + o.GetName(), brokerOf(o).String(), o.Deletion()}
+	u, isUser := o.(*v1.User)
+	return mark{o.GetNamespace() + "/" + o.GetName(), brokerOf(o).String(), o.Deletion(), isUser && u.Spec.AccessKey != nil}
 }
 
-func (m mark) String() string { return fmt.Sprintf(markFormat, m.object, m.broker+",", m.deletion) }
+func (m mark) String() string {
+	text := fmt.Sprintf(markFormat, m.object, m.broker+",", m.deletion)
+	if m.hasKey {
+		text += markOfKey
+	}
+	return text
+}
 
 // parseMark returns the mark in a ref; ok is false for an unmarked one.
 func parseMark(ref string) (m mark, ok bool) {
 	_, err := fmt.Sscanf(ref, markFormat, &m.object, &m.broker, &m.deletion)
-	m.broker = strings.TrimSuffix(m.broker, ",")
+	m.broker, m.hasKey = strings.TrimSuffix(m.broker, ","), strings.HasSuffix(ref, markOfKey)
 	return m, err == nil
 }
 

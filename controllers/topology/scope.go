@@ -33,6 +33,8 @@ type scope struct {
 
 	incarnation string
 	revision    uint64
+	// hasItsObjects means that the broker answers again and had objects before, so that no more of them are on their way.
+	hasItsObjects bool
 }
 
 // entry is one Kubernetes object with the wanted object in the broker, and the result.
@@ -58,6 +60,7 @@ type entry struct {
 	secret  secret          // of a user; a link has only the version
 	link    json.RawMessage // the spec of a link with the values of its Secrets
 
+	isOutdated bool // the broker may have a credential that has ended
 	// revokes means that the broker's password has ended, so that it gets no overlap; revokesKeys that its access keys have ended too.
 	revokes, revokesKeys bool
 	revision             uint64 // of its resource, if this reconcile has applied that

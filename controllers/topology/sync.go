@@ -208,7 +208,7 @@ func (r *Reconciler) compare(s *scope) []*entry {
 			asked = append(asked, e)
 		case !e.deleting && have == (object.Sum{}) && isOnce(e.object) && e.given(s.incarnation): // not even new secrets start it again
 			e.decide(condition.OK(condition.Synced, ""))
-		case e.deleting, e.newSecrets(), have == e.sum && e.resend && e.mayResend():
+		case e.deleting, e.newSecrets(), e.isOutdated && logsIn(e.kind.name), have == e.sum && e.resend && e.mayResend():
 			asked = append(asked, e)
 		case have == e.sum:
 			e.decide(condition.OK(condition.Synced, ""))

@@ -124,7 +124,7 @@ func (c *Cluster) Topology(ctx context.Context, namespace, broker string) ([]v1.
 	var out []v1.Topology
 	var unknown []error
 	for _, kind := range object.Kinds {
-		some, err := c.listKind(ctx, kind, namespace, broker)
+		some, err := c.ListKind(ctx, kind, namespace, broker)
 		switch {
 		case meta.IsNoMatchError(err) || apierrors.IsNotFound(err):
 			unknown = append(unknown, err)
@@ -139,8 +139,8 @@ func (c *Cluster) Topology(ctx context.Context, namespace, broker string) ([]v1.
 	return out, nil
 }
 
-// listKind returns the objects of a kind.
-func (c *Cluster) listKind(ctx context.Context, kind object.Kind, namespace, broker string) (out []v1.Topology, err error) {
+// ListKind returns the objects of a kind.
+func (c *Cluster) ListKind(ctx context.Context, kind object.Kind, namespace, broker string) (out []v1.Topology, err error) {
 	list, err := Scheme.New(v1.GroupVersion.WithKind(string(kind) + "List"))
 	if err != nil {
 		return nil, err // a kind without a type: a bug

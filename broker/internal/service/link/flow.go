@@ -161,6 +161,7 @@ func (f *flow) recheck() {
 // observe counts the source's queue and watches the target's answers, until ctx ends. A flow that keeps up costs its source no counts.
 func (f *flow) observe(ctx context.Context) {
 	queue, counts := f.from.(end.Queue)
+	isUnbound := false
 	for waiting := 1; syncs.Sleep(countInterval, ctx.Done()); {
 		if since := f.answered.Load(); since != 0 && !f.isPatient && time.Since(time.Unix(0, since)) >= silenceTimeout {
 			f.answered.CompareAndSwap(since, time.Now().UnixNano())
@@ -170,9 +171,13 @@ func (f *flow) observe(ctx context.Context) {
 			f.progress.fail(err)
 		}
 		if own, ok := queue.(*local.End); ok {
-			if err := own.Rebind(ctx); err != nil && ctx.Err() == nil {
+			err := own.Rebind(ctx)
+			if err != nil && ctx.Err() == nil {
 				f.progress.fail(fmt.Errorf("source: %w", err))
+			} else if isUnbound {
+				f.wake.Raise() // the pump reports that it runs again
 			}
+			isUnbound = err != nil
 		}
 		before := f.progress.snapshot()
 		if !counts || waiting+before.InFlight == 0 && before.State == client.LinkRunning && f.spec.Mode != object.LinkOnce {
