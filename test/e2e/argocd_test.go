@@ -36,7 +36,8 @@ func startArgoCD(ctx SpecContext, source string) argoCD {
 	daemon("redis-server", "--bind", "127.0.0.1", "--port", redis, "--save", "")
 	daemon("argocd-repo-server", cache, "--address=127.0.0.1", "--port="+server, "--metrics-address=127.0.0.1", "--metrics-port=0", "--disable-tls")
 	daemon("argocd-application-controller", cache, "--repo-server=127.0.0.1:"+server, "--repo-server-plaintext", "--metrics-port=0",
-		"--kubeconfig="+os.Getenv("KUBECONFIG"), "--namespace="+string(argoSpace), "--persist-resource-health")
+		"--kubeconfig="+os.Getenv("KUBECONFIG"), "--namespace="+string(argoSpace), "--persist-resource-health",
+		"--app-resync=20", "--app-resync-jitter=0") // Argo CD notices only by a resync that a CRD has become established
 	return a
 }
 
