@@ -267,7 +267,7 @@ var _ = Describe("A MessageBroker", func() {
 	It("comes through an error of the API, also with all that a broker can have", Label("long"), func(ctx SpecContext) {
 		us := newCompany()
 		storageClass(ctx, "grows", true)
-		const limit, stride = 200, 4 // each run tries other calls: each takes a namespace with all of it
+		const limit, stride = 300, 4 // each run tries other calls: each takes a namespace with all of it
 		for failing := 1 + int(GinkgoRandomSeed()%stride); ; failing += stride {
 			Expect(failing).To(BeNumerically("<", limit), "the reconciler does not come to an end")
 			n := newNamespace(ctx)

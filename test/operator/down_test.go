@@ -38,7 +38,7 @@ var _ = Describe("make down in the current cluster", func() {
 			return string(said), err
 		}
 		said, err := shell(`
-			cp -R --parents hack/down hack/steps.sh hack/cluster.sh hack/check.yaml config/samples charts "$ROOT"
+			cp -R --parents hack/down hack/steps.sh hack/cluster.sh hack/check.yaml config/crd/bases config/samples charts "$ROOT"
 			ln -s /bin/true "$ROOT/hack/tool"   # stands in for helm
 			kubectl apply -k config/samples
 			kubectl apply -n default -f hack/check.yaml`)
