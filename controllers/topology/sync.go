@@ -396,7 +396,7 @@ func (e *entry) refused(r object.Result) {
 	}
 	switch r.Reason {
 	case object.ReasonMissing:
-		e.decide(condition.Waiting(condition.Missing, strings.TrimSuffix(r.Message, " first, or in the same request")))
+		e.decide(condition.Waiting(condition.Missing, strings.TrimSuffix(r.Message, ", or in the same request")))
 	case object.ReasonUnavailable:
 		e.decide(condition.Waiting(condition.BrokerUnavailable, r.Message))
 	case object.ReasonNotEmpty:
