@@ -88,7 +88,7 @@ func parse() options {
 	flag.DurationVar(&o.deletionTimeout, "deletion-timeout", 5*time.Minute, "how long a deletion waits for a broker that does not answer")
 	flag.DurationVar(&o.deletionTimeout, "deletion-patience", o.deletionTimeout, "deprecated: use --deletion-timeout")
 	flag.StringVar(&o.owner, "owner", topology.DefaultOwner, "owner name recorded on objects in brokers; must differ between operators that share a broker")
-	flag.IntVar(&o.workers, "workers", 8, "half the number of concurrent writes to the API server")
+	flag.IntVar(&o.workers, "workers", 16, "half the number of concurrent writes to the API server")
 	flag.Float64Var(&o.queueStatusWrites, "queue-status-writes", 10, "maximum Queue status updates per second for changes of depth, consumers or rates")
 	printVersion := flag.Bool("version", false, "print version and commit")
 	flag.Parse()

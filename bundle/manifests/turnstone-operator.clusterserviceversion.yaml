@@ -698,7 +698,7 @@ spec:
                 - --cluster-domain=cluster.local
                 - --log-level=info
                 - --deletion-timeout=5m
-                - --workers=8
+                - --workers=16
                 - --owner=turnstone-operator
                 - --leader-election-id=turnstone-operator
                 - --queue-status-writes=10

@@ -68,7 +68,7 @@ deletionTimeout: ""
 owner: turnstone-operator
 
 # Half the number of concurrent writes to the API server.
-workers: 8
+workers: 16
 
 # Networks that connection Secrets may point to, such as 10.0.0.0/8. Empty forbids connection Secrets.
 connectionNetworks: []

@@ -95,7 +95,7 @@ func SetupWithManager(ctx context.Context, m ctrl.Manager, o Options) error {
 	o.Gather = orElse(o.Gather, 100*time.Millisecond)
 	o.Refresh = orElse(o.Refresh, 30*time.Second)
 	o.ReleaseAfter = orElse(o.ReleaseAfter, 5*time.Minute)
-	o.Concurrency = orElse(o.Concurrency, 8)
+	o.Concurrency = orElse(o.Concurrency, 16)
 	o.QueueStatusWrites = orElse(o.QueueStatusWrites, 10)
 	o.Owner = orElse(o.Owner, DefaultOwner)
 	if o.Foreign == nil {
