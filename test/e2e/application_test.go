@@ -39,7 +39,7 @@ var _ = Describe("Argo CD", Ordered, func() {
 
 	BeforeAll(func(ctx SpecContext) {
 		source := os.Getenv("TURNSTONE_E2E_ARGOCD")
-		if source == "" {
+		if source == "" { // the step argocd of the long tier runs these specs on a cluster of their own
 			Skip("needs a cluster without the chart, and the programs that ARGOCD=1 hack/e2e installs")
 		}
 		argo = startArgoCD(ctx, source)

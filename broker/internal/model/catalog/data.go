@@ -7,7 +7,7 @@ import (
 )
 
 // CountData adds what an owner loses with an object, and cannot declare again. Clients declare their exchanges, queues and bindings
-// again by themselves, but nobody knows a link's secrets or a queue's generated keys.
+// again, but they cannot recreate a link's secrets or a queue's generated keys.
 func CountData(into *object.Data, o *object.Object, owner string) {
 	switch row := kinds[o.Kind]; {
 	case row.counter != nil && owner != "" && owner != Anyone && o.Owner != owner:
