@@ -142,13 +142,19 @@ func (e *End) Rebind(ctx context.Context) error {
 	if err != nil || !e.wasBound.Load() || v.Queues.Lookup(e.Buffer) == nil {
 		return nil // the pump reports what is missing
 	}
-	present := v.Exchanges.BindingsOf(e.Buffer)
-	for _, w := range e.bindings(v) {
-		if !slices.ContainsFunc(present, func(b hub.Binding) bool { return w.Source == b.Source && w.Key == b.Key }) {
-			return e.bind(ctx, v)
-		}
+	if len(without(e.bindings(v), v.Exchanges.BindingsOf(e.Buffer))) > 0 {
+		return e.bind(ctx, v)
 	}
 	return nil
+}
+
+// without returns the bindings whose source and key none of some others has.
+func without(bindings, others []hub.Binding) []hub.Binding {
+	isOther := make(map[[2]string]bool, len(others))
+	for _, b := range others {
+		isOther[[2]string{b.Source, b.Key}] = true
+	}
+	return slices.DeleteFunc(slices.Clone(bindings), func(b hub.Binding) bool { return isOther[[2]string{b.Source, b.Key}] })
 }
 
 // bind gives the buffer the bindings of the link, and no others.
@@ -158,11 +164,9 @@ func (e *End) bind(ctx context.Context, v *hub.VirtualHost) error {
 	if e.IsCurrent != nil && !e.IsCurrent() { // asked afterwards, so no binding of a newer spec is removed
 		return nil
 	}
-	for _, b := range present {
-		if !slices.ContainsFunc(wanted, func(w hub.Binding) bool { return w.Source == b.Source && w.Key == b.Key }) {
-			if err := v.Exchanges.Unbind(ctx, e.Access, b); err != nil {
-				return err
-			}
+	for _, b := range without(present, wanted) {
+		if err := v.Exchanges.Unbind(ctx, e.Access, b); err != nil {
+			return err
 		}
 	}
 	for _, b := range wanted {
