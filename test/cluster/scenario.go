@@ -199,9 +199,10 @@ func (r *round) rollingUpgrade() error {
 		}
 	}
 	var present brokers.Version
+	keepsMessages := func() error { return r.refusesToDeleteMessages(nodes[0]) }
 	return steps(
 		install(nodes[0], present), install(nodes[0], *r.old),
-		install(nodes[0], present), install(nodes[1], present), install(nodes[2], present),
+		install(nodes[0], present), keepsMessages, install(nodes[1], present), keepsMessages, install(nodes[2], present),
 		func() error { return r.sleep(2 * time.Second) },
 		func() error { return r.takeDown("kill", r.some(1), (*brokers.Node).Kill) },
 	)
