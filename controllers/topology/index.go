@@ -198,7 +198,10 @@ func idOf(kind int, namespace, name string) id {
 }
 
 // put adds an object as the API server has it now. The object belongs to the index.
-func (x *index) put(kind int, o v1.Topology, epoch uint8) error {
+func (x *index) put(kind int, o v1.Topology, epoch uint8) error { return x.putFor(nil, kind, o, epoch) }
+
+// putFor is put for a new version of a record; it does nothing once that record is dropped. A nil record is any, or none.
+func (x *index) putFor(only *record, kind int, o v1.Topology, epoch uint8) error {
 	if x.knows(kind, o, epoch) {
 		return nil
 	}
@@ -227,6 +230,9 @@ func (x *index) put(kind int, o v1.Topology, epoch uint8) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	r := x.records.get(fresh.id)
+	if only != nil && r != only {
+		return nil
+	}
 	if r != nil && r.brokerState.key != broker {
 		x.remove(r)
 		r = nil
@@ -382,12 +388,12 @@ func (x *index) isLeaving(r *record) bool {
 }
 
 // wrote adds an object that the operator itself wrote, before the watch returns it; a version that the watch
-// returned meanwhile is newer.
+// returned meanwhile is newer. So is a deletion: the API server may complete one in spite of a finalizer that was added at the same moment.
 func (x *index) wrote(r *record, o v1.Topology) error {
 	x.mu.Lock()
 	epoch := r.epoch
 	x.mu.Unlock()
-	return x.put(int(r.id.kind), o.DeepCopyObject().(v1.Topology), epoch)
+	return x.putFor(r, int(r.id.kind), o.DeepCopyObject().(v1.Topology), epoch)
 }
 
 // drop removes a deleted object.
