@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -104,6 +105,9 @@ func (c *connection) becomeOrdinary() error {
 	access, err := c.Authenticate(ctx, cr)
 	if err != nil {
 		c.endpoint.stats.Refused.Add(1)
+		if errors.Is(err, auth.ErrBusy) {
+			return fault.Connection(frame.ConnectionForced, "%v", err)
+		}
 		return fault.Connection(frame.UnauthorizedAccess, "send a token to %s first, or log in with SASL", servicebus.TokenAddress)
 	}
 	d := c.dialect

@@ -38,12 +38,18 @@ func (s *Server) HandleHeader() bool {
 	case h.ID == frame.ProtocolSASL && !s.isLoggedIn():
 		s.sendHeader(frame.ProtocolSASL, awaitInit)
 		s.send(&frame.SASLMechanisms{Mechanisms: s.mechanisms()})
-	case h.ID == frame.ProtocolAMQP && (s.isLoggedIn() || s.logInImplicitly()):
+	case h.ID == frame.ProtocolAMQP && s.isLoggedIn():
 		s.sendHeader(frame.ProtocolAMQP, Done)
 	case s.isLoggedIn():
 		s.refuseHeader(errors.New("client begins SASL anew"))
+	case h.ID == frame.ProtocolTLS:
+		s.refuseHeader(errors.New("client asks for TLS inside the connection: connect to a listener with TLS"))
 	default:
-		s.refuseHeader(errors.New("client uses no SASL, and those without a user name are not admitted"))
+		if err := s.logInImplicitly(); err != nil {
+			s.refuseHeader(fmt.Errorf("client uses no SASL: %w", err))
+		} else {
+			s.sendHeader(frame.ProtocolAMQP, Done)
+		}
 	}
 	c.In.Take(n)
 	return true
@@ -98,7 +104,7 @@ func (s *Server) answer(out []byte, access *auth.Access, err error) {
 	case err != nil:
 		s.Refusals.Add(1)
 		code := frame.SASLAuthenticationFail
-		if errors.Is(err, context.DeadlineExceeded) {
+		if errors.Is(err, auth.ErrBusy) || errors.Is(err, context.DeadlineExceeded) {
 			code = frame.SASLTemporaryError
 		}
 		s.Conn.Log(slog.LevelWarn, "login refused", "error", auth.Reason(err))

@@ -4,6 +4,7 @@ package sasl
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 
@@ -54,16 +55,19 @@ func (s *Server) takesTokens() bool { return config.IsServiceBus(s.Conn.Listener
 // isLoggedIn reports whether the client may send its open.
 func (s *Server) isLoggedIn() bool { return s.Conn.Access != nil || s.deferred }
 
-// logInWithKey reports whether a response of PLAIN has the name of a shared access key and that key.
-func (s *Server) logInWithKey(response []byte) bool {
+// logInWithKey sets the grant if a response of PLAIN has the name of a shared access key and that key. Another secret may be the user's
+// password, so the only error is auth.ErrBusy.
+func (s *Server) logInWithKey(response []byte) (err error) {
 	parts := strings.Split(string(response), "\x00") // RFC 4616 §2
 	if len(parts) != 3 || !s.Keys.HasKey(parts[1]) {
-		return false
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.Conn.Config.Limits.ConnectTimeout())
 	defer cancel()
-	s.Grant, _ = s.Keys.VerifyKey(ctx, s.Conn.Credentials(), parts[1], parts[2]) // it may be the user's password
-	return s.Grant != nil
+	if s.Grant, err = s.Keys.VerifyKey(ctx, s.Conn.Credentials(), parts[1], parts[2]); errors.Is(err, auth.ErrBusy) {
+		return err
+	}
+	return nil
 }
 
 // credentials returns the credentials that the connection itself has: the peer's address and certificate.
@@ -74,19 +78,18 @@ func (s *Server) credentials() auth.Credentials {
 }
 
 // logInImplicitly logs in a client that uses no SASL: by its certificate, or anonymously where that is allowed. 5 §5.3.2
-func (s *Server) logInImplicitly() bool {
+func (s *Server) logInImplicitly() (err error) {
 	if s.deferred = s.takesTokens(); s.deferred {
-		return true
+		return nil
 	}
 	cr := s.credentials()
 	if cr.Certificate == nil && !s.Authority.AllowsAnonymous(cr.Peer, cr.Listener) {
 		s.Conn.AuditRefusedLogin(cr, auth.ErrAnonymous)
-		return false
+		return auth.ErrAnonymous
 	}
 	cr.Anonymous = true
-	var err error
 	s.Conn.Access, err = s.authenticate(cr)
-	return err == nil
+	return err
 }
 
 func (s *Server) authenticate(cr auth.Credentials) (*auth.Access, error) {
@@ -102,8 +105,13 @@ func (s *Server) begin(mechanism string, response []byte) (out []byte, access *a
 	case mechanism == anonymousMechanism || mechanism == tokenMechanism:
 		s.deferred = true
 		return nil, nil, nil
-	case mechanism == auth.MechanismPlain && s.logInWithKey(response):
-		return nil, s.Grant.Access, nil
+	case mechanism == auth.MechanismPlain:
+		if err := s.logInWithKey(response); err != nil {
+			return nil, nil, err
+		}
+		if s.Grant != nil {
+			return nil, s.Grant.Access, nil
+		}
 	}
 	switch mechanism {
 	case externalMechanism:
