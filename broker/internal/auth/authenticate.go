@@ -5,6 +5,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"net/netip"
+	"net/url"
+	"strings"
 )
 
 // Credentials are a peer's user name, password, certificate and address.
@@ -106,3 +108,14 @@ const maxLogged = 100
 
 // refuse returns ErrCredentials, and for the log the user as whom the client failed to log in.
 func refuse(user, why string) error { return Refusal("user %.*q: %s", maxLogged, user, why) }
+
+// UnescapeName returns a name of the form VHOST:USER that a client has left as its URL had it, with an escaped colon. Clients such as
+// Mosquitto's do so. Other names stay as they are.
+func UnescapeName(name string) string {
+	if strings.Contains(name, "%3A") && !strings.Contains(name, ":") {
+		if plain, err := url.PathUnescape(name); err == nil {
+			return plain
+		}
+	}
+	return name
+}

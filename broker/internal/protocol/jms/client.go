@@ -119,8 +119,9 @@ func (c *Client) credentials(wanted, user, password string) auth.Credentials {
 	}
 	cr := c.Credentials()
 	cr.VirtualHost, cr.User, cr.Password, cr.Certificate = object.DefaultVirtualHost, user, password, c.Certificate()
-	if colon := strings.LastIndexByte(user, ':'); colon >= 0 && exists(user[:colon]) && !h.Authority().HasUser(user) {
-		cr.VirtualHost, cr.User = user[:colon], user[colon+1:]
+	plain := auth.UnescapeName(user)
+	if colon := strings.LastIndexByte(plain, ':'); colon >= 0 && exists(plain[:colon]) && !h.Authority().HasUser(user) {
+		cr.VirtualHost, cr.User = plain[:colon], plain[colon+1:]
 	} else if wanted != "" && exists(wanted) {
 		cr.VirtualHost = wanted
 	}

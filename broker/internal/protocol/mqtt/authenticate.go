@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -257,14 +256,9 @@ func (l *login) named(vhost, user string) auth.Credentials {
 // defaultVirtualHost is that of user names without one.
 const defaultVirtualHost = "/"
 
-// splitUser reads a user name, which can name a virtual host: vhost:user. In a URL that colon is escaped, and clients such as
-// Mosquitto's send it so.
+// splitUser reads a user name, which can name a virtual host: vhost:user.
 func splitUser(name string) (vhost, user string, placed bool) {
-	if strings.Contains(name, "%3A") && !strings.Contains(name, ":") {
-		if plain, err := url.PathUnescape(name); err == nil {
-			name = plain
-		}
-	}
+	name = auth.UnescapeName(name)
 	if at := strings.LastIndexByte(name, ':'); at >= 0 {
 		return name[:at], name[at+1:], true
 	}
