@@ -116,7 +116,7 @@ func (p *plugin) diffOf(ctx context.Context, c *cluster.Cluster, b *v1.MessageBr
 	}
 	isOfLink := manifest.OfLinks(list.Objects)
 	for _, o := range list.Objects {
-		if _, left := has[o.Key]; left && !o.Kind.IsPassing() && !isOfLink(o) {
+		if _, left := has[o.Key]; left && !o.Kind.IsPassing() && !isOfLink(o) && !o.IsLoginRelease() { // an older image lists the release
 			out = append(out, leftOver(broker, o))
 		}
 	}

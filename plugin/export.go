@@ -79,7 +79,7 @@ func (p *plugin) wanted(objects []object.Object, vhost string, unmanaged bool) (
 	for _, o := range objects {
 		in := o.VirtualHost == vhost || o.Kind == object.KindVirtualHost && o.Name == vhost
 		isManaged := o.Owner != "" && o.Owner != object.LinkOwner // manifest.Export leaves out what links have made
-		if vhost != "" && !in || unmanaged && isManaged || o.Kind.IsPassing() && o.Owner == "" {
+		if vhost != "" && !in || unmanaged && isManaged || o.Kind.IsPassing() && o.Owner == "" || o.IsLoginRelease() {
 			continue
 		}
 		out = append(out, manifest.Source{Object: o})

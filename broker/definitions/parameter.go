@@ -37,13 +37,13 @@ var ofInstallation = []string{"internal_cluster_id", "imported_definition_hash_v
 // RecordPrefix begins the names of the global parameters in which the broker records what it has imported at its start.
 const RecordPrefix = "turnstone.imported."
 
-// IsRecord reports whether an object is such a parameter. It concerns only this broker's files, so no list or export has it.
+// IsRecord reports whether an object is such a parameter, or the release of logins. It concerns only this broker, so no list or export has it.
 func IsRecord(k object.Key) bool {
-	return k.Kind == object.KindGlobalParameter && strings.HasPrefix(k.Name, RecordPrefix)
+	return k.Kind == object.KindGlobalParameter && strings.HasPrefix(k.Name, RecordPrefix) || k.IsLoginRelease()
 }
 
 func (i *importer) globalParameter(at string, p parameter) {
-	if strings.HasPrefix(p.Name, RecordPrefix) {
+	if IsRecord(object.Key{Kind: object.KindGlobalParameter, Name: p.Name}) {
 		return
 	}
 	spec := object.GlobalParameterSpec{Value: p.Value}

@@ -254,7 +254,7 @@ type TopicRule struct {
 	Subscribe bool   `json:"subscribe,omitempty"`
 }
 
-// GlobalParameterSpec is a value that tools keep in the broker under a name. Only ClusterName has an effect.
+// GlobalParameterSpec is a value that tools keep in the broker under a name. Only ClusterName and LoginRelease have an effect.
 type GlobalParameterSpec struct {
 	Value json.RawMessage `json:"value"`
 }

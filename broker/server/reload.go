@@ -53,7 +53,7 @@ func (s *Server) watchFiles(ctx context.Context) error {
 				s.logger.Info("reload requested")
 			}
 			crash.Each(crash.Task{Logger: s.logger, Text: "files were not read again because of an internal error; please report it"},
-				s.reloadCertificates, s.settings.followMemory, s.settings.reload, s.reloadLoginSources, func() { s.passwords.reload(ctx) })
+				s.reloadCertificates, s.settings.followMemory, s.settings.reload, s.reloadLoginSources, s.reloadLoginHold, func() { s.passwords.reload(ctx) })
 		}
 	}))
 	return nil

@@ -332,6 +332,10 @@ func (s *Server) openHub(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	hold, err := readLoginHold(s.options.ConfigFile)
+	if err != nil {
+		return err
+	}
 	began := time.Now()
 	s.disk = vfs.NewWatched(s.volume)
 	formats := mapping.Formats{Logger: s.logger}
@@ -339,6 +343,7 @@ func (s *Server) openHub(ctx context.Context) error {
 		Config: s.options.Config, FS: s.disk, Dir: filepath.Join(s.options.Config.DataDir, journalFolder),
 		Incarnation: incarnation, Logger: s.logger, Fatal: s.fatal, Formats: formats, Selector: filter.Compiler(formats),
 		JSONProperties: mapping.JSONProperties, Peers: s.peerOptions(ctx), Version: s.options.Version, EncryptionKeys: s.encryption,
+		LoginHold: hold,
 	})
 	if err != nil {
 		return s.refusal(err)

@@ -43,6 +43,7 @@ var steps = []step{
 	{"replicas", replicas, nil},
 	{"login files", loginFiles, []string{"spec"}},
 	{"configuration", configuration, append([]string{"spec", "replicas", "login files"}, mounted...)},
+	{"login hold", holdLogins, nil},
 	{"access", access, []string{"spec", "replicas"}},
 	{"services", services, []string{"spec"}},
 	{"admin service", adminService, nil},

@@ -88,6 +88,7 @@ type reconcileState struct {
 	links       []linkReading        // those that are not written yet
 	leftoversAt time.Time            // when a leftover is due; zero for never
 	swept       bool                 // its leftovers were looked for since its fingerprint changed
+	release     loginRelease
 }
 
 // reachability is the result of the last attempt to reach a broker.
@@ -464,6 +465,9 @@ func (x *index) due(m *brokerState, now time.Time) time.Duration {
 		next = append(next, m.verifyAt, m.depthsAt)
 		if !m.leftoversAt.IsZero() {
 			next = append(next, m.leftoversAt)
+		}
+		if !m.release.retry.IsZero() {
+			next = append(next, m.release.retry)
 		}
 		if m.records[linkKind]+m.records[ruleKind] > 0 {
 			next = append(next, m.linksAt)

@@ -3,7 +3,10 @@ package topology_test
 import (
 	"context"
 	"encoding/json"
+	"net/http"
+	"path"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -173,6 +176,51 @@ var _ = Describe("A credential that has ended", func() {
 		b.wake(ctx)
 		expectReason(ctx, condition.Synced, next)
 		expectOnlyAnotherPassword(former)
+	})
+
+	It("is disabled after a restore while a later User with the same object name waits", func(ctx SpecContext) {
+		backup := b.snapshot()
+		remove(ctx, user)
+		expectGone(ctx, user)
+		next := &v1.User{ObjectMeta: in(b.namespace, "shop"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "other"}}
+		next.Spec.PasswordSecretRef = &v1.PasswordReference{Name: "given"}
+		next.Spec.Secret = &v1.UserSecret{Name: "other"}
+		b.secret(ctx, "given", map[string]string{"password": "given"})
+		create(ctx, next)
+		expectReason(ctx, condition.Synced, next)
+		Expect(api.Delete(ctx, secretIn(ctx, b.namespace, "given"))).To(Succeed())
+		expectReason(ctx, condition.SecretNotFound, next)
+		b.restore(ctx, backup)
+		Eventually(login, waitTimeout).Should(HaveField("Disabled", BeTrue()))
+	})
+
+	It("has no deleted Permission after a restore", func(ctx SpecContext) {
+		p := &v1.Permission{ObjectMeta: in(b.namespace, "shop"), Spec: v1.PermissionSpec{BrokerRef: toBroker, User: "shop", Read: ".*"}}
+		create(ctx, p)
+		expectReason(ctx, condition.Synced, p)
+		backup := b.snapshot()
+		remove(ctx, p)
+		expectGone(ctx, p)
+		operator.stop()
+		b.restore(ctx, backup)
+		Expect(b.objects(object.KindPermission)).To(ConsistOf("shop"))
+		serves.start()
+		Eventually(b.having(object.KindPermission), waitTimeout).Should(BeEmpty())
+	})
+
+	It("keeps the logins held while its replacement cannot be read", func(ctx SpecContext) {
+		released := func() string { return string(b.node.Objects(object.KindGlobalParameter)[0].Spec) }
+		former, formerRelease := login(Default), released()
+		b.hibernate(ctx)
+		operator.stop()
+		b.secret(ctx, "given", map[string]string{"password": "given"})
+		patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"given"},"rotationOverlap":"0s"}}`)
+		b.wake(ctx)
+		var reads atomic.Int64
+		serves.fails = func(r *http.Request) bool { return path.Base(r.URL.Path) == "given" && reads.Add(1) <= 2 }
+		serves.start()
+		Eventually(released, waitTimeout).ShouldNot(Equal(formerRelease))
+		Expect(login(Default).PasswordHash).NotTo(Equal(former.PasswordHash))
 	})
 
 	It("is not retained by a User that the broker never had", func(ctx SpecContext) {

@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/churn"
 )
@@ -130,5 +131,38 @@ func TestLongestWaitingRecordsAreTakenFirst(t *testing.T) {
 		if got := x.take(m, time.Now()); !slices.Equal(got, want) {
 			t.Fatalf("a batch of %d begins with %s instead of %s", len(got), got[0].name, want[0].name)
 		}
+	}
+}
+
+func TestAnswerToAWriteRevivesNoDeletedObject(t *testing.T) {
+	x, kind := newIndex(DefaultOwner, 0), kindIndex(object.KindQueue)
+	q := &v1.Queue{Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}, VHost: "/"}}
+	q.Namespace, q.Name, q.ResourceVersion = "shop", "orders", "1"
+	if err := x.put(kind, q.DeepCopy(), 0); err != nil {
+		t.Fatal(err)
+	}
+	r := x.records.get(idOf(kind, q.Namespace, q.Name))
+	x.drop(kind, q.Namespace, q.Name)
+	q.ResourceVersion, q.Finalizers = "2", []string{Finalizer}
+	if err := x.wrote(r, q); err != nil {
+		t.Fatal(err)
+	}
+	if x.records.get(r.id) != nil {
+		t.Error("the index has the deleted object again")
+	}
+}
+
+func TestReleaseOfLoginsWaitsOnlyForEarlierLogins(t *testing.T) {
+	x, m := newIndex(DefaultOwner, 0), newBrokerState(types.NamespacedName{})
+	user, later := &record{id: idOf(userKind, "shop", "a")}, &record{id: idOf(deviceKind, "shop", "b")}
+	m.touch(user)
+	m.touch(&record{id: idOf(kindIndex(object.KindQueue), "shop", "c")})
+	if !x.hasEarlierLogins(m) {
+		t.Error("the release does not wait for a changed user")
+	}
+	m.touch(later)
+	m.forget(user)
+	if x.hasEarlierLogins(m) {
+		t.Error("the release waits for a queue, or for a later change")
 	}
 }

@@ -23,8 +23,8 @@ import (
 //   - Its object declares another resource now, as after the edit of a Binding. It is deleted once the broker has the new one.
 //   - Its object was deleted while the broker did not answer. It is deleted by the object's policy when the broker answers again.
 //   - The operator has not seen its object, as after a restore. The object may be about to come, so the resource stays for
-//     Options.ReleaseAfter, and after that as long as it has data. A user or a device is disabled meanwhile. For a broker that has had its
-//     objects before, that time counts from the creation of the MessageBroker.
+//     Options.ReleaseAfter, and after that as long as it has data. A user or a device is disabled meanwhile, and a permission is
+//     deleted at once. For a broker that has had its objects before, that time counts from the creation of the MessageBroker.
 //
 // A retained resource loses its mark, and is no leftover.
 type leftover struct {
@@ -215,13 +215,17 @@ func (x *index) dueLeftovers(s *scope, now time.Time, patience time.Duration) (d
 		case departed:
 			retained[key] = l.id.kind
 		case exists && !m.isInPlace(r, entries[r]):
+			// The name of a user or a device is immutable, so an object with another key is a successor.
+			if r.key != (object.Sum{}) && !external && l.mark.deletion != v1.DeletionRetain {
+				due = append(due, l.disabling()...)
+			}
 		case exists && !kinds[l.id.kind].holdsData():
 			due = append(due, l.deletion(v1.DeletionDelete))
 		case l.mark.deletion == v1.DeletionRetain:
 			retained[key] = l.id.kind
 		case external: // an operator of another cluster may have the object
 			delete(m.leftovers, key)
-		case now.Before(l.found.Add(patience)):
+		case now.Before(l.found.Add(patience)) && l.Kind != object.KindPermission:
 			m.expectLeftover(l.found.Add(patience))
 			due = append(due, l.disabling()...)
 		default:
@@ -327,6 +331,11 @@ func (s *scope) call(ctx context.Context, how func(context.Context, admin.ApplyR
 	response, err := how(ctx, admin.ApplyRequest{Owner: s.owner, Changes: changes})
 	if err == nil && len(response.Results) != len(changes) {
 		err = fmt.Errorf("broker answered %d results for %d changes", len(response.Results), len(changes))
+	}
+	for _, r := range response.Results {
+		if err == nil && logsIn(r.Kind) && r.Reason == object.ReasonUnavailable { // the logins must not be released without this change
+			err = fmt.Errorf("cannot change %s: %s", r.Key, r.Message)
+		}
 	}
 	return response, err
 }

@@ -135,14 +135,12 @@ var _ = Describe("A resource that no object declares", func() {
 
 	It("is deleted at once when an old broker wakes under a new operator", func(ctx SpecContext) {
 		operator := serves.start()
-		permission := &v1.Permission{ObjectMeta: in(b.namespace, "p"), Spec: v1.PermissionSpec{BrokerRef: toBroker, User: "app", Read: ".*"}}
-		b.apply(ctx, "", object.KindUser, "", "app", object.UserSpec{NoPassword: true}, "")
-		stays := queue("stays", "")
-		create(ctx, permission, stays)
-		expectReason(ctx, condition.Synced, permission, stays)
+		policy, stays := newPolicy(b.namespace, "p", "p", "1"), queue("stays", "")
+		create(ctx, policy, stays)
+		expectReason(ctx, condition.Synced, policy, stays)
 		b.hibernate(ctx)
-		remove(ctx, permission)
-		expectGone(ctx, permission)
+		remove(ctx, policy)
+		expectGone(ctx, policy)
 		operator.stop()
 		serves.wrap = func(c client.WithWatch) client.Client {
 			return interceptor.NewClient(c, interceptor.Funcs{Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
@@ -153,7 +151,7 @@ var _ = Describe("A resource that no object declares", func() {
 		}
 		serves.start()
 		b.wake(ctx)
-		Eventually(b.having(object.KindPermission), waitTimeout).Should(BeEmpty())
+		Eventually(b.having(object.KindPolicy), waitTimeout).Should(BeEmpty())
 	})
 
 	It("keeps its virtual host as long as it has messages", func(ctx SpecContext) {

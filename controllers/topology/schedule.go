@@ -52,8 +52,7 @@ func (x *index) exists(m *brokerState, b *v1.MessageBroker) bool {
 		m.state = unknown
 		m.touchAll(x, func(*record) bool { return true })
 	}
-	serves := !b.Hibernates() && condition.IsReady(b.Status.Conditions)
-	return m.count() > 0 || serves && (!m.swept || len(m.unexamined)+len(m.leftovers) > 0)
+	return m.count() > 0 || !b.Hibernates() && isServing(b) && (!m.swept || len(m.unexamined)+len(m.leftovers) > 0)
 }
 
 // silent records that a broker does not answer; it reports whether that has lasted long enough for the statuses.
@@ -68,6 +67,7 @@ func (x *index) silent(m *brokerState, err error) bool {
 		m.since = now
 	}
 	m.failures++
+	m.release.due = time.Time{}
 	m.err, m.next, m.verified, m.swept = err, now.Add(backoff(m.failures)), false, false
 	lasts := m.state == unreachable || certain(err) || now.Sub(m.since) >= silentAfter || m.state == unknown && m.failures > 1
 	if errorClass := errorClass(err); lasts && (m.state != unreachable || m.errorClass != errorClass) {

@@ -35,6 +35,7 @@ type scope struct {
 	revision    uint64
 	// hasItsObjects means that the broker answers again and had objects before, so that no more of them are on their way.
 	hasItsObjects bool
+	hadLogins     bool // the broker had users or devices of the operator before this reconcile
 }
 
 // entry is one Kubernetes object with the wanted object in the broker, and the result.

@@ -245,7 +245,13 @@ type serving struct {
 	subscriptions    bool           // their controller runs too
 	networks         []netip.Prefix // see connection.Pool; nil is loopback, where the tests' brokers are
 	wrap             func(client.WithWatch) client.Client
+	fails            func(*http.Request) bool // chooses the requests to the API server that fail; nil is none
 }
+
+// roundTripper is a function as an http.RoundTripper.
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func (v serving) start() *operator {
 	if v.networks == nil {
@@ -261,6 +267,14 @@ func (v serving) start() *operator {
 	}
 	guarded := rest.CopyConfig(restConfig)
 	guarded.Wrap(undecodable.Guard)
+	guarded.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(r *http.Request) (*http.Response, error) {
+			if v.fails != nil && v.fails(r) {
+				return nil, errInjected
+			}
+			return next.RoundTrip(r)
+		})
+	})
 	m, err := ctrl.NewManager(guarded, ctrl.Options{
 		Scheme: all, Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: &skip}, Cache: caches,
 		NewClient: func(c *rest.Config, o client.Options) (client.Client, error) {

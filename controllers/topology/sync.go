@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -37,6 +38,11 @@ func (r *Reconciler) applyToBroker(ctx context.Context, s *scope) {
 		return
 	}
 	r.index.answered(s.brokerState)
+	s.brokerState.release.retry = time.Time{}
+	if err := r.releaseLogins(ctx, s); err != nil {
+		log.FromContext(ctx).Error(err, "cannot let the broker admit its users and devices, retrying")
+		s.brokerState.release.retry, s.brokerState.swept = time.Now().Add(firstRetry), false
+	}
 	if r.index.named(s.brokerState) {
 		r.streams.follow(s)
 	} else {
@@ -164,6 +170,7 @@ func (r *Reconciler) exchange(ctx context.Context, s *scope) error {
 	if err := r.verify(ctx, s); err != nil {
 		return err
 	}
+	s.hadLogins = r.index.hasLogins(m)
 	if err := r.protectRetainedUsers(ctx, s); err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/time/rate"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
@@ -159,12 +160,17 @@ func orElse[T comparable](v, otherwise T) T {
 func matters(e event.UpdateEvent) bool {
 	was, is := e.ObjectOld.(*v1.MessageBroker), e.ObjectNew.(*v1.MessageBroker)
 	return was.Generation != is.Generation || was.Paused() != is.Paused() || was.DeletionTimestamp.IsZero() != is.DeletionTimestamp.IsZero() ||
-		condition.IsReady(was.Status.Conditions) != condition.IsReady(is.Status.Conditions) || takesKeys(was) != takesKeys(is)
+		condition.IsReady(was.Status.Conditions) != condition.IsReady(is.Status.Conditions) || isServing(was) != isServing(is) || takesKeys(was) != takesKeys(is)
+}
+
+// isServing reports whether the status of a broker shows that clients reach it.
+func isServing(b *v1.MessageBroker) bool {
+	return condition.IsReady(b.Status.Conditions) || meta.IsStatusConditionTrue(b.Status.Conditions, condition.ClientsServed)
 }
 
 // fingerprint returns a value that differs when a change of a broker may let it answer again.
 func fingerprint(b *v1.MessageBroker) string {
-	return fmt.Sprint(b.UID, b.Generation, b.Paused(), condition.IsReady(b.Status.Conditions), takesKeys(b))
+	return fmt.Sprint(b.UID, b.Generation, b.Paused(), condition.IsReady(b.Status.Conditions), isServing(b), takesKeys(b))
 }
 
 func requestFor(key types.NamespacedName) reconcile.Request {

@@ -55,6 +55,10 @@ func (r *Reconciler) verify(ctx context.Context, s *scope) error {
 	defer r.index.mu.Unlock()
 	wasWatched := m.verified
 	m.verified = true
+	m.release.stored = digests.Kinds[object.KindGlobalParameter].Digest
+	if !wasWatched {
+		m.release.turn = 0
+	}
 	// Digests include neither secrets nor their bindings.
 	m.touchAll(r.index, func(u *record) bool {
 		isUnseen := !wasWatched && hasSecrets(int(u.id.kind))

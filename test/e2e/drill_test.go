@@ -117,9 +117,23 @@ var _ = Describe("A namespace that is deleted with its volumes", func() {
 			Expect(err).NotTo(HaveOccurred(), a.user)
 			Expect(conn.Close()).To(Succeed())
 		}
+		fleet := listener{host: "main-devices.drill.svc", roots: p.to.roots}
 		for _, d := range devices {
-			Eventually(ctx, d.publishes).WithArguments(listener{host: "main-devices.drill.svc", roots: p.to.roots}).Should(Succeed(), d.name)
+			Eventually(ctx, d.publishes).WithArguments(fleet).Should(Succeed(), d.name)
 		}
+
+		By("deleting a user and a device during a hibernation")
+		p.must(ctx, "scale", p.object(), "--replicas=0")
+		p.must(ctx, "wait", "--for=delete", "pod/main-0", "pod/main-1", "pod/main-2", "--timeout=3m")
+		p.must(ctx, "delete", "user.messaging.turnstone.dev/sensors", "device.messaging.turnstone.dev/gateway", "--timeout=1m")
+		p.must(ctx, "scale", p.object(), "--replicas=3")
+		Eventually(ctx, func() error {
+			kept := devices[1].publishes(ctx, fleet)
+			_, err := p.to.amqp(p.credentials)
+			Expect(err).To(HaveOccurred(), "the deleted user")
+			Expect(devices[0].publishes(ctx, fleet)).NotTo(Succeed(), "the deleted device")
+			return kept
+		}).WithTimeout(changeTimeout).WithPolling(10 * time.Millisecond).Should(Succeed())
 		Expect(p.namespace.remove(ctx)).To(Succeed())
 	}, NodeTimeout(4*changeTimeout))
 })

@@ -43,6 +43,7 @@ type Authority struct {
 
 	secret    atomic.Pointer[Secret]
 	guestKeys guestKeys
+	held      loginHold
 
 	mu          sync.RWMutex // guards the fields below; the values are immutable
 	hosts       map[string]struct{}
@@ -60,8 +61,9 @@ type user struct {
 	identity Identity
 	tags     []string
 	storedPassword
-	disabled  bool
-	keptGuest bool // see KeptGuest
+	disabled   bool
+	keptGuest  bool // see KeptGuest
+	isDeclared bool // it stands for an object of its owner, which its ref names
 	// previous is the former password, which is valid until previousUntil; nil if there is none.
 	previous      *storedPassword
 	previousUntil time.Time
@@ -163,6 +165,10 @@ func (a *Authority) Update(c catalog.Change) {
 		a.bans.update(c)
 		return
 	}
+	if o.Kind == object.KindGlobalParameter {
+		a.held.update(c.After)
+		return
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch o.Kind {
@@ -205,6 +211,7 @@ func newUser(o *object.Object, before *user) *user {
 	u := &user{name: o.Name, id: o.ID, identity: newIdentity(o.ID, o.Name), tags: s.Tags, limits: s.Limits, clients: newClientPatterns(s.ClientIDs, o.Name)}
 	u.storedPassword = storedPassword{hash: s.PasswordHash, scram: s.Scram, isDefault: isDefaultHash(o.Name, s.PasswordHash)}
 	u.disabled, u.keptGuest, u.keys = s.Disabled, isKeptGuest(o.Name, s.PasswordHash), s.SealedKeys
+	u.isDeclared = o.Ref != ""
 	if p := s.Previous; p != nil {
 		u.previous, u.previousUntil = &storedPassword{hash: p.Hash, scram: p.Scram, isDefault: isDefaultHash(o.Name, p.Hash)}, time.Unix(p.Until, 0)
 	}

@@ -86,6 +86,9 @@ func (a *Authority) countFailure(err error) {
 
 // admit gives an authenticated peer access to the virtual host.
 func (a *Authority) admit(p Principal, c Credentials) (*Access, error) {
+	if err := a.checkHold(p); err != nil {
+		return nil, err
+	}
 	if err := a.checkListener(p, c); err != nil {
 		return nil, err
 	}

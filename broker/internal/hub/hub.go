@@ -85,6 +85,8 @@ type Options struct {
 	Version string
 	// EncryptionKeys seal secrets; nil is a random key that ends with the process.
 	EncryptionKeys sealing.Keys
+	// LoginHold is nil unless the operator has to confirm the logins.
+	LoginHold *object.LoginHold
 }
 
 func (o *Options) compileSelector(encoded []byte) (queue.Filter, error) {
@@ -260,6 +262,11 @@ func newHub(o Options) (*Hub, error) {
 	if o.Peers != nil {
 		h.incarnation = n.Incarnation()
 		h.origins.Store(client.FirstOrigin(h.node.Member(), n.Starts()))
+	}
+	if o.LoginHold != nil {
+		hold := *o.LoginHold
+		hold.Incarnation = h.incarnation
+		h.authority.Hold(hold)
 	}
 	return h, nil
 }

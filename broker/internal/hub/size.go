@@ -126,6 +126,9 @@ func (r runtime) Admission() catalog.Admission {
 		if wanted.Kind == object.KindBan && !catalog.Stored[object.BanSpec](wanted).Automatic {
 			return 0, nil // its clients may be what has filled the budget
 		}
+		if wanted.IsLoginRelease() {
+			return 0, nil // the consumers that it admits make room
+		}
 		growth := totalSize(wanted) - totalSize(before)
 		if growth <= 0 {
 			return 0, nil

@@ -255,7 +255,7 @@ func (d *Draft) create(o object.Object, up []object.Key) (object.Result, error) 
 
 // room reports whether a virtual host may have one more queue, or the broker one more global parameter.
 func (d *Draft) room(k object.Key) (object.Result, bool) {
-	if k.Kind == object.KindGlobalParameter && d.count(k.Kind) >= maxGlobalParameters {
+	if k.Kind == object.KindGlobalParameter && !k.IsLoginRelease() && d.count(k.Kind) >= maxGlobalParameters {
 		return refused(k, object.ReasonInvalid, "the broker has %d global parameters, which is the maximum: delete one", maxGlobalParameters), false
 	}
 	if k.Kind != object.KindQueue {
