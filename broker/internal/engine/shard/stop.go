@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/state"
+	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/commit"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -17,10 +18,12 @@ import (
 // An orderly stop of a standalone node logs the unlogged messages of its durable queues; see unlogged.go. They keep
 // their IDs, and thus their places among the persistent ones. The shard applies these entries from their bytes, as the next start does.
 
-// The stop waits up to deadLetterTimeout for the dead letters that are on their way to other queues.
+// The stop waits up to deadLetterTimeout for the dead letters that are on their way to other queues, and up to roomTimeout for room in
+// the journal. It looks again after each stopInterval.
 const (
-	deadLetterTimeout  = 5 * time.Second
-	deadLetterInterval = time.Millisecond
+	deadLetterTimeout = 5 * time.Second
+	roomTimeout       = 5 * time.Second
+	stopInterval      = time.Millisecond
 )
 
 // StoreTransient writes the transient messages of durable queues to the log. No client may be connected.
@@ -61,7 +64,7 @@ func (st *Store) holdQueues() {
 			})
 		}
 		if moving {
-			time.Sleep(deadLetterInterval)
+			time.Sleep(stopInterval)
 		}
 	}
 }
@@ -143,7 +146,7 @@ func (w *stopWriter) flush() {
 	if len(w.writers) == 0 {
 		return
 	}
-	a := &replayAction{done: make(chan error, 1)}
+	a, hasRoom := &replayAction{done: make(chan error, 1)}, w.awaitRoom()
 	ran := w.shard.Ask(func(s *Shard) {
 		now := s.store.Now()
 		s.Propose(now)
@@ -153,7 +156,9 @@ func (w *stopWriter) flush() {
 		entry, _ := s.Write(now, journal.Always)
 		a.entry = bytes.Clone(*entry)
 		s.OnCommit(a)
-		s.SetAdmitted() // see unlogged.go
+		if hasRoom { // otherwise an essential entry would wait for space, and the stop with it
+			s.SetEssential()
+		}
 		s.Propose(now)
 	})
 	err := raftgroup.ErrNotLeading
@@ -164,6 +169,19 @@ func (w *stopWriter) flush() {
 		w.lost, w.err = w.lost+len(w.writers), cmp.Or(w.err, err)
 	}
 	w.writers, w.bytes = nil, 0
+}
+
+// awaitRoom reports whether the journal can take the next entry. On a full disk, the entry may use the whole reserve, since no append
+// follows the stop. A checkpoint or a compaction may have borrowed that reserve for a moment.
+func (w *stopWriter) awaitRoom() bool {
+	j, needed := w.shard.store.Journal(), int64(w.bytes+len(w.writers)*message.Overhead)
+	hasRoom := func() bool { return j.CheckSpace() == nil || j.SpaceWhenFull() >= int64(j.Stats().Waiting)+needed }
+	for deadline := time.Now().Add(roomTimeout); !hasRoom(); time.Sleep(stopInterval) {
+		if w.err != nil || time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
 }
 
 // A replayAction applies its entry like one of another process.

@@ -39,6 +39,7 @@ type proposal[S State] struct {
 	hasMessages bool              // the entry holds messages
 	promised    bool              // see raftgroup.Proposal
 	admitted    bool              // see raftgroup.Proposal
+	essential   bool              // although it has messages
 	enqueues    bool              // its actions enqueue messages, durable or not
 	urgent      bool              // a caller waits for it; see lazyInterval
 	due         time.Time         // when it becomes urgent; zero until finish has left it waiting
@@ -232,6 +233,9 @@ func (p *Pipeline[S]) Promise() { p.building().promised = true }
 // SetAdmitted marks the entry that is being built as raftgroup.Proposal.Admitted.
 func (p *Pipeline[S]) SetAdmitted() { p.building().admitted = true }
 
+// SetEssential marks the entry that is being built as raftgroup.Proposal.Essential, also if it has messages.
+func (p *Pipeline[S]) SetEssential() { p.building().essential = true }
+
 // OnCommit adds an action to the entry that is being built; a caller waits for it.
 func (p *Pipeline[S]) OnCommit(a Action[S]) {
 	p.OnLazyCommit(a)
@@ -285,7 +289,8 @@ func (p *Pipeline[S]) Propose(now int64) {
 	if len(o.entry) > 0 {
 		entry, buffer := o.takeEntry()
 		err := p.group.Propose(raftgroup.Proposal{
-			Data: entry, Buffer: buffer, Essential: !o.hasMessages, Promised: o.promised, Admitted: o.admitted, Durability: o.durability, Tag: o,
+			Data: entry, Buffer: buffer, Essential: o.essential || !o.hasMessages, Promised: o.promised, Admitted: o.admitted,
+			Durability: o.durability, Tag: o,
 		})
 		if err == nil {
 			return
