@@ -13,7 +13,7 @@ import (
 )
 
 // holdLogins gives the ConfigMap the file of an object.LoginHold, which package topology ends. Each hibernation renews the hold, also while
-// the configuration cannot be applied. A broker gets its first hold only while no pod runs, so that a rolling restart refuses nobody.
+// the configuration cannot be applied. A broker gets its first hold only while no pod runs, so that a rolling restart refuses no client.
 func holdLogins(ctx context.Context, s *scope) (wait, error) {
 	m, _, err := s.lastAccepted(ctx)
 	if err != nil || m == nil {

@@ -200,7 +200,7 @@ func idOf(kind int, namespace, name string) id {
 // put adds an object as the API server has it now. The object belongs to the index.
 func (x *index) put(kind int, o v1.Topology, epoch uint8) error { return x.putFor(nil, kind, o, epoch) }
 
-// putFor is put for a new version of a record; it does nothing once that record is dropped. A nil record is any, or none.
+// putFor is put for a new version of a record. It does nothing once that record is dropped, and makes no such check for a nil record.
 func (x *index) putFor(only *record, kind int, o v1.Topology, epoch uint8) error {
 	if x.knows(kind, o, epoch) {
 		return nil

@@ -18,7 +18,7 @@ type loginRelease struct {
 	stored string
 	// turn is the last turn of the records that precede the release; zero while none is due.
 	turn uint64
-	// due is since when the answering broker has waited for the release; zero while it does not.
+	// due is the time at which the release became due; zero while no release is due, or while the broker does not answer.
 	due time.Time
 	// failed are the records whose change the broker lacks because of a failure.
 	failed map[*record]bool
