@@ -17,8 +17,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/cli/rabbitctl"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/mosquitto"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitmq"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/server"
 )

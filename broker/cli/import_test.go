@@ -133,7 +133,7 @@ func TestImportOfActiveMQ(t *testing.T) {
 		},
 	} {
 		t.Run(filepath.Dir(file), func(t *testing.T) {
-			dir, file := t.TempDir(), filepath.Join("..", "internal", "admin", "activemq", "testdata", file)
+			dir, file := t.TempDir(), filepath.Join("..", "internal", "compat", "activemq", "testdata", file)
 			if out, err := command("import", "activemq", file, "--folder", dir).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/migration"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/migration"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 

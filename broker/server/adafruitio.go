@@ -8,7 +8,7 @@ import (
 	"regexp"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/adafruitio"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/adafruitio"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )

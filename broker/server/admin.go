@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/page"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq/rabbitapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 

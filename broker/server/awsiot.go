@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/awsiot"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/awsiot"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 	"github.com/turnstone-mq/turnstone/broker/object"

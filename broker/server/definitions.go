@@ -10,9 +10,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/reimport"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )

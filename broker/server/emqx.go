@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/emqx"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/emqx"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/internal/crash"

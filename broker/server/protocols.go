@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"

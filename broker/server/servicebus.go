@@ -14,10 +14,10 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/atom"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/reimport"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/servicebus/atom"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 	"github.com/turnstone-mq/turnstone/broker/object"

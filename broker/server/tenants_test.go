@@ -24,12 +24,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/adafruitio"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/atom"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/awsiot"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/emqx"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/watsoniot"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/adafruitio"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/awsiot"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/emqx"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/servicebus/atom"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/watsoniot"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 )

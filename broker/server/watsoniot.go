@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/watsoniot"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/watsoniot"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 	"github.com/turnstone-mq/turnstone/broker/object"

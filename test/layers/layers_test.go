@@ -23,7 +23,7 @@ const module = "github.com/turnstone-mq/turnstone"
 const internal = "broker/internal/"
 
 // layers are the folders of broker/internal, from the top. A package imports from its own layer and from the layers below it.
-var layers = []string{"admin", "service", "protocol", "hub", "engine", "cluster", "storage", "auth", "model", "platform"}
+var layers = []string{"compat", "admin", "service", "protocol", "hub", "engine", "cluster", "storage", "auth", "model", "platform"}
 
 // assembly are the packages that put the layers together. No layer imports them.
 var assembly = []string{"broker/cli", "broker/server", "broker/brokertest"}
@@ -62,7 +62,7 @@ var rules = []rule{{
 	not: ours(codecs...),
 	why: "the hub is the broker without a protocol: protocol-specific functions are passed to it",
 }, {
-	in:  append(inside("protocol", "service", "admin"), "broker/server"),
+	in:  append(inside("protocol", "service", "admin", "compat"), "broker/server"),
 	not: ours(inside("engine/shard", "engine/lifecycle", "engine/record", "engine/node", "storage/commit", "hub/session", "hub/publish", "hub/transaction")...),
 	why: "front ends know names and permissions; message storage is behind the hub",
 }, {

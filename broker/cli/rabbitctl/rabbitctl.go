@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitmq"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 

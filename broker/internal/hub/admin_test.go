@@ -12,7 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq/rabbitapi"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 

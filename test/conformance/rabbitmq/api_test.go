@@ -45,7 +45,7 @@ func TestManagementAPI(t *testing.T) {
 
 // TestEveryRouteIsCompared reads the table of routes in the broker's source.
 func TestEveryRouteIsCompared(t *testing.T) {
-	source := string(broker.Must(os.ReadFile("../../../broker/internal/admin/rabbitapi/route.go")))
+	source := string(broker.Must(os.ReadFile("../../../broker/internal/compat/rabbitmq/rabbitapi/route.go")))
 	routes := regexp.MustCompile(`\{path: "([^"]+)"(.*)`).FindAllStringSubmatch(source, -1)
 	if len(routes) == 0 {
 		t.Fatal("the table of routes was not found")

@@ -31,7 +31,7 @@ func (t *table[R]) documentation() (rows []string) {
 }
 
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/operate/monitoring.md")
+	page, err := os.ReadFile("../../../../../docs/operate/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

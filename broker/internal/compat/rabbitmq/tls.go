@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 )
 
 const verifyPeer = "verify_peer"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/mosquitto"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )

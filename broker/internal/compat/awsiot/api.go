@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth/sigv4"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/awsiot/sigv4"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"

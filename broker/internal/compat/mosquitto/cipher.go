@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 )
 
 // useCiphers applies the options ciphers and ciphers_tls1.3 of the listeners with TLS.

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/dynsec"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto/dynsec"
 )
 
 // dynamicSecurity imports the plug-in for dynamic security, if it alone decides about access.

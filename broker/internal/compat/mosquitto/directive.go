@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 

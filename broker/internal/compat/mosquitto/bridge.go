@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/foreign"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/object"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/rabbitmq"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
