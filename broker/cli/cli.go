@@ -19,7 +19,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/sysmon"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/collector"
 	"github.com/turnstone-mq/turnstone/broker/server"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -207,7 +207,6 @@ func (f *flags) define(cmd *cobra.Command) {
 
 // defineStopped adds the flags that name the data directory of a stopped broker to a command.
 func (f *flags) defineStopped(cmd *cobra.Command) {
-	otherNames(cmd, map[string]string{"data-dir": "data"})
 	cmd.Flags().StringVar(&f.data, "data", "", "data `DIR` (same default as serve)")
 	cmd.Flags().StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE` of the broker")
 }
@@ -217,7 +216,6 @@ func (f *flags) serve(b Build, stdout, stderr io.Writer) error {
 	if err != nil {
 		return manage.Usage(err)
 	}
-	defer sysmon.Slow()()
 	ctx, stop := signalled()
 	defer stop()
 	reload := make(chan os.Signal, 1)
@@ -227,9 +225,7 @@ func (f *flags) serve(b Build, stdout, stderr io.Writer) error {
 		signal.Ignore(syscall.SIGPIPE) // or a reader of the audit log that ends would end the broker
 		stdout = stderr                // that reader expects nothing but records
 	}
-	stayWithin(config.ProcessMemory)
-	keepHeadroom()
-	sampleLess()
+	collector.Steer(config.ProcessMemory)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	o := server.Options{

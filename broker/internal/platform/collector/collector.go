@@ -1,6 +1,8 @@
-// Package collector has garbage collected before a large allocation that would take the process beyond its memory limit. The runtime's
-// limit is soft: it starts a collection, and allocations go on meanwhile. In a small container, two large messages cross the margin
-// between that limit and the kernel's. All code that allocates the memory of a whole message calls this package.
+// Package collector steers the runtime's garbage collector. The command serve calls Steer, which gives a small heap room to grow and
+// enforces the memory limit.
+//
+// The runtime's limit is soft: it starts a collection, and allocations go on meanwhile. In a small container, two large messages cross the
+// margin between that limit and the kernel's. So all code that allocates the memory of a whole message calls MakeRoom or Bytes.
 package collector
 
 import (
@@ -32,6 +34,13 @@ const (
 	stepTimeout  = 100 * time.Millisecond
 )
 
+// Steer controls the collector for the rest of the process. Limit returns how many bytes the process may use now; 0 is any number.
+func Steer(limit func() int64) {
+	stayWithin(limit)
+	keepHeadroom()
+	sampleLess()
+}
+
 // MakeRoom precedes the allocation of so many bytes, in a step that leads to the end of a message's memory. It may wait briefly.
 func MakeRoom(bytes int) {
 	if bytes >= minBytes {
@@ -52,8 +61,8 @@ func awaitBytes(capacity int) (b []byte) {
 	return b
 }
 
-// turn lets one caller at a time measure, collect and allocate.
-var turn struct {
+// measuring lets one caller at a time measure, collect and allocate.
+var measuring struct {
 	sync.Mutex
 	collected time.Time
 	passed    time.Time // when a caller last went on without room for its later bytes
@@ -66,21 +75,21 @@ func await(bytes, later int64, allocate func()) {
 		return
 	}
 	began := time.Now()
-	turn.Lock()
-	defer turn.Unlock()
+	measuring.Lock()
+	defer measuring.Unlock()
 	for !mayAllocateLocked(bytes, later, time.Since(began)) {
-		turn.Unlock()
+		measuring.Unlock()
 		time.Sleep(collectInterval)
-		turn.Lock()
+		measuring.Lock()
 	}
 	allocate()
 }
 
 func mayAllocateLocked(bytes, later int64, waited time.Duration) bool {
 	free := room()
-	if free < bytes+later && time.Since(turn.collected) >= collectInterval {
+	if free < bytes+later && time.Since(measuring.collected) >= collectInterval {
 		runtime.GC()
-		free, turn.collected = room(), time.Now()
+		free, measuring.collected = room(), time.Now()
 	}
 	if free >= bytes+later {
 		return true
@@ -89,9 +98,9 @@ func mayAllocateLocked(bytes, later int64, waited time.Duration) bool {
 	if later == 0 {
 		timeout = stepTimeout
 	}
-	passes := waited >= timeout || free >= bytes && time.Since(turn.passed) >= passInterval
+	passes := waited >= timeout || free >= bytes && time.Since(measuring.passed) >= passInterval
 	if passes {
-		turn.passed = time.Now()
+		measuring.passed = time.Now()
 	}
 	return passes
 }
@@ -99,7 +108,6 @@ func mayAllocateLocked(bytes, later int64, waited time.Duration) bool {
 // room returns how many bytes may be allocated. The runtime's limit is nine tenths of the kernel's. A large process may use most of the
 // last tenth, because its collections take long.
 func room() int64 {
-	const ask = -1
 	limit := min(debug.SetMemoryLimit(ask), math.MaxInt64/2)
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
