@@ -55,11 +55,12 @@ type Client struct {
 	sources      atomic.Int32  // of all subscriptions; written by the reader
 
 	mu            sync.Mutex
-	subscriptions slots  // written by the reader, with mu held
-	firstNumber   uint64 // immutable; of a delivery
-	nextNumber    uint64 // guarded by mu
-	unsettled     int    // guarded by mu
-	names         names  // guarded by mu
+	subscriptions map[uint32]*Subscription // by Slot; written by the reader, with mu held
+	nextSlot      uint32                   // owned by the reader; where the search for a free slot begins
+	firstNumber   uint64                   // immutable; of a delivery
+	nextNumber    uint64                   // guarded by mu
+	unsettled     int                      // guarded by mu
+	names         names                    // guarded by mu
 }
 
 var errSilent = errors.New("no heartbeat from the client")
@@ -179,7 +180,7 @@ func (c *Client) Reset() {
 	for t := range c.transactions {
 		crash.Each(c, t.Rollback)
 	}
-	for s := range c.subscriptions.all {
+	for _, s := range c.subscriptions {
 		crash.Each(c, s.abort)
 	}
 	if c.Host != nil {
@@ -249,7 +250,7 @@ func (c *Client) checkProgress(now uint32) error {
 		}
 		return ms
 	}
-	for s := range c.subscriptions.all {
+	for _, s := range c.subscriptions {
 		if k, ms := s.held.Overdue(now, timeout); k != nil {
 			return errcode.Errorf(errcode.Precondition, "no message of queue %q was acknowledged for %d ms: acknowledge sooner, or raise limits.consumerTimeoutMillis "+
 				"or the queue's x-consumer-timeout", k.queue.Name(), ms)

@@ -91,9 +91,12 @@ const maxPatterns = 64
 // ErrSelector is in the error for a selector that cannot be compiled.
 var ErrSelector = errors.New("selector is invalid")
 
+// InSlot returns the subscription that has a slot; nil for none.
+func (c *Client) InSlot(slot uint32) *Subscription { return c.subscriptions[slot] }
+
 // Subscribe makes a subscription, and creates the queues and bindings that it needs. Its deliveries begin with Start.
 func (c *Client) Subscribe(o Options) (*Subscription, error) {
-	if limit := c.Config.Limits.ConsumersPerChannel; c.subscriptions.len() >= limit {
+	if limit := c.Config.Limits.ConsumersPerChannel; len(c.subscriptions) >= limit {
 		return nil, errcode.Errorf(errcode.TooMany, "a connection may have %d consumers: close some, or raise limits.consumersPerChannel", limit)
 	}
 	if _, err := filter.New(o.Selector, 0); err != nil {
@@ -107,8 +110,15 @@ func (c *Client) Subscribe(o Options) (*Subscription, error) {
 	if err := c.Account().Take(s.counted, "a consumer"); err != nil {
 		return nil, err
 	}
+	for c.subscriptions[c.nextSlot] != nil {
+		c.nextSlot++
+	}
+	s.Slot = c.nextSlot
 	c.mu.Lock()
-	c.subscriptions.add(s)
+	if c.subscriptions == nil {
+		c.subscriptions = make(map[uint32]*Subscription)
+	}
+	c.subscriptions[s.Slot] = s
 	c.mu.Unlock()
 	if s.patterns {
 		c.patterns++
@@ -262,7 +272,7 @@ func (c *Client) review() {
 		return
 	}
 	all := c.Space().AppendShared(nil)
-	for s := range c.subscriptions.all {
+	for _, s := range c.subscriptions {
 		if s.state != open || s.Browse || !s.patterns {
 			continue
 		}
@@ -328,7 +338,7 @@ func (s *Subscription) close(unsettled queue.Outcome, cause error) {
 		return
 	}
 	c.mu.Lock()
-	c.subscriptions.remove(s)
+	delete(c.subscriptions, s.Slot)
 	c.mu.Unlock()
 	c.submitSettled()
 	s.stopTimer()

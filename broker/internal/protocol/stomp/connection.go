@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/smallmap"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -33,8 +34,8 @@ type connection struct {
 	connected     bool
 	finished      bool // the last frame is sent
 	lastTarget    target
-	sent          uint64 // messages that have got an id
-	subscriptions byID
+	sent          uint64                              // messages that have got an id
+	subscriptions smallmap.Map[string, *subscription] // by id; the client has not ended them
 	transactions  map[string]*transaction
 
 	temporaries temporaries

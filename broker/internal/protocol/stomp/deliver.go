@@ -154,7 +154,7 @@ func (c *connection) deliveryOf(f *frame.Frame) (s *subscription, number uint64,
 		return s, number, nil
 	case s != nil && c.HasDelivered(number): // an acknowledgement of a later one has covered it, or it needs none
 		return nil, 0, nil
-	case s == nil && c.activeMQ && c.subscriptions.get(string(f.Get("subscription"))) != nil:
+	case s == nil && c.activeMQ && c.subscriptions.Get(string(f.Get("subscription"))) != nil:
 		return nil, 0, nil // its name has gone with it
 	}
 	return nil, 0, harmless{fmt.Errorf("%s names no message that this connection holds: %.80q", f.Command, id)}

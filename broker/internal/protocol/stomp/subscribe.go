@@ -48,7 +48,7 @@ func (c *connection) subscribe(f *frame.Frame) (*subscription, error) {
 	if s.id, s.hasID, err = c.subscriptionID(f); err != nil {
 		return nil, err
 	}
-	if c.subscriptions.get(s.id) != nil {
+	if c.subscriptions.Get(s.id) != nil {
 		return nil, fmt.Errorf("there is a subscription with the id %.80q already", s.id)
 	}
 	for _, u := range unsupported {
@@ -91,7 +91,7 @@ func (c *connection) add(s *subscription, o jms.Options) (err error) {
 	if s.Subscription, err = c.Subscribe(o); err != nil {
 		return err
 	}
-	c.subscriptions.add(s)
+	c.subscriptions.Set(s.id, s)
 	return nil
 }
 
@@ -178,7 +178,7 @@ func (c *connection) subscribeToReplies(name string) (destination.Destination, e
 		return destination.Destination{}, fmt.Errorf("the name of a temporary queue may have %d bytes", maxID)
 	}
 	d, err := c.temporary(name, destination.TemporaryQueue)
-	if err != nil || c.subscriptions.get(name) != nil {
+	if err != nil || c.subscriptions.Get(name) != nil {
 		return d, err
 	}
 	s := &subscription{conn: c, id: name, hasID: true}
@@ -196,13 +196,19 @@ func (c *connection) unsubscribe(f *frame.Frame) error {
 	if err != nil && durable == "" {
 		return err
 	}
-	s := c.subscriptions.get(id)
-	if s == nil && c.version == frame.V10 {
-		s = c.subscriptions.to(string(f.Get("destination"))) // STOMP 1.0 may name it so
+	s := c.subscriptions.Get(id)
+	if s == nil && c.version == frame.V10 { // which may name the destination instead
+		for _, other := range c.subscriptions.All() {
+			if other.header == string(f.Get("destination")) {
+				s = other
+				break
+			}
+		}
 	}
 	deletes := isTrue(f, "durable") || isTrue(f, "persistent")
 	if s != nil {
-		if c.subscriptions.remove(s); c.activeMQ || deletes || durable != "" {
+		c.subscriptions.Delete(s.id)
+		if c.activeMQ || deletes || durable != "" {
 			s.Leave()
 		} else {
 			s.Drain() // RabbitMQ still takes the acknowledgements
@@ -229,7 +235,10 @@ func asHarmless(err error) error {
 // Closed implements jms.Receiver.
 func (s *subscription) Closed(cause error) {
 	c := s.conn
-	if c.subscriptions.remove(s); cause != nil { // a client has no other way to learn of it
+	if c.subscriptions.Get(s.id) == s { // a drained subscription may have a successor
+		c.subscriptions.Delete(s.id)
+	}
+	if cause != nil { // a client has no other way to learn of it
 		c.Stop(fmt.Errorf("subscription %.80q has ended: %w", s.id, cause))
 	}
 }
