@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -22,50 +23,64 @@ func TestLoginsBecomeACrowdAtItsSize(t *testing.T) {
 	}
 }
 
-// The test counts steps, of which a slower machine takes fewer in a slice. If the system pauses the process during a poll, the next slice
-// is as long as the pause and may have all remaining steps. So one crowd of several must show the pace.
-func TestReaderRunsBetweenTheStepsOfACrowd(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	const steps, crowds = 1000, 20
-	var most int64
-	for range crowds {
-		if most = max(most, readsDuring(t, steps)); most >= steps/10 {
-			return
-		}
+func TestLineAwaitsAPollAfterEachSlice(t *testing.T) {
+	for name, c := range map[string]struct {
+		step, poll time.Duration
+		want       int // polls in 1,000 steps
+	}{
+		"three steps fill a slice":       {step: slice / 2, want: 333},
+		"a slow poll lengthens a slice":  {step: slice / 2, poll: 11 * slice, want: 48},
+		"the runtime polls during rests": {step: slice + 2*rest, want: 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			line, polls := NewLine(), 0
+			line.await = func() {
+				polls++
+				time.Sleep(c.poll) // of the bubble's clock
+			}
+			for range 1000 {
+				line.Wait()
+				time.Sleep(c.step)
+			}
+			if polls != c.want {
+				t.Errorf("%s: %d polls, want %d", name, polls, c.want)
+			}
+		})
 	}
-	t.Errorf("the reader has run at most %d times during %d steps", most, steps)
 }
 
-// readsDuring returns how often a reader of the network runs while a crowd takes its steps.
-func readsDuring(t *testing.T, steps int) int64 {
+// With one processor, a reader runs only while the test waits. The first poll makes it runnable, and it runs before the second poll ends.
+func TestReaderRunsBetweenTheStepsOfACrowd(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var reads atomic.Int64
-	var reader, crowd sync.WaitGroup
+	var read atomic.Int64
+	var reader sync.WaitGroup
 	reader.Go(func() { // ends with the pipe
-		for buffer := make([]byte, steps); ; reads.Add(1) {
-			if _, err := r.Read(buffer); err != nil {
-				return
-			}
+		buffer := make([]byte, 1)
+		for n, _ := r.Read(buffer); n > 0; n, _ = r.Read(buffer) {
+			read.Add(1)
 		}
 	})
-	line := NewLine()
-	for range steps {
-		crowd.Go(func() { // ends with its step
-			line.Wait()
-			if _, err := w.Write([]byte{0}); err != nil {
-				t.Error(err)
-			}
-			for began := time.Now(); time.Since(began) < slice/2; { // works
-			}
-		})
+	defer r.Close() //nolint:errcheck // a pipe
+	defer reader.Wait()
+	defer w.Close() //nolint:errcheck // the reader's end shows it
+	const steps = 1000
+	line, served := NewLine(), 0
+	for step := range int64(steps) {
+		if _, err := w.Write([]byte{0}); err != nil {
+			t.Fatal(err)
+		}
+		line.await()
+		line.await()
+		if read.Load() > step {
+			served++
+		}
 	}
-	crowd.Wait()
-	n := reads.Load()
-	w.Close() //nolint:errcheck // the reader's end shows it
-	reader.Wait()
-	r.Close() //nolint:errcheck // a pipe
-	return n
+	// The runtime may take the processor from the reader within its system call, so a step can come too early. No clock decides the count.
+	if served < steps/2 {
+		t.Errorf("the reader has run during %d of %d steps", served, steps)
+	}
 }

@@ -24,10 +24,11 @@ type Line struct {
 	// The crowd waits for the only place in head. A contended mutex would yield to its next owner, and let hundreds pass before a step.
 	head  chan struct{}
 	until time.Time // guarded by head; the end of the slice
+	await func()    // returns after the next poll of the network
 }
 
 // NewLine returns an empty line.
-func NewLine() *Line { return &Line{head: make(chan struct{}, 1)} }
+func NewLine() *Line { return &Line{head: make(chan struct{}, 1), await: awaitPoll} }
 
 // Wait returns when the caller may take its step.
 func (l *Line) Wait() {
@@ -38,7 +39,7 @@ func (l *Line) Wait() {
 	case over > rest:
 		l.until = began.Add(slice)
 	case over > 0:
-		awaitPoll()
+		l.await()
 		now := time.Now()
 		l.until = now.Add(max(slice, now.Sub(began)-slice))
 	}
