@@ -17,6 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/moby/sys/atomicwriter"
+
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
@@ -204,23 +206,12 @@ func writeRecord(dir, name string, record any) error {
 	return writeFile(dir, name, append(content, '\n'), privateFile)
 }
 
+// partialPrefix begins the name that atomicwriter gives to a file until it is whole.
+const partialPrefix = ".tmp-"
+
 // writeFile puts a file into place whole, or not at all.
 func writeFile(dir, name string, content []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(dir, name+".*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())                                         //nolint:errcheck // it was renamed, unless something failed that is reported
-	if _, err = f.Write(content); err == nil && mode != privateFile { // which a temporary file has
-		err = f.Chmod(mode)
-	}
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), filepath.Join(dir, name)); err != nil {
+	if err := atomicwriter.WriteFile(filepath.Join(dir, name), content, mode); err != nil {
 		return err
 	}
 	return vfs.OS.SyncDir(dir)

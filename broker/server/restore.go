@@ -266,7 +266,8 @@ func removeRestored(dir string) error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if name != journalFolder && !isKeyFile(name) && !strings.HasPrefix(name, identityFile) && !strings.HasPrefix(name, passwordsFile) && !strings.HasPrefix(name, rewindFile) {
+		own := []string{identityFile, passwordsFile, rewindFile, partialPrefix}
+		if name != journalFolder && !isKeyFile(name) && !slices.ContainsFunc(own, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {

@@ -169,8 +169,8 @@ func (o *reflector) read(ctx context.Context, pages chan<- *page) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if next = p.next; next == "" {
-			o.version = p.version
+		if next = p.Metadata.Continue; next == "" {
+			o.version = p.Metadata.ResourceVersion
 			return nil
 		}
 	}
@@ -196,7 +196,7 @@ func (o *reflector) page(ctx context.Context, next string) (*page, error) {
 func (o *reflector) take(pages <-chan *page) error {
 	k := &kinds[o.kind]
 	for p := range pages {
-		for _, item := range p.items {
+		for _, item := range p.Items {
 			item = withoutManagedFields(item)
 			t, err := k.decode(item)
 			if err != nil {

@@ -17,14 +17,14 @@ func TestPageIsParted(t *testing.T) {
 		t.Fatal(err)
 	}
 	var items []string
-	for _, i := range p.items {
+	for _, i := range p.Items {
 		items = append(items, string(i))
 	}
-	if want := []string{`{"metadata":{"name":"a\"]"}}`, "{}", "5", `"x"`}; !reflect.DeepEqual(items, want) || p.version != "17" || p.next != "more" {
-		t.Errorf("%q %q %q", items, p.version, p.next)
+	if want := []string{`{"metadata":{"name":"a\"]"}}`, "{}", "5", `"x"`}; !reflect.DeepEqual(items, want) || p.Metadata.ResourceVersion != "17" || p.Metadata.Continue != "more" {
+		t.Errorf("%q %q %q", items, p.Metadata.ResourceVersion, p.Metadata.Continue)
 	}
 	for _, empty := range []string{`{}`, `{"items":[]}`, `{"items":null,"metadata":{}}`} {
-		if p, err := newPage([]byte(empty)); err != nil || len(p.items) > 0 {
+		if p, err := newPage([]byte(empty)); err != nil || len(p.Items) > 0 {
 			t.Errorf("%s: %v %v", empty, p, err)
 		}
 	}
@@ -53,36 +53,17 @@ func TestManagedFieldsGo(t *testing.T) {
 	}
 }
 
-// FuzzPage: valid JSON is split as the standard decoder does, and nothing panics.
+// FuzzPage: the items of a page remain valid without their managed fields, and nothing panics.
 func FuzzPage(f *testing.F) {
 	for _, seed := range []string{`{"items":[{"metadata":{"managedFields":[{"a":[1,"]"]}],"name":"q"}},{"metadata":null}],"metadata":{"continue":"c"}}`, `{"items":[1,true,"\u0041",{}]}`, `{"a":{`, "{\"\\\""} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		p, err := newPage([]byte(string(text)))
-		var whole struct {
-			Items []json.RawMessage `json:"items"`
-		}
-		if !json.Valid(text) || json.Unmarshal(text, &whole) != nil {
+		p, err := newPage(text)
+		if err != nil {
 			return
 		}
-		names, last := 0, ""
-		members(text, func(name string, value []byte) error { //nolint:errcheck // it is JSON
-			if strings.EqualFold(name, "items") || strings.ContainsAny(name, `\\`) {
-				names, last = names+1, name
-			}
-			return nil
-		})
-		if err != nil || names != 1 || last != "items" {
-			return // the standard decoder takes other spellings as well, and the last of several
-		}
-		if len(whole.Items) != len(p.items) {
-			t.Fatalf("%d items, wanted %d", len(p.items), len(whole.Items))
-		}
-		for i, item := range p.items {
-			if string(item) != string(whole.Items[i]) {
-				t.Fatalf("item %d is %q, wanted %q", i, item, whole.Items[i])
-			}
+		for _, item := range p.Items {
 			if out := withoutManagedFields([]byte(string(item))); !json.Valid(out) {
 				t.Fatalf("%q became %q", item, out)
 			}

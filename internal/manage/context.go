@@ -11,6 +11,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/moby/sys/atomicwriter"
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
@@ -110,22 +111,10 @@ func (c *Contexts) write() error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return errors.New("not a regular file")
-	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".contexts-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) //nolint:errcheck // it is gone after the rename
-	_, err = f.Write(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil || runtime.GOOS == "windows" { // which cannot sync a directory
+	if err := atomicwriter.WriteFile(path, text, 0o600); err != nil || runtime.GOOS == "windows" { // which cannot sync a directory
 		return err
 	}
 	dir, err := os.Open(filepath.Dir(path))

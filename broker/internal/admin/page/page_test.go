@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/klauspost/compress/gzhttp"
 )
 
 func request(method, path string, header http.Header) *httptest.ResponseRecorder {
@@ -68,5 +70,28 @@ func TestStatuses(t *testing.T) {
 		if got := request(c.method, c.path, c.header).Code; got != c.want {
 			t.Errorf("%s %s: status %d, want %d", c.method, c.path, got, c.want)
 		}
+	}
+}
+
+// BenchmarkCompression shows why the page keeps compressed files: anyone may request them without a login.
+func BenchmarkCompression(b *testing.B) {
+	var largest string
+	for name, f := range files() {
+		if largest == "" || len(f.content) > len(files()[largest].content) {
+			largest = name
+		}
+	}
+	eachTime := gzhttp.GzipHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header = nil
+		serve(w, r)
+	}))
+	for name, h := range map[string]http.Handler{"once": Handler(), "gzhttp": eachTime} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				r := httptest.NewRequest(http.MethodGet, largest, nil)
+				r.Header.Set("Accept-Encoding", "gzip")
+				h.ServeHTTP(httptest.NewRecorder(), r)
+			}
+		})
 	}
 }

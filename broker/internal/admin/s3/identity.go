@@ -2,16 +2,13 @@ package s3
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -48,20 +45,22 @@ func credentialsOf(env func(string) string, region string) (*credentials.Credent
 	return credentials.New(from), nil
 }
 
-// An identity exchanges a token for temporary credentials. It reads the token each time, since the kubelet replaces it.
+// An identity exchanges a token for temporary credentials. IAM reads the token each time, since the kubelet replaces it.
 type identity struct {
-	credentials.Expiry
-	service   string // for errors
-	tokenFile string // empty if there is no token
-	transport *http.Transport
-	request   func(ctx context.Context, token string) (*http.Request, error)
-	decode    func([]byte, any) error
+	credentials.IAM
+	service string // for errors
+}
+
+// newIdentity returns an identity that sends all its requests to one endpoint. Without an endpoint, IAM would choose among others.
+func newIdentity(service, endpoint string, t *http.Transport) *identity {
+	t.DisableKeepAlives = true // the next request is many minutes away
+	client := &http.Client{Transport: tokenService{t}, Timeout: identityTimeout}
+	return &identity{credentials.IAM{Endpoint: endpoint, Client: client}, service}
 }
 
 // webIdentity returns the identity of IAM roles for service accounts, which calls AssumeRoleWithWebIdentity.
 func webIdentity(env func(string) string, region string) (*identity, error) {
-	role := env("AWS_ROLE_ARN")
-	if role == "" {
+	if env("AWS_ROLE_ARN") == "" {
 		return nil, errors.New("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN")
 	}
 	// The endpoint of the store is no fallback: the author of a MessageBroker chooses it, and it would get the token.
@@ -74,18 +73,9 @@ func webIdentity(env func(string) string, region string) (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	request := func(ctx context.Context, token string) (*http.Request, error) {
-		form := url.Values{
-			"Action": {"AssumeRoleWithWebIdentity"}, "Version": {"2011-06-15"}, "RoleArn": {role},
-			"RoleSessionName": {cmp.Or(env("AWS_ROLE_SESSION_NAME"), "turnstone")}, "WebIdentityToken": {token},
-		}
-		r, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, strings.NewReader(form.Encode()))
-		if err == nil {
-			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		}
-		return r, err
-	}
-	return &identity{service: "STS", tokenFile: env("AWS_WEB_IDENTITY_TOKEN_FILE"), transport: t, request: request, decode: xml.Unmarshal}, nil
+	i := newIdentity("STS", endpoint, t)
+	i.EKSIdentity.RoleSessionName = "turnstone" // unless AWS_ROLE_SESSION_NAME is set
+	return i, nil
 }
 
 // regionName excludes texts such as s3, with which the host of STS would be the host of a bucket.
@@ -114,14 +104,7 @@ func containerIdentity(env func(string) string) (*identity, error) {
 		return nil, err
 	}
 	t.Proxy = nil // the agent is on the node
-	request := func(ctx context.Context, token string) (*http.Request, error) {
-		r, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint, nil)
-		if err == nil && token != "" {
-			r.Header.Set("Authorization", token)
-		}
-		return r, err
-	}
-	return &identity{service: "the credentials agent", tokenFile: env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"), transport: t, request: request, decode: json.Unmarshal}, nil
+	return newIdentity("the credentials agent", endpoint, t), nil
 }
 
 // agents are the addresses of the agent of EKS Pod Identity.
@@ -133,66 +116,59 @@ func mayGetToken(u *url.URL) bool {
 	return u.Scheme == "https" && u.Host != "" || u.Scheme == "http" && err == nil && (ip.IsLoopback() || slices.Contains(agents, ip.String()))
 }
 
-// granted is a response of STS, in XML, or of an agent, in JSON.
-type granted struct {
-	Key     string    `xml:"AssumeRoleWithWebIdentityResult>Credentials>AccessKeyId"     json:"AccessKeyId"`
-	Secret  string    `xml:"AssumeRoleWithWebIdentityResult>Credentials>SecretAccessKey" json:"SecretAccessKey"`
-	Token   string    `xml:"AssumeRoleWithWebIdentityResult>Credentials>SessionToken"    json:"Token"`
-	Expires time.Time `xml:"AssumeRoleWithWebIdentityResult>Credentials>Expiration"      json:"Expiration"`
-	Code    string    `xml:"Error>Code"                                                  json:"Code"`
-}
-
 // An identityError is a failure to get credentials. Like the errors of a store, it has no text of a response but an error code.
 type identityError struct{ error }
 
-func (i *identity) Retrieve() (credentials.Value, error) { return i.RetrieveWithCredContext(nil) }
+// A temporaryError is a failure of a request that may succeed later.
+type temporaryError struct{ error }
 
-func (i *identity) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	g, temporary, err := i.exchange()
-	for n := 1; temporary && n < identityAttempts; n++ {
-		time.Sleep(identityInterval)
-		g, temporary, err = i.exchange()
-	}
-	if err != nil {
+func (i *identity) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+	for attempt := 1; ; attempt++ {
+		v, err := i.IAM.RetrieveWithCredContext(c)
+		if err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" {
+			return v, nil
+		}
+		if _, ok := errors.AsType[temporaryError](err); ok && attempt < identityAttempts {
+			time.Sleep(identityInterval)
+			continue
+		}
+		if request, ok := errors.AsType[*url.Error](err); ok {
+			err = request.Err
+		} else if _, ok := errors.AsType[*fs.PathError](err); !ok { // decoders quote the response
+			err = errors.New("the token cannot be read, or the response has no credentials")
+		}
 		return credentials.Value{}, identityError{fmt.Errorf("get credentials from %s: %w", i.service, err)}
 	}
-	i.SetExpiration(g.Expires, credentials.DefaultExpiryWindow)
-	return credentials.Value{AccessKeyID: g.Key, SecretAccessKey: g.Secret, SessionToken: g.Token, Expiration: g.Expires, SignerType: credentials.SignatureV4}, nil
 }
 
-// exchange sends one request, and reports whether its failure may be temporary. It follows no redirect.
-func (i *identity) exchange() (g granted, temporary bool, err error) {
-	var token []byte
-	if i.tokenFile != "" {
-		if token, err = os.ReadFile(i.tokenFile); err != nil {
-			return g, false, err
-		}
+// A tokenService turns each response but a success into an error, so that no redirect is followed and no message is quoted.
+type tokenService struct{ *http.Transport }
+
+// codeInResponse finds the error code of STS, in XML, or of an agent, in JSON.
+var codeInResponse = regexp.MustCompile(`(?:<Code>|"Code": ?")([A-Z][A-Za-z0-9]{2,47})["<]`)
+
+func (s tokenService) RoundTrip(r *http.Request) (*http.Response, error) {
+	if token := r.Header.Get("Authorization"); token != "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", strings.TrimSpace(token)) // a header cannot have the final line break of a file
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), identityTimeout)
-	defer cancel()
-	request, err := i.request(ctx, strings.TrimSpace(string(token)))
+	response, err := s.Transport.RoundTrip(r)
 	if err != nil {
-		return g, false, err
+		return nil, temporaryError{unquoted(err)}
 	}
-	request.Close = true // the next request is many minutes away
-	response, err := i.transport.RoundTrip(request)
-	if err != nil {
-		return g, true, unquoted(err)
+	response.Body = http.MaxBytesReader(nil, response.Body, maxIdentityBytes)
+	status := response.StatusCode
+	if status == http.StatusOK {
+		return response, nil
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxIdentityBytes))
-	if err == nil {
-		err = i.decode(body, &g)
+	err = fmt.Errorf("it answers HTTP %d", status)
+	body, _ := io.ReadAll(response.Body) // the status suffices
+	if code := codeInResponse.FindSubmatch(body); code != nil {
+		err = fmt.Errorf("it answers %s", code[1])
 	}
-	switch status := response.StatusCode; {
-	case status != http.StatusOK:
-		answer := fmt.Sprintf("HTTP %d", status)
-		if errorCode.MatchString(g.Code) {
-			answer = g.Code
-		}
-		return g, status >= http.StatusInternalServerError || status == http.StatusTooManyRequests, errors.New("it answers " + answer)
-	case err != nil || g.Key == "" || g.Secret == "":
-		return g, false, errors.New("its response has no credentials")
+	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {
+		err = temporaryError{err}
 	}
-	return g, false, nil
+	return nil, err
 }

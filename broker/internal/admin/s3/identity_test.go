@@ -18,7 +18,7 @@ func cloud(t *testing.T) string {
 	const expired = "2001-01-01T00:00:00Z"
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /sts", func(w http.ResponseWriter, r *http.Request) {
-		token := r.FormValue("WebIdentityToken")
+		token := strings.TrimSpace(r.FormValue("WebIdentityToken"))
 		if token == "wrong" || r.FormValue("RoleArn") != "role" || r.FormValue("Action") != "AssumeRoleWithWebIdentity" {
 			http.Error(w, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>private</Message></Error></ErrorResponse>", http.StatusForbidden)
 			return
@@ -59,6 +59,9 @@ func TestCloudIdentity(t *testing.T) {
 		"agent":        {"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": file, "AWS_CONTAINER_CREDENTIALS_FULL_URI": address + "/agent"},
 	} {
 		env["AWS_ENDPOINT_URL_S3"], env["AWS_ENDPOINT_URL_STS"] = address, address+"/sts"
+		for _, key := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"} {
+			t.Setenv(key, env[key]) // credentials.IAM reads these itself
+		}
 		p, err := Open("s3://bucket", env.get)
 		if err != nil {
 			t.Fatal(err)

@@ -5,15 +5,16 @@ package cgroup
 import (
 	"errors"
 	"io/fs"
-	"iter"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
+
+	"github.com/prometheus/procfs"
 )
 
 var (
@@ -29,26 +30,14 @@ func MemoryLimit() int64 {
 	return limit.Load()
 }
 
-// Refresh reads the limit and the memory of sockets again, which may change while the process runs. A process without a free file
-// descriptor keeps the limit that it knows.
+// Refresh reads the limit and the memory of sockets again, which may change while the process runs. A process that cannot read
+// the limit, for example without a free file descriptor, keeps the limit that it knows.
 func Refresh() {
-	root := &watchedFS{FS: os.DirFS("/")}
-	if n, stat := memoryLimit(root); !root.exhausted {
+	n, stat, err := memoryLimit("/")
+	if err == nil {
 		limit.Store(n)
-		sockets.refresh(root, stat, n)
+		sockets.refresh(stat, n)
 	}
-}
-
-// A watchedFS records whether a file could not be opened for lack of resources.
-type watchedFS struct {
-	fs.FS
-	exhausted bool
-}
-
-func (w *watchedFS) Open(name string) (fs.File, error) {
-	f, err := w.FS.Open(name)
-	w.exhausted = w.exhausted || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
-	return f, err
 }
 
 // SetFileMemory records how many bytes of the memory are for files in a file system such as tmpfs. The kernel counts these files in
@@ -60,117 +49,92 @@ func FileMemory() int64 { return fileMemory.Load() }
 
 // memoryLimit returns the lowest limit of the process's group and of its parents, as far as they are visible: in a
 // container those outside are not. Stat is the file with the memory of the sockets in the process's group; empty if sockets count
-// towards no limit.
-func memoryLimit(root fs.FS) (lowest int64, stat string) {
-	groups := membership(root)
-	for _, m := range hierarchies(root) {
-		group, known := groups[m.controller]
-		if !known {
+// towards no limit. Root is the folder that has proc and sys.
+//
+// The package automemlimit would ignore memory.high, and does not tell the group's folder.
+func memoryLimit(root string) (lowest int64, stat string, err error) {
+	proc, err := procfs.NewFS(path.Join(root, "proc"))
+	if err != nil {
+		return 0, "", err
+	}
+	self, err := proc.Self()
+	if err != nil {
+		return 0, "", err
+	}
+	groups, err := self.Cgroups()
+	if err != nil {
+		return 0, "", err
+	}
+	mounts, err := proc.GetMounts()
+	if err != nil {
+		return 0, "", err
+	}
+	for _, m := range mounts {
+		isV2 := m.FSType == "cgroup2"
+		_, hasMemory := m.SuperOptions["memory"]
+		i := slices.IndexFunc(groups, func(g procfs.Cgroup) bool {
+			return isV2 && g.HierarchyID == 0 || m.FSType == "cgroup" && hasMemory && slices.Contains(g.Controllers, "memory")
+		})
+		if i < 0 {
 			continue
 		}
-		files := []string{"memory.max", "memory.high"}
-		if m.controller == "memory" {
-			files = []string{"memory.limit_in_bytes"}
+		point := path.Join(root, m.MountPoint)
+		folder := path.Join(point, below(m.Root, groups[i].Path))
+		files, socketStat := []string{"memory.limit_in_bytes"}, ""
+		if isV2 {
+			files, socketStat = []string{"memory.max", "memory.high"}, path.Join(folder, "memory.stat")
 		}
-		for dir := m.folderOf(group); ; dir = path.Dir(dir) {
+		for dir := folder; len(dir) >= len(point) && dir != "/"; dir = path.Dir(dir) {
 			for _, file := range files {
-				if n := limitIn(root, path.Join(dir, file)); n > 0 && (lowest == 0 || n < lowest) {
-					lowest, stat = n, m.socketStat(group)
+				n, err := limitIn(path.Join(dir, file))
+				if err != nil {
+					return 0, "", err
 				}
-			}
-			if len(dir) <= len(m.point) {
-				break
+				if n > 0 && (lowest == 0 || n < lowest) {
+					lowest, stat = n, socketStat
+				}
 			}
 		}
 	}
-	return lowest, stat
+	return lowest, stat, nil
 }
 
 // unlimited is the value of version 1, or a lower bound of it, for no limit: the highest number of whole pages.
 const unlimited = 1 << 62
 
 // limitIn reads one limit; 0 is none.
-func limitIn(root fs.FS, file string) int64 {
-	text, err := fs.ReadFile(root, file)
-	if err != nil {
-		return 0
+func limitIn(file string) (int64, error) {
+	text, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
+		return 0, err
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64) // version 2 says max where there is none
 	if err != nil || n >= unlimited {
-		return 0
+		return 0, nil
 	}
-	return n
+	return n, nil
 }
 
-// membership returns the process's group in each hierarchy: that of version 2 has the key "", the memory hierarchy
-// of version 1 "memory".
-func membership(root fs.FS) map[string]string {
-	groups := map[string]string{}
-	for line := range lines(root, "proc/self/cgroup") { // 4:memory:/docker/1f…, or 0::/system.slice/turnstone.service
-		part := strings.SplitN(line, ":", 3)
-		if len(part) < 3 {
-			continue
-		}
-		for controller := range strings.SplitSeq(part[1], ",") {
-			groups[controller] = part[2]
-		}
+// below returns the path of a group below the mounted one; empty for a group outside, which has the files of the mount point.
+func below(mounted, group string) string {
+	inside, err := filepath.Rel(mounted, group)
+	if err != nil || strings.Contains(group, "..") || !filepath.IsLocal(inside) {
+		return ""
 	}
-	return groups
-}
-
-// hierarchy is a mounted tree of groups.
-type hierarchy struct {
-	controller string // as in membership
-	root       string // the group at the mount point
-	point      string // relative to /
-}
-
-// hierarchies returns the mounted hierarchies.
-func hierarchies(root fs.FS) (out []hierarchy) {
-	for line := range lines(root, "proc/self/mountinfo") { // 31 23 0:27 /docker/1f… /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory
-		mount, system, ok := strings.Cut(line, " - ")
-		mountFields, fsFields := strings.Fields(mount), strings.Fields(system)
-		if !ok || len(mountFields) < 5 || len(fsFields) < 3 {
-			continue
-		}
-		h := hierarchy{root: mountFields[3], point: strings.TrimPrefix(mountFields[4], "/")}
-		switch {
-		case fsFields[0] == "cgroup2":
-		case fsFields[0] == "cgroup" && slices.Contains(strings.Split(fsFields[2], ","), "memory"):
-			h.controller = "memory"
-		default:
-			continue
-		}
-		out = append(out, h)
-	}
-	return out
-}
-
-// folderOf returns the folder of a group's files. A group outside of the mounted tree has those of the mount point.
-func (h hierarchy) folderOf(group string) string {
-	inside, ok := strings.CutPrefix(group, strings.TrimSuffix(h.root, "/"))
-	if !ok || inside != "" && inside[0] != '/' || strings.Contains(inside, "..") {
-		return h.point
-	}
-	return path.Join(h.point, inside)
-}
-
-// lines returns the lines of a file; none if it cannot be read.
-func lines(root fs.FS, file string) iter.Seq[string] {
-	text, _ := fs.ReadFile(root, file)
-	return strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == '\n' })
+	return inside
 }
 
 // MachineMemory returns how many bytes of memory the machine has, which bounds every group; 0 if that is not known.
-var MachineMemory = sync.OnceValue(func() int64 { return machineMemory(os.DirFS("/")) })
+var MachineMemory = sync.OnceValue(func() int64 { return machineMemory("/") })
 
-func machineMemory(root fs.FS) int64 {
-	for line := range lines(root, "proc/meminfo") {
-		if f := strings.Fields(line); len(f) == 3 && f[0] == "MemTotal:" && f[2] == "kB" {
-			if kib, err := strconv.ParseInt(f[1], 10, 64); err == nil {
-				return kib << 10
-			}
-		}
+func machineMemory(root string) int64 {
+	proc, err := procfs.NewFS(path.Join(root, "proc"))
+	if err != nil {
+		return 0
 	}
-	return 0
+	info, err := proc.Meminfo()
+	if err != nil || info.MemTotalBytes == nil {
+		return 0
+	}
+	return int64(*info.MemTotalBytes)
 }

@@ -1,6 +1,9 @@
 package cgroup
 
 import (
+	"io/fs"
+	"os"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
@@ -48,12 +51,21 @@ func TestMemoryLimit(t *testing.T) {
 		}, 1 << 30},
 		"another system": {nil, 0},
 	} {
-		root := fstest.MapFS{}
-		for file, text := range c.files {
-			root[file] = &fstest.MapFile{Data: []byte(text)}
-		}
-		if got, _ := memoryLimit(root); got != c.want {
+		if got, _, _ := memoryLimit(system(t, c.files)); got != c.want {
 			t.Errorf("%s: %d, not %d", name, got, c.want)
 		}
 	}
+}
+
+// system returns a folder with files in place of the root folder.
+func system(t *testing.T, files map[string]string) string {
+	tree := fstest.MapFS{"proc/self": {Mode: fs.ModeSymlink, Data: []byte("1")}}
+	for file, text := range files {
+		tree[strings.Replace(file, "proc/self/", "proc/1/", 1)] = &fstest.MapFile{Data: []byte(text)}
+	}
+	root := t.TempDir()
+	if err := os.CopyFS(root, tree); err != nil {
+		t.Fatal(err)
+	}
+	return root
 }

@@ -1,16 +1,13 @@
 package cgroup
 
-import (
-	"testing"
-	"testing/fstest"
-)
+import "testing"
 
 func TestMachineMemory(t *testing.T) {
-	root := fstest.MapFS{"proc/meminfo": {Data: []byte("MemFree:  100 kB\nMemTotal:       2048 kB\n")}}
+	root := system(t, map[string]string{"proc/meminfo": "MemFree:  100 kB\nMemTotal:       2048 kB\n"})
 	if got := machineMemory(root); got != 2<<20 {
 		t.Errorf("got %d, want 2 MiB", got)
 	}
-	if got := machineMemory(fstest.MapFS{}); got != 0 {
+	if got := machineMemory(t.TempDir()); got != 0 {
 		t.Errorf("got %d without the file", got)
 	}
 }

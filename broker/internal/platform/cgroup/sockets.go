@@ -1,9 +1,7 @@
 package cgroup
 
 import (
-	"io/fs"
 	"os"
-	"path"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,24 +35,16 @@ type socketMeter struct {
 func SocketMemory() int64 { return sockets.steady.Load() }
 
 // CurrentSocketMemory returns how many bytes of the limit the buffers of sockets hold now. It may read a file.
-func CurrentSocketMemory() int64 { return sockets.current(os.DirFS("/")) }
+func CurrentSocketMemory() int64 { return sockets.current() }
 
 // SocketExcess returns by how many bytes the buffers of sockets exceed half of the limit. It may read a file.
 func SocketExcess() int64 { return max(0, CurrentSocketMemory()-MemoryLimit()/2) }
 
-// socketStat returns the file that has the memory of a group's sockets; empty in version 1.
-func (h hierarchy) socketStat(group string) string {
-	if h.controller != "" {
-		return ""
-	}
-	return path.Join(h.folderOf(group), "memory.stat")
-}
-
-func (m *socketMeter) refresh(root fs.FS, stat string, limit int64) {
+func (m *socketMeter) refresh(stat string, limit int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stat = stat
-	m.readLocked(root)
+	m.readLocked()
 	switch step, change := limit/steadyFraction, m.bytes-m.steady.Load(); {
 	case m.bytes <= step/2:
 		m.steady.Store(0)
@@ -63,24 +53,25 @@ func (m *socketMeter) refresh(root fs.FS, stat string, limit int64) {
 	}
 }
 
-func (m *socketMeter) current(root fs.FS) int64 {
+func (m *socketMeter) current() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.stat != "" && time.Since(m.readAt) >= socketInterval {
-		m.readLocked(root)
+		m.readLocked()
 	}
 	return m.bytes
 }
 
 // readLocked keeps the last reading if the file cannot be read.
-func (m *socketMeter) readLocked(root fs.FS) {
+func (m *socketMeter) readLocked() {
 	if m.stat == "" {
 		m.bytes = 0
 		return
 	}
 	m.readAt = time.Now()
-	for line := range lines(root, m.stat) {
-		text, ok := strings.CutPrefix(line, "sock ")
+	stat, _ := os.ReadFile(m.stat)
+	for line := range strings.Lines(string(stat)) {
+		text, ok := strings.CutPrefix(strings.TrimSpace(line), "sock ")
 		if n, err := strconv.ParseInt(text, 10, 64); ok && err == nil {
 			m.bytes = n
 		}

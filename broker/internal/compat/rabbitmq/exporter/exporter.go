@@ -6,12 +6,14 @@
 package exporter
 
 import (
+	"compress/gzip"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/klauspost/compress/gzhttp"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -61,20 +63,20 @@ func (e *Exporter) Collect(to chan<- prometheus.Metric) {
 
 // PerObject returns a handler that serves all metrics, with a series for each queue, connection, channel and raft group.
 func (e *Exporter) PerObject() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { e.stream(w, r, e.newScrape(perObject)) })
+	return compressed(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { e.stream(w, e.newScrape(perObject)) }))
 }
 
 // Detailed returns a handler like PerObject's for the families that the parameters "family" name. The parameters "vhost"
 // choose among the queues. Unknown families and virtual hosts select nothing.
 func (e *Exporter) Detailed() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return compressed(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s, query := e.newScrape(detailed), r.URL.Query()
 		s.families, s.hosts = query["family"], query["vhost"]
-		e.stream(w, r, s)
-	})
+		e.stream(w, s)
+	}))
 }
 
-func (e *Exporter) stream(w http.ResponseWriter, r *http.Request, s *scrape) {
+func (e *Exporter) stream(w http.ResponseWriter, s *scrape) {
 	select {
 	case e.streams <- struct{}{}:
 		defer func() { <-e.streams }()
@@ -82,10 +84,13 @@ func (e *Exporter) stream(w http.ResponseWriter, r *http.Request, s *scrape) {
 		http.Error(w, "too many scrapes of metrics by object are under way", http.StatusServiceUnavailable)
 		return
 	}
-	t := newText(w, r)
-	defer t.close()
+	t := newText(w)
 	s.writeTo(t)
+	t.out.Flush() //nolint:errcheck // the peer is gone
 }
+
+// compressed wraps a handler so that its responses have the encoding that the scraper accepts. The options are valid.
+var compressed, _ = gzhttp.NewWrapper(gzhttp.CompressionLevel(gzip.BestSpeed), gzhttp.EnableZstd(false))
 
 // A view is one of RabbitMQ's paths, as the label rabbitmq_endpoint names it.
 type view string

@@ -2,8 +2,6 @@ package exporter
 
 import (
 	"bufio"
-	"compress/gzip"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -45,38 +43,19 @@ func (c *collector) add(labels []label, value float64) {
 
 // A text is a sink that streams Prometheus' text format. After an error of the connection it discards the rest.
 type text struct {
-	out        *bufio.Writer
-	compressor *gzip.Writer // below out; nil without compression
-	name       string
-	line       []byte // scratch
-	err        error
+	out  *bufio.Writer
+	name string
+	line []byte // scratch
+	err  error
 }
 
 const textBufferBytes = 32 << 10
 
-// newText begins the response to a request. The caller must close it.
-func newText(w http.ResponseWriter, r *http.Request) *text {
+// newText begins a response. The caller must flush out.
+func newText(w http.ResponseWriter) *text {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	w.Header().Add("Vary", "Accept-Encoding")
-	t, body := new(text), io.Writer(w)
-	if acceptsGzip(r) {
-		w.Header().Set("Content-Encoding", "gzip")
-		t.compressor, _ = gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
-		body = t.compressor
-	}
-	t.out = bufio.NewWriterSize(body, textBufferBytes)
-	return t
-}
-
-// acceptsGzip reports whether a request names gzip without a weight, as scrapers do.
-func acceptsGzip(r *http.Request) bool {
-	for coding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
-		if strings.TrimSpace(coding) == "gzip" {
-			return true
-		}
-	}
-	return false
+	return &text{out: bufio.NewWriterSize(w, textBufferBytes)}
 }
 
 func (t *text) begin(name string, k kind, help string) {
@@ -101,10 +80,4 @@ func (t *text) add(labels []label, value float64) {
 	}
 	t.line = append(strconv.AppendFloat(append(b, ' '), value, 'f', -1, 64), '\n')
 	_, t.err = t.out.Write(t.line)
-}
-
-func (t *text) close() {
-	if t.out.Flush() == nil && t.compressor != nil {
-		t.compressor.Close() //nolint:errcheck // the peer is gone
-	}
 }
