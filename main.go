@@ -39,7 +39,6 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/broker"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/foreign"
-	"github.com/turnstone-mq/turnstone/controllers/lease"
 	"github.com/turnstone-mq/turnstone/controllers/metrics"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/subscription"
@@ -84,9 +83,8 @@ func parse() options {
 	flag.StringVar(&o.connectionNetworks, "connection-networks", "", "comma-separated networks that connection Secrets may point to; without any, connection Secrets are refused")
 	flag.BoolVar(&o.leaderElection, "leader-election", true, "work only while this replica is the leader")
 	flag.StringVar(&o.leaderNamespace, "leader-election-namespace", "", "namespace of the lease; the pod's namespace if empty")
-	flag.StringVar(&o.lease, "leader-election-id", lease.DefaultName, "name of the leader election lease; operators that watch different namespaces need different names")
+	flag.StringVar(&o.lease, "leader-election-id", "turnstone-operator", "name of the leader election lease; operators that watch different namespaces need different names")
 	flag.DurationVar(&o.deletionTimeout, "deletion-timeout", 5*time.Minute, "how long a deletion waits for a broker that does not answer")
-	flag.DurationVar(&o.deletionTimeout, "deletion-patience", o.deletionTimeout, "deprecated: use --deletion-timeout")
 	flag.StringVar(&o.owner, "owner", topology.DefaultOwner, "owner name recorded on objects in brokers; must differ between operators that share a broker")
 	flag.IntVar(&o.workers, "workers", 16, "half the number of concurrent writes to the API server")
 	flag.Float64Var(&o.queueStatusWrites, "queue-status-writes", 10, "maximum Queue status updates per second for changes of depth, consumers or rates")
@@ -139,26 +137,19 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	config.Wrap(metrics.Kubernetes)
 	config.Wrap(undecodable.Guard)
 	metrics.Build(version, commit)
-	lock := &lease.Lock{}
 	m, err := ctrl.NewManager(config, ctrl.Options{
-		Scheme:                 scheme,
-		Cache:                  caches(o.namespaces),
-		Metrics:                metricsserver.Options{BindAddress: o.metrics},
-		HealthProbeBindAddress: o.health,
-		LeaderElection:         o.leaderElection,
-		LeaderElectionID:       o.lease,
-
-		LeaderElectionResourceLockInterface: lock,
+		Scheme:                  scheme,
+		Cache:                   caches(o.namespaces),
+		Metrics:                 metricsserver.Options{BindAddress: o.metrics},
+		HealthProbeBindAddress:  o.health,
+		LeaderElection:          o.leaderElection,
+		LeaderElectionID:        o.lease,
+		LeaderElectionNamespace: o.leaderNamespace,
 		// Safe because the process ends when the manager does.
 		LeaderElectionReleaseOnCancel: true,
 	})
 	if err != nil {
 		return nil, err
-	}
-	if o.leaderElection {
-		if err := lock.Setup(m, o.leaderNamespace, o.lease); err != nil {
-			return nil, fmt.Errorf("leader election: %w", err)
-		}
 	}
 	if err := m.AddHealthzCheck("ping", healthz.Ping); err != nil {
 		return nil, err

@@ -328,7 +328,6 @@ step_kubernetes-long() { ## all end-to-end specs
 step_argocd() { ## Argo CD installs the chart, and syncs, changes, reverts, prunes and deletes the GitOps tree
   ARGOCD=1 hack/e2e
 }
-step_upgrade-kubernetes() { ## the upgrade from the chart and images of each release
-  local commit
-  for commit in "${released[@]}"; do FROM=$commit hack/e2e; done
+step_upgrade-kubernetes() { ## the upgrade from the chart and images of the last release
+  FROM=${released[-1]} hack/e2e
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
@@ -95,13 +93,6 @@ func writeResult(file string, done archived, failed error) error {
 	return errors.Join(failed, err)
 }
 
-// otherNames lets a flag have a second name.
-func otherNames(cmd *cobra.Command, names map[string]string) {
-	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(cmp.Or(names[name], name))
-	})
-}
-
 // backupOptions are the flags of the command backup.
 type backupOptions struct {
 	running
@@ -136,7 +127,6 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 			return err
 		},
 	}
-	otherNames(cmd, map[string]string{"server": "url"})
 	o.target.AddFlags(cmd)
 	cmd.Flags().IntVar(&o.keep, "keep", 0, "delete all backups of the same data under PREFIX but the newest `N` (default: keep all)")
 	cmd.Flags().DurationVar(&o.wait, "wait", 0, "try again for `DURATION` while the broker is unreachable or unavailable, such as 1m")

@@ -58,7 +58,6 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 			return err
 		},
 	}
-	otherNames(cmd, map[string]string{"data-dir": "data"})
 	cmd.Flags().StringVar(&o.dir, "data", "", "data `DIR` (same default as serve)")
 	cmd.Flags().BoolVar(&o.verify, "verify", false, "restore into a temporary directory under --data, read all data, print a summary, and remove the directory")
 	cmd.Flags().StringArrayVar(&o.identities, "identity", nil, "`FILE` with the private key of an encrypted backup; can be repeated")

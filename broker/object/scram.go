@@ -18,11 +18,6 @@ const (
 const (
 	MinScramIterations = 4096
 	MaxScramIterations = 10_000_000
-
-	// Deprecated: use MinScramIterations.
-	LeastScramIterations = MinScramIterations
-	// Deprecated: use MaxScramIterations.
-	MostScramIterations = MaxScramIterations
 )
 
 const maxScramSalt = 128 // bytes

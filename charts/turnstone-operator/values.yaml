@@ -60,8 +60,7 @@ userRoles:
 # debug, info, warn or error
 logLevel: info
 
-# How long the deletion of an object waits for a broker that does not answer. Empty means 5m, or the value of the deprecated
-# deletionPatience.
+# How long the deletion of an object waits for a broker that does not answer. Empty means 5m.
 deletionTimeout: ""
 
 # Owner name recorded on objects in brokers. Must differ between operators that share a broker.

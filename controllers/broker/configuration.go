@@ -95,7 +95,7 @@ func (s *scope) confirm(ctx context.Context, c *adminapi.Client) error {
 		return err
 	}
 	if state.Content == "" && state.Problem == "" && len(state.Pending) == 0 && holdsConfig(state, s.config) {
-		state.Content = s.content // it was started with it, or is an older broker that does not report it
+		state.Content = s.content // it was started with it
 	}
 	s.inForce = &v1.ConfigurationStatus{Wanted: short(s.content), InForce: short(state.Content), Pending: state.Pending}
 	switch {
@@ -131,7 +131,6 @@ func (s *scope) hand(ctx context.Context, c *adminapi.Client, state adminapi.Con
 		return state, err
 	}
 	switch refused.Status {
-	case http.StatusNotFound, http.StatusMethodNotAllowed: // an older broker, which waits for its file
 	case http.StatusConflict: // keys that need a restart: the current pod is about to be replaced
 	case http.StatusBadRequest:
 		state.Problem = refused.Message

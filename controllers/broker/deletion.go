@@ -34,10 +34,6 @@ func guard(ctx context.Context, s *scope) (wait, error) {
 	before := s.broker.DeepCopy()
 	controllerutil.AddFinalizer(s.broker, finalizer)
 	err := s.Client.Patch(ctx, s.broker, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner)
-	if apierrors.IsForbidden(err) { // an older Role: the volume and the credentials are owned
-		s.broker.Finalizers = before.Finalizers
-		return wait{}, nil
-	}
 	if err != nil {
 		return wait{}, fmt.Errorf("add finalizer: %w", err)
 	}

@@ -89,7 +89,7 @@ func (s *scope) countDevices(ctx context.Context) error {
 	}
 	s.counted.Store(s.key(), s.now)
 	page, err := s.admin.Fleets(ctx)
-	if hasStatus(err, http.StatusNotFound) { // an older broker
+	if hasStatus(err, http.StatusNotFound) { // the previous release
 		return nil
 	}
 	if err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -75,13 +74,11 @@ func (s *scope) followLinks(ctx context.Context) (resource.LinkURLs, error) {
 	return urls, s.recordLinked(ctx, linked)
 }
 
-// listLinks returns all links and rules. Older brokers do not know the kinds, and have none.
+// listLinks returns all links and rules.
 func (s *scope) listLinks(ctx context.Context) (all []object.Object, _ error) {
 	for _, kind := range []object.Kind{object.KindLink, object.KindRule} {
 		list, err := s.admin.Objects(ctx, "", kind)
-		if hasStatus(err, http.StatusBadRequest) || hasStatus(err, http.StatusNotFound) {
-			continue
-		} else if err != nil {
+		if err != nil {
 			return nil, fmt.Errorf("list the objects of kind %s: %w", kind, err)
 		}
 		all = append(all, list.Objects...)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -130,9 +129,7 @@ func (s *scope) eventsOf(ctx context.Context, object types.UID, reason string) (
 		fields["reason"] = reason
 	}
 	var list corev1.EventList
-	if err := s.Live.List(ctx, &list, client.InNamespace(s.broker.Namespace), fields); apierrors.IsForbidden(err) { // an older Role
-		return nil, nil
-	} else if err != nil {
+	if err := s.Live.List(ctx, &list, client.InNamespace(s.broker.Namespace), fields); err != nil {
 		return nil, fmt.Errorf("list events: %w", err)
 	}
 	slices.SortStableFunc(list.Items, func(a, b corev1.Event) int { return lastSeen(b).Compare(lastSeen(a)) })

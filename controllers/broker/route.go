@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -175,7 +174,7 @@ func (s *scope) dropRoutes(ctx context.Context, wanted []way) error {
 		if slices.ContainsFunc(wanted, func(w way) bool { return w.route.GetKind() == u.GetKind() && w.route.GetName() == u.GetName() }) {
 			continue
 		}
-		if err := s.remove(ctx, u); err != nil && !apierrors.IsForbidden(err) { // an older Role, with which it was never made
+		if err := s.remove(ctx, u); err != nil {
 			return err
 		}
 	}

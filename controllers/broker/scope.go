@@ -134,7 +134,7 @@ func refused(err error, prefix string) (*trouble, error) {
 	case apierrors.IsInvalid(err):
 		return &trouble{condition.InvalidConfiguration, prefix + ": " + serverText(err), true, refusedEvery}, nil
 	case apierrors.IsBadRequest(err), // an admission webhook that sets no code
-		apierrors.IsForbidden(err) && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause): // a quota, a webhook, or an older Role
+		apierrors.IsForbidden(err) && !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause): // a quota, a webhook, or a missing permission
 		return &trouble{condition.ReconcileFailed, prefix + ": " + serverText(err), true, refusedEvery}, nil
 	}
 	return nil, err

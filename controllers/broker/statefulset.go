@@ -50,9 +50,6 @@ func statefulSet(ctx context.Context, s *scope) (wait, error) {
 		if err := s.announce(ctx, running, wanted); err != nil {
 			return wait{}, err
 		}
-		if !resource.Stops(wanted, s.config.DrainSeconds) && !s.hibernates() {
-			s.note(condition.ConfigurationPending, metav1.ConditionTrue, condition.Restart, "drainSeconds takes full effect when the pod restarts: until then, the pod has less time to stop")
-		}
 	}
 	s.samePods = pods != nil && resource.SamePods(pods, wanted)
 	if running != nil && !running.DeletionTimestamp.IsZero() {
@@ -176,7 +173,7 @@ func (s *scope) podWith(d resource.Defaults, running *appsv1.StatefulSet, image 
 		resource.AnyUser(&wanted.Spec.Template.Spec)
 	}
 	if running != nil {
-		resource.KeepPods(wanted, running)
+		resource.DeferVolumeBytes(wanted, running)
 		resource.KeepClaims(wanted, running)
 		if len(running.Spec.VolumeClaimTemplates) > 0 && len(wanted.Spec.VolumeClaimTemplates) > 0 { // the step claim template changes them
 			to, from := &wanted.Spec.VolumeClaimTemplates[0].Spec, running.Spec.VolumeClaimTemplates[0].Spec

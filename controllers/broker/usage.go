@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"net/http"
 
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
 
@@ -10,12 +9,9 @@ import (
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
-// measure reads the broker's usage. Older brokers do not report it, and need not.
+// measure reads the broker's usage.
 func (s *scope) measure(ctx context.Context, c *adminapi.Client) error {
 	o, err := c.Overview(ctx)
-	if hasStatus(err, http.StatusNotFound) {
-		return nil
-	}
 	if err != nil {
 		return err
 	}

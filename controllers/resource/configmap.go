@@ -199,7 +199,7 @@ func overlay(to, from any) error {
 
 // ConfigMap returns the ConfigMap with the broker's configuration.
 func ConfigMap(b *v1.MessageBroker, c config.Config) (*corev1.ConfigMap, error) {
-	text, err := forFormerBrokers(c).Render()
+	text, err := c.Render()
 	if err != nil {
 		return nil, fmt.Errorf("render configuration: %w", err)
 	}
@@ -208,13 +208,4 @@ func ConfigMap(b *v1.MessageBroker, c config.Config) (*corev1.ConfigMap, error) 
 		m.Data[keyJoin] = "true"
 	}
 	return m, nil
-}
-
-// forFormerBrokers leaves out keys that brokers of the first release do not know, as long as they have their
-// defaults. A broker keeps its image when the operator is upgraded, and does not start with an unknown key.
-func forFormerBrokers(c config.Config) config.Config {
-	if c.AMQP.Product == config.Default().AMQP.Product {
-		c.AMQP.Product = ""
-	}
-	return c
 }

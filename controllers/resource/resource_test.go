@@ -22,7 +22,7 @@ import (
 )
 
 // The golden files are also a promise: when the pod template of one changes, every broker restarts at the next upgrade. When the configuration of
-// one has another key, brokers that keep a former image do not start with it: see forFormerBrokers.
+// one has another key, brokers that keep a former image do not start with it.
 func TestGolden(t *testing.T) {
 	for name, b := range map[string]*v1.MessageBroker{"default": broker(), "chosen": chosen()} {
 		t.Run(name, func(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
@@ -82,43 +81,24 @@ func StatefulSet(b *v1.MessageBroker, d Defaults, image string, c config.Config)
 	return s, d.note(s)
 }
 
-// KeepPods keeps settings of running pods that a later version of the operator would only improve, until another
-// change restarts them: their grace period, the lack of variableVolumeBytes, and the lack of the keys that version 0.1.0
-// drops from labels, annotations and selectors.
-func KeepPods(wanted, running *appsv1.StatefulSet) {
+// DeferVolumeBytes leaves variableVolumeBytes out of a template while that variable alone would restart the pods of the previous release.
+func DeferVolumeBytes(wanted, running *appsv1.StatefulSet) {
 	next := wanted.Spec.Template.DeepCopy()
-	lacksSize := dropVolumeBytes(&next.Spec, &running.Spec.Template.Spec)
-	// Otherwise spec.podTemplate sets the grace period, or the template is of a later version.
-	isFirstVersion := *next.Spec.TerminationGracePeriodSeconds == gracePeriod(maxDrainSeconds) && !Stops(running, maxDrainSeconds)
-	if !isFirstVersion && !lacksSize {
+	if !dropVolumeBytes(&next.Spec, &running.Spec.Template.Spec) {
 		return
 	}
-	if isFirstVersion {
-		next.Spec.TerminationGracePeriodSeconds = running.Spec.Template.Spec.TerminationGracePeriodSeconds
-	}
-	is, err := Declared(next)
+	is, err := Declared(next.DeepCopy())
 	if err != nil {
 		return
 	}
-	if isFirstVersion {
-		prune(is, func(key string, _ any) bool { return key == "status" || key == "creationTimestamp" })
-	}
-	was, err := Declared(running.Spec.Template.DeepCopy())
-	if err != nil || !Covers(was, is) {
-		return
-	}
-	var kept corev1.PodTemplateSpec
-	if runtime.DefaultUnstructuredConverter.FromUnstructured(is, &kept) == nil {
-		wanted.Spec.Template = kept
+	if was, err := Declared(running.Spec.Template.DeepCopy()); err == nil && Covers(was, is) {
+		wanted.Spec.Template = *next
 	}
 }
 
-// KeepOrphan is KeepPods for a pod whose StatefulSet is deleted.
+// KeepOrphan leaves variableVolumeBytes out of a template if a pod without a StatefulSet lacks that variable.
 func KeepOrphan(wanted *appsv1.StatefulSet, pod *corev1.Pod) {
-	left := wanted.DeepCopy()
-	left.Spec.Template.Spec.TerminationGracePeriodSeconds = pod.Spec.TerminationGracePeriodSeconds
-	dropVolumeBytes(&left.Spec.Template.Spec, &pod.Spec)
-	KeepPods(wanted, left)
+	dropVolumeBytes(&wanted.Spec.Template.Spec, &pod.Spec)
 }
 
 // dropVolumeBytes removes variableVolumeBytes from a pod if the running pod lacks that variable, and reports whether it has.
@@ -132,12 +112,6 @@ func dropVolumeBytes(p, running *corev1.PodSpec) bool {
 	}
 	p.Containers[i].Env = slices.DeleteFunc(p.Containers[i].Env, isSize)
 	return true
-}
-
-// Stops reports whether the grace period of a StatefulSet's pods is long enough for drainSeconds.
-func Stops(s *appsv1.StatefulSet, drainSeconds int) bool {
-	grace := s.Spec.Template.Spec.TerminationGracePeriodSeconds
-	return grace == nil || *grace >= gracePeriod(drainSeconds)
 }
 
 // AnyUser leaves the choice of a pod's user and groups to the cluster, as far as the spec has not chosen them.

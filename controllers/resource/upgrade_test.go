@@ -18,9 +18,6 @@ var restart = flag.Bool("restart-every-broker", false, "accept that the next ver
 func TestUpgradeRestartsNoBroker(t *testing.T) {
 	const path = "testdata/pod-template.yaml"
 	b := broker()
-	if !*restart {
-		b.Spec.NodeSelector = map[string]string{"status": "live"} // version 0.1.0 drops this key
-	}
 	c, err := Config(b)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +43,7 @@ func TestUpgradeRestartsNoBroker(t *testing.T) {
 	if err := yaml.UnmarshalStrict(want, &running.Spec.Template); err != nil {
 		t.Fatal(err)
 	}
-	KeepPods(set, running)
+	DeferVolumeBytes(set, running)
 	got, err := yaml.Marshal(set.Spec.Template)
 	if err != nil {
 		t.Fatal(err)
@@ -72,14 +69,14 @@ func TestEphemeralBrokerLearnsItsSizeWithItsNextRestart(t *testing.T) {
 	}
 	running, same, orphan, upgraded := with("old"), with("old"), with("old"), with("new")
 	running.Spec.Template.Spec.Containers[0].Env = nil
-	KeepPods(same, running)
+	DeferVolumeBytes(same, running)
 	KeepOrphan(orphan, &corev1.Pod{Spec: running.Spec.Template.Spec})
 	for _, kept := range []*appsv1.StatefulSet{same, orphan} {
 		if !equality.Semantic.DeepEqual(kept.Spec.Template, running.Spec.Template) {
 			t.Errorf("the pod restarts for the template %+v", kept.Spec.Template)
 		}
 	}
-	KeepPods(upgraded, running)
+	DeferVolumeBytes(upgraded, running)
 	if env := upgraded.Spec.Template.Spec.Containers[0].Env; len(env) != 1 || env[0].Name != "TURNSTONE_VOLUME_BYTES" || env[0].Value != "10737418240" {
 		t.Errorf("a new pod has the variables %v", env)
 	}

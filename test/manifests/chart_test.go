@@ -34,7 +34,7 @@ var releases = map[string][]string{
 		"--set", "monitoring.brokers[0].userSecret=prometheus-user-credentials,monitoring.brokers[0].perQueue=true",
 		"--set-json", `networkPolicy.metricsFrom=[{"namespaceSelector":{"matchLabels":{"kubernetes.io/metadata.name":"monitoring"}}}]`,
 		"--set", "monitoring.allBrokers=true,brokerDefaults.imagePullSecrets[0].name=registry,brokerDefaults.inheritedMetadata.labels.team=plant",
-		"--set", "logLevel=debug,workers=4,deletionPatience=1m,priorityClassName=high,podAnnotations.a=b,imagePullSecrets[0].name=registry,nodeSelector.disk=ssd",
+		"--set", "logLevel=debug,workers=4,deletionTimeout=1m,priorityClassName=high,podAnnotations.a=b,imagePullSecrets[0].name=registry,nodeSelector.disk=ssd",
 	},
 }
 
@@ -276,7 +276,7 @@ func TestOperatorIsRestricted(t *testing.T) {
 // helm upgrade --reuse-values takes the values of the former release, in which there are none that are new.
 func TestNewValuesCanBeMissing(t *testing.T) {
 	first := []string{
-		"image", "brokerImage", "imagePullSecrets", "replicas", "namespaces", "logLevel", "deletionPatience", "owner", "workers", "queueStatusWrites", "resources",
+		"image", "brokerImage", "imagePullSecrets", "replicas", "namespaces", "logLevel", "deletionTimeout", "owner", "workers", "queueStatusWrites", "resources",
 		"podAnnotations", "nodeSelector", "tolerations", "affinity", "priorityClassName", "monitoring", "dashboards", "networkPolicy",
 	}
 	text, err := os.ReadFile("../../charts/turnstone-operator/values.yaml")
@@ -299,11 +299,9 @@ func TestNewValuesCanBeMissing(t *testing.T) {
 	}
 }
 
-func TestDeletionTimeoutHasAnAlias(t *testing.T) {
-	for _, values := range []string{"deletionTimeout=7m", "deletionPatience=7m", "deletionTimeout=7m,deletionPatience=5m"} {
-		if !strings.Contains(show(t, helm(t, "--set", values)), "--deletion-timeout=7m\n") {
-			t.Errorf("%s does not set --deletion-timeout=7m", values)
-		}
+func TestDeletionTimeout(t *testing.T) {
+	if !strings.Contains(show(t, helm(t, "--set", "deletionTimeout=7m")), "--deletion-timeout=7m\n") {
+		t.Error("deletionTimeout=7m does not set --deletion-timeout=7m")
 	}
 }
 

@@ -193,7 +193,7 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"imagee.tag=1":                         "imagee",
 		"workers=0":                            "workers",
 		"owner=":                               "owner",
-		"deletionPatience=later":               "deletionPatience",
+		"deletionTimeout=later":                "deletionTimeout",
 		"namespaces={Not_One}":                 "namespaces",
 		"image.digest=latest":                  "digest",
 		"monitoring.brokers[0].name=b":         "userSecret",

@@ -2,7 +2,6 @@ package operator_test
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -52,20 +51,6 @@ var _ = Describe("The documents", func() {
 		}
 		Expect(checked).To(BeNumerically(">=", 14))
 	})
-
-	It("free MessageBrokers of a finalizer that an older operator does not know", Label("long"), func(ctx SpecContext) {
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
-		Expect(newBench(api).settle(ctx, o).Finalizers).To(HaveLen(1))
-		commands := regexp.MustCompile(`(?m)^    kubectl get messagebrokers .*\|\n(?:    .*\n)+`).FindString(readFile("../../docs/kubernetes/install.md"))
-		Expect(commands).To(ContainSubstring("finalizers"))
-		file := filepath.Join(GinkgoT().TempDir(), "kubeconfig")
-		Expect(os.WriteFile(file, kubeconfig, 0o600)).To(Succeed())
-		shell := exec.CommandContext(ctx, "sh", "-ec", commands)
-		shell.Env = append(os.Environ(), "KUBECONFIG="+file, "PATH="+filepath.Dir(kubectl().Path)+":"+os.Getenv("PATH"))
-		said, err := shell.CombinedOutput()
-		Expect(err).NotTo(HaveOccurred(), string(said))
-		Expect(reread(ctx, o).Finalizers).To(BeEmpty())
-	}, NodeTimeout(5*time.Minute)) // one kubectl for each broker that other specs have left
 
 	It("recommend changes that the API server accepts", func(ctx SpecContext) {
 		n := newNamespace(ctx)

@@ -53,7 +53,7 @@ spec:
         - --namespaces={{ join "," .Values.namespaces }}
         - --cluster-domain={{ .Values.clusterDomain | default "cluster.local" }}
         - --log-level={{ .Values.logLevel }}
-        - --deletion-timeout={{ coalesce .Values.deletionTimeout .Values.deletionPatience "5m" }}
+        - --deletion-timeout={{ .Values.deletionTimeout | default "5m" }}
         - --workers={{ .Values.workers }}
         - --owner={{ .Values.owner }}
         - --leader-election-id={{ .Release.Name }}
