@@ -84,7 +84,8 @@ func (p *provisioner) importFiles(ctx context.Context, files []*definitionsFile,
 	skipped := maps.Clone(entries) // such as the limits of a virtual host that does not exist yet
 	for _, f := range files {
 		imported := f.imported
-		if f.imported = nil; imported == nil {
+		f.imported = nil
+		if imported == nil {
 			if imported, err = definitions.Import(f.text, ""); err != nil {
 				return err
 			}

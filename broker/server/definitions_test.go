@@ -56,7 +56,8 @@ func TestOnlyChangedEntriesAreImportedAgain(t *testing.T) {
 				{Object: object.Object{Key: permission, Spec: []byte(`{"read": "own"}`)}},
 				{Object: object.Object{Key: left}, Delete: object.DeleteAlways},
 			}
-			if records, _ := s.hub.Catalog().List("", object.KindGlobalParameter); len(source) > len("definitions") {
+			records, _ := s.hub.Catalog().List("", object.KindGlobalParameter)
+			if len(source) > len("definitions") {
 				changes = append(changes, object.Change{Object: object.Object{Key: records[0].Key}, Delete: object.DeleteAlways})
 			}
 			if err := s.applyAll(t.Context(), catalog.Anyone, changes); err != nil {

@@ -231,7 +231,8 @@ func (b *tenants) visit(v visitor, route string) string {
 			continue
 		}
 		_, text := b.send(v.name, p)
-		if all += text; p.vhost != victim && !v.seesNames && strings.Contains(text, victim) {
+		all += text
+		if p.vhost != victim && !v.seesNames && strings.Contains(text, victim) {
 			b.t.Errorf("%s learns of the victim from %v: %.300s", v.name, p, text)
 		}
 	}

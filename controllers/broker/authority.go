@@ -211,7 +211,8 @@ func (s *scope) noteRotation() {
 	reverted := ""
 	next := fmt.Sprintf("the authority of revision %d", r.Revision)
 	secret := authoritySecret(s.broker)
-	if requested, _ := s.requestedRotation(); secret != "" {
+	requested, _ := s.requestedRotation()
+	if secret != "" {
 		next = "the authority of Secret " + secret
 	} else if requested < r.Revision {
 		reverted = fmt.Sprintf(". A rotation cannot be taken back, and only a revision above %d begins another", r.Revision)

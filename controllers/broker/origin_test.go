@@ -19,7 +19,8 @@ func TestEphemeralBrokerOfAnEarlierOperatorIsNoCopy(t *testing.T) {
 		end := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: `{"name":"a"}`}}
 		pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: resource.RestoreContainer, State: end}}
 		s := &scope{broker: b, pods: []*corev1.Pod{pod}}
-		if s.readOrigin(); s.origin.IsCopy != (args != nil) {
+		s.readOrigin()
+		if s.origin.IsCopy != (args != nil) {
 			t.Errorf("%v: the origin is %+v", args, s.origin)
 		}
 	}
@@ -29,7 +30,8 @@ func TestOriginWaitsForAPodThatHasNotStarted(t *testing.T) {
 	for phase, want := range map[corev1.PodPhase]bool{corev1.PodPending: true, corev1.PodRunning: false} {
 		pod := &corev1.Pod{Status: corev1.PodStatus{Phase: phase}}
 		s := &scope{broker: &v1.MessageBroker{}, pods: []*corev1.Pod{pod}, origin: origin{Time: time.Now(), Pending: true}}
-		if s.readOrigin(); s.origin.Pending != want {
+		s.readOrigin()
+		if s.origin.Pending != want {
 			t.Errorf("%s: the origin is %+v", phase, s.origin)
 		}
 	}
@@ -40,7 +42,8 @@ func TestClaimOfARemovedMemberIsNoOrigin(t *testing.T) {
 		first, second := &corev1.PersistentVolumeClaim{}, &corev1.PersistentVolumeClaim{}
 		second.Annotations = map[string]string{annotationOrigin: `{"time":"2027-01-01T00:00:00Z","backup":"a"}`, annotationReplicas: replicas}
 		s := &scope{broker: &v1.MessageBroker{}, pods: []*corev1.Pod{nil}, claims: []*corev1.PersistentVolumeClaim{first, second}, volume: first}
-		if s.readOrigin(); s.origin.Backup != want {
+		s.readOrigin()
+		if s.origin.Backup != want {
 			t.Errorf("with %s replicas, the origin is %+v", replicas, s.origin)
 		}
 	}

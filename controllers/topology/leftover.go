@@ -304,7 +304,8 @@ func (r *Reconciler) remove(ctx context.Context, s *scope, batch []removal) erro
 	for _, x := range batch {
 		if x.ifUnused {
 			result := uses.Results[0]
-			if uses.Results = uses.Results[1:]; result.Outcome != object.Deleted {
+			uses.Results = uses.Results[1:]
+			if result.Outcome != object.Deleted {
 				r.removed(s, x, result, uses.Revision)
 				continue
 			}

@@ -165,7 +165,8 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1.Us
 		annotationUser: u.Name, annotationBroker: brokerIdentity(s.broker, from),
 		annotationLabels: keyList(t.Metadata.Labels), annotationAnnotations: keyList(t.Metadata.Annotations),
 	} {
-		if b.Annotations[key] = value; value == "" {
+		b.Annotations[key] = value
+		if value == "" {
 			delete(b.Annotations, key)
 		}
 	}
@@ -297,7 +298,8 @@ func (r *Reconciler) updateAuthorities(ctx context.Context, s *scope, u *v1.User
 			if source != resource.KeyCA {
 				continue
 			}
-			if b.Data[key] = authorities; len(authorities) == 0 {
+			b.Data[key] = authorities
+			if len(authorities) == 0 {
 				delete(b.Data, key)
 			}
 		}

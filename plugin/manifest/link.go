@@ -99,7 +99,8 @@ func (e secretEnd) refer(out *v1.LinkEnd) {
 			out.PasswordSecretRef = nil
 		}
 	case topology.ShowsURLs(has.URLs, declared.URLs):
-		if out.URLs = declared.URLs; has.Username == object.HiddenSecret {
+		out.URLs = declared.URLs
+		if has.Username == object.HiddenSecret {
 			out.Username = declared.Username
 		}
 	case has.Username == object.HiddenSecret: // the URL in the Secret must have it

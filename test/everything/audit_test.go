@@ -65,7 +65,8 @@ func (f *flow) waitIn(queues ...string) func(context.Context) error {
 		var problems []error // a sub-queue does not exist before its first message
 		for _, queue := range queues {
 			bodies, err := f.peek(ctx, queue)
-			if waiting = append(waiting, bodies...); err != nil {
+			waiting = append(waiting, bodies...)
+			if err != nil {
 				problems = append(problems, err)
 			}
 		}

@@ -23,7 +23,8 @@ func (d disturbance) String() string {
 
 // disturb returns when all nodes are ready again.
 func (r *run) disturb(d disturbance) {
-	if r.checkNodes(); r.ctx.Err() != nil {
+	r.checkNodes()
+	if r.ctx.Err() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, 2*r.patience)

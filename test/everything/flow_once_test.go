@@ -100,7 +100,8 @@ func (f *flow) receiveOnce(c *clientMQTT, unreleased map[uint16]bool) error {
 		}
 		switch p := p.(type) {
 		case *packet.Publish:
-			if body := string(p.Payload); !unreleased[p.PacketID] {
+			body := string(p.Payload)
+			if !unreleased[p.PacketID] {
 				isNew := false
 				f.account.update(body, func(e *entry) { isNew, e.received = !e.received, true })
 				if !isNew {

@@ -179,7 +179,8 @@ func (r *run) retry(attempt func(context.Context) error) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if r.pause(retryInterval); ctx.Err() != nil {
+		r.pause(retryInterval)
+		if ctx.Err() != nil {
 			return fmt.Errorf("after %v: %w", r.patience, last)
 		}
 	}

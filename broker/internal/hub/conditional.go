@@ -40,7 +40,8 @@ func (h editor) checkAndSubmitOnce(ctx context.Context, r metadata.Request) ([]o
 	locks := h.lockForDeletion(r)
 	var results []object.Result
 	err := locks.failure
-	if r.Changes = locks.kept; err == nil {
+	r.Changes = locks.kept
+	if err == nil {
 		results, err = h.submitIf(ctx, r, locks.premises)
 	}
 	gone := make(map[object.Key]bool)
@@ -51,7 +52,8 @@ func (h editor) checkAndSubmitOnce(ctx context.Context, r metadata.Request) ([]o
 		_, exists := h.metadata.Get(k)
 		gone[k] = !exists
 	}
-	if locks.unlockExcept(gone); err != nil {
+	locks.unlockExcept(gone)
+	if err != nil {
 		return nil, err
 	}
 	h.awaitEnds(results, locks.asked)

@@ -176,7 +176,8 @@ func TestLateRecordsOfALostLease(t *testing.T) {
 				v, first := home.subscriber("subscriber", "t", 2), lost.linger("c")
 				defer first.end()
 				p := first.publisher(lost)
-				if p.once(first.Session, 1, "t", "first"); late == "completion" {
+				p.once(first.Session, 1, "t", "first")
+				if late == "completion" {
 					p.settle()
 				}
 				var arrives atomic.Bool
@@ -185,7 +186,8 @@ func TestLateRecordsOfALostLease(t *testing.T) {
 					return m.Process == process && m.PeerMessage != nil && (m.PeerMessage.Service != replication.Parcels || !arrives.Load())
 				}))
 				f.starved.Store(&replica{address(home.number), uint32(1 + next.hub.GroupFor("/", "c")%2)})
-				if p.Flush(); late == "completion" {
+				p.Flush()
+				if late == "completion" {
 					release(first.Session, 1)
 				}
 

@@ -300,10 +300,12 @@ func TestShardTakesThePoliciesThatWereMatchedLast(t *testing.T) {
 		b := open(t, vfs.NewMemory(), small())
 		q := b.queue("q", object.QueueSpec{Durable: true})
 		hub.ChangePolicyUnseen(b.host, timeoutPolicy.Object)
-		if q.Unwrap().Reconfigure(); b.followsPolicy() {
+		q.Unwrap().Reconfigure()
+		if b.followsPolicy() {
 			t.Error("the shard has matched the policies")
 		}
-		if b.outcomes(object.Created, timeoutPolicy); !b.followsPolicy() {
+		b.outcomes(object.Created, timeoutPolicy)
+		if !b.followsPolicy() {
 			t.Error("the queue does not follow the policy")
 		}
 	})

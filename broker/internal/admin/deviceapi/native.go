@@ -97,7 +97,8 @@ var nativeCalls = map[string]nativeCall{
 func NativeRoutes() []string {
 	all := []string{"POST /topics/*"}
 	for operation := range nativeCalls {
-		if all = append(all, "POST /devices/*/"+operation); strings.HasSuffix(operation, "/get") {
+		all = append(all, "POST /devices/*/"+operation)
+		if strings.HasSuffix(operation, "/get") {
 			all = append(all, "GET /devices/*/"+operation)
 		}
 	}

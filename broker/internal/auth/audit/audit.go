@@ -141,7 +141,8 @@ func (l *Log) Counts() (all []Counts) {
 			continue
 		}
 		c := s.counts()
-		if overflow := l.streams[overflowName]; name == config.AuditChanges {
+		overflow := l.streams[overflowName]
+		if name == config.AuditChanges {
 			more := overflow.counts()
 			c.Written, c.Lost, c.Failures, c.WaitingBytes = c.Written+more.Written, c.Lost+more.Lost, c.Failures+more.Failures, c.WaitingBytes+more.WaitingBytes
 		}

@@ -27,7 +27,8 @@ func TestACLFilesKeepTheirOrder(t *testing.T) {
 	} {
 		byUser, err := readACLFile(text)
 		got := fmt.Sprint(err)
-		if topics, _ := translateRules(byUser["ann"]); err == nil {
+		topics, _ := translateRules(byUser["ann"])
+		if err == nil {
 			got = ""
 			for _, a := range showAccessRules(object.RoleSpec{Topics: topics}) {
 				got += a.Permission + " " + a.Action + " " + a.Topic + ";"

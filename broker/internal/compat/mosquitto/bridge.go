@@ -264,7 +264,8 @@ func (i *importer) bridgeTLS(b *bridge, d directive) (err error) {
 	case "bridge_keyfile":
 		t.Key, err = i.readPEM(d.value)
 	case "bridge_insecure":
-		if t.ServerName = ""; i.truth(d) {
+		t.ServerName = ""
+		if i.truth(d) {
 			t.ServerName = dial.AnyName
 		}
 	case "bridge_require_ocsp":

@@ -136,7 +136,8 @@ func (q DeadLetters) try(now bool) {
 	case !q.log.Dead.CanRetry():
 	case q.exchange() == nil && q.shard == nil: // they wait for a request, or for another exchange
 	case q.exchange() == nil:
-		if q.burySomePending(); q.log.Dead.CanRetry() {
+		q.burySomePending()
+		if q.log.Dead.CanRetry() {
 			q.later(func(*Queue, int64) { q.try(true) })
 		}
 	case now:

@@ -254,7 +254,8 @@ func (d *deadLetter) sendAlike(letters []deadletter.Letter, dead []Dead, e messa
 		if letters, dead = d.park(letters, dead, e); len(letters) == 0 {
 			return
 		}
-		if outcome = notMoved; moves {
+		outcome = notMoved
+		if moves {
 			outcome = d.move(letters, dead, e, deposed)
 		}
 		if outcome == notMoved {

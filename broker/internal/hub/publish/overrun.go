@@ -135,7 +135,8 @@ func (p *Publisher) isFlooded(q *client.Queue) bool {
 		return false
 	}
 	flooded := !q.IsSession()
-	if full := q.FullBacklog(); !q.IsProxy() {
+	full := q.FullBacklog()
+	if !q.IsProxy() {
 		flooded = full.Growth() > floodedGrowth && full.Status().Full
 	}
 	if flooded {

@@ -379,7 +379,8 @@ func (d *Draft) setPassword(o *object.Object, present object.UserSpec) (err erro
 	if err != nil {
 		return fmt.Errorf("hash password of user %q: %w", o.Name, err)
 	}
-	if u.Previous = d.previous(u, present); isDeclared && u.OverlapSeconds == 0 { // an owner states the overlap with every password
+	u.Previous = d.previous(u, present)
+	if isDeclared && u.OverlapSeconds == 0 { // an owner states the overlap with every password
 		u.Previous = nil
 	}
 	if keys := &u.SealedKeys; !u.NoKeys {

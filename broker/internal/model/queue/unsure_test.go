@@ -14,7 +14,8 @@ func TestUnsureDeliveries(t *testing.T) {
 	if !is(Item{ID: 1}) || is(Item{ID: 2, Returned: true}) {
 		t.Error("only the items before a crash are unsure")
 	}
-	if q.NoteLostConsumer(); !is(Item{ID: 2, Returned: true}) || is(Item{ID: 3}) || is(Item{ID: 4, Returned: true}) {
+	q.NoteLostConsumer()
+	if !is(Item{ID: 2, Returned: true}) || is(Item{ID: 3}) || is(Item{ID: 4, Returned: true}) {
 		t.Error("only the returns of a lost consumer are unsure")
 	}
 }

@@ -210,7 +210,8 @@ func TestOneLoanMayExceedItsShare(t *testing.T) {
 		if !still() {
 			t.Fatal("two loans exceed their share")
 		}
-		if first.Repay(); still() {
+		first.Repay()
+		if still() {
 			t.Fatal("waits after the other loan was repaid")
 		}
 		if second.Repay(); b.Used() != 0 {
@@ -229,7 +230,8 @@ func TestEndedBorrowerKeepsPaceWithRepayments(t *testing.T) {
 		if !still() {
 			t.Fatal("two loans overdraw the budget at once")
 		}
-		if first.Repay(); still() {
+		first.Repay()
+		if still() {
 			t.Fatal("waits after the other loan was repaid")
 		}
 		began := time.Now()
@@ -289,7 +291,8 @@ func TestDeletedVirtualHostGetsNoMemoryThatNothingCounts(t *testing.T) {
 		if !still() {
 			t.Error("a closed account has two loans at once")
 		}
-		if first.Repay(); still() {
+		first.Repay()
+		if still() {
 			t.Error("the second loan still waits")
 		}
 	})

@@ -157,7 +157,8 @@ func TestSendsTakeBoundedMemory(t *testing.T) {
 		for tick := time.Tick(time.Millisecond); q.Metrics().StateBytes > most; <-tick {
 			jmstest.Check(t, context.Cause(ctx))
 		}
-		if cancel(); q.Count().Ready != n {
+		cancel()
+		if q.Count().Ready != n {
 			t.Errorf("%s: the queue has %d messages", name, q.Count().Ready)
 		}
 	}

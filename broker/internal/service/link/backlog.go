@@ -98,7 +98,8 @@ func (r *run) filters(d object.LinkDirection) (filters []string) {
 		}
 	}
 	for _, t := range r.spec.Topics {
-		if prefix, _ := prefixesOf(t, d); t.Goes(d) {
+		prefix, _ := prefixesOf(t, d)
+		if t.Goes(d) {
 			filters = append(filters, prefix+t.Filter)
 		}
 	}

@@ -88,7 +88,8 @@ func TestOutageOfAnHourLosesNothing(t *testing.T) {
 			t.Helper()
 			o := object.Object{Key: object.Key{Kind: kind, VirtualHost: vhost, Name: name}, Spec: json.RawMessage(spec)}
 			results, err := h.Apply(t.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
-			if check(err); results[0].Reason != "" {
+			check(err)
+			if results[0].Reason != "" {
 				t.Fatal(results[0].Message)
 			}
 		}

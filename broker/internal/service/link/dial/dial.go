@@ -68,7 +68,8 @@ func New(e *object.LinkEnd, guard *Guard) (*Dialer, error) {
 		}
 	}
 	if e.TLS.ServerName == AnyName {
-		if d.tls.ServerName, d.tls.InsecureSkipVerify = "", true; !e.TLS.Insecure {
+		d.tls.ServerName, d.tls.InsecureSkipVerify = "", true
+		if !e.TLS.Insecure {
 			d.tls.VerifyConnection = d.verifyAuthority
 		}
 	}
