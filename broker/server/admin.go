@@ -23,7 +23,7 @@ func (s *Server) serveAdmin(context.Context) error {
 		Connections: s.frontEnds.connections, Count: s.frontEnds.count, Drain: func(on bool) { s.letIn(!on) }, Pending: s.settings.state, TakeConfig: s.settings.take,
 		Problems: s.problems, Dead: s.dead, Stuck: s.isStuck, CaughtUp: s.hasCaughtUp,
 		API:      s.rabbitAPI(),
-		V5:       s.emqxAPI(),
+		Mounts:   s.emqxAPI(),
 		Storage:  s.storage,
 		Free:     s.freeSpace,
 		Files:    s.backupFiles,

@@ -24,12 +24,13 @@ var emqxDialect = fleetDialect{
 }
 
 // emqxAPI returns the API of the fleets with that dialect; nil if there is none.
-func (s *Server) emqxAPI() httpapi.Adapter {
+func (s *Server) emqxAPI() []httpapi.Mount {
 	fleets := slices.DeleteFunc(s.options.Config.AllFleets(), func(f config.Fleet) bool { return f.Dialect != config.DialectEMQX })
 	if len(fleets) == 0 {
 		return nil
 	}
-	return emqx.NewAPI(s.management, fleets, s.options.Config.MQTT.Exchange)
+	api := emqx.NewAPI(s.management, fleets, s.options.Config.MQTT.Exchange)
+	return []httpapi.Mount{{Adapter: api, Folder: "/api/v5", StatusPaths: []string{"/status", "/api/v5/status"}}}
 }
 
 // beginEMQX creates an API key and an MQTT user. The key is an administrator, since it bans clients and creates users.

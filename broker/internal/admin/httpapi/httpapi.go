@@ -31,7 +31,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
-// Options of New. Each is needed but Audit, Management, API, V5, Page, Drain, Dead and BookmarkEvery.
+// Options of New. Each is needed but Audit, Management, API, Mounts, Page, Drain, Dead and BookmarkEvery.
 type Options struct {
 	Hub     *hub.Hub
 	Version string
@@ -42,8 +42,8 @@ type Options struct {
 	// API serves /api; Page serves / and /ui without a login. Without them these paths do not exist.
 	API  API
 	Page http.Handler
-	// V5 serves /api/v5 in the place of API. With it, /status and /api/v5/status are health checks.
-	V5 Adapter
+	// Mounts serve further folders, also below /api.
+	Mounts []Mount
 	// Connections lists the authenticated connections of every endpoint, Count returns how many there are.
 	Connections func() []client.ConnectionState
 	Count       func() int
@@ -101,12 +101,22 @@ type Adapter interface {
 	Refuse(w http.ResponseWriter, r *http.Request, status int, err error)
 }
 
+// A Mount is an adapter with its paths.
+type Mount struct {
+	Adapter Adapter
+	Folder  string
+	// StatusPaths are health checks in plain text, which need no login.
+	StatusPaths []string
+}
+
 // adapterAt returns the adapter that serves a path; nil for none.
 func (s *Server) adapterAt(path string) Adapter {
-	switch {
-	case s.V5 != nil && below(path, "/api/v5"):
-		return s.V5
-	case below(path, "/api"):
+	for _, m := range s.Mounts {
+		if below(path, m.Folder) {
+			return m.Adapter
+		}
+	}
+	if below(path, "/api") {
 		return s.API
 	}
 	return nil
@@ -316,7 +326,7 @@ func (s *Server) routeOf(w http.ResponseWriter, r *http.Request) (rt route, loca
 	}
 	switch a := s.adapterAt(path); {
 	case ok:
-	case s.V5 != nil && (path == "/status" || path == "/api/v5/status") && reads(r):
+	case reads(r) && slices.ContainsFunc(s.Mounts, func(m Mount) bool { return slices.Contains(m.StatusPaths, path) }):
 		return route{http.MethodGet, path, nothing, []string{"format"}, s.plainStatus}, true, nil
 	case a != nil:
 		serve := func(w http.ResponseWriter, r *http.Request) error { return a.Serve(w, r, callerOf(r)) }
