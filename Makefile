@@ -25,7 +25,7 @@ dist: ## Make a release in dist/ (VERSION=1.2.3): programs, Debian packages, ima
 	hack/dist $(VERSION)
 
 .PHONY: generate
-generate: ## Generate Go code (deep copies, protocol tables) and the conformance matrix of MQTT
+generate: ## Generate Go code (deep copies, protocol tables), openapi.json and the conformance matrix of MQTT
 	hack/generate code
 
 .PHONY: manifests

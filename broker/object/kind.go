@@ -1,6 +1,9 @@
 package object
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+)
 
 // Kind names one kind of object, spelled as in the JSON of the admin API and as the Kubernetes kind.
 type Kind string
@@ -32,11 +35,22 @@ const (
 
 // A kindRow has all that this package knows of a kind.
 type kindRow struct {
-	kind      Kind
-	canonical func(Object) ([]byte, error)
+	kind Kind
+	spec
 	traits    trait
 	deletions []Deletion // beside DeleteAlways
 }
+
+// A spec is the type of a kind's specs, with the function for their canonical form.
+type spec struct {
+	typ       reflect.Type
+	canonical func(Object) ([]byte, error)
+}
+
+func specOf[T any]() spec { return spec{reflect.TypeFor[T](), canonical[T]} }
+
+// SpecType returns the type of the kind's specs, such as QueueSpec; nil for an unknown kind.
+func (k Kind) SpecType() reflect.Type { return k.row().typ }
 
 type trait uint8
 
@@ -50,25 +64,25 @@ const (
 
 // kindRows is in dependency order.
 var kindRows = []kindRow{
-	{KindVirtualHost, canonical[VirtualHostSpec], global, []Deletion{DeleteIfEmpty, DeleteIfUnused}},
-	{KindUser, canonical[UserSpec], global, []Deletion{DeleteIfUnused}},
-	{KindPermission, canonical[PermissionSpec], 0, nil},
-	{KindRole, canonical[RoleSpec], 0, nil},
-	{KindTopicPolicy, canonical[TopicPolicySpec], 0, nil},
-	{KindPolicy, canonical[PolicySpec], 0, []Deletion{DeleteIfUnused}},
-	{KindOperatorPolicy, canonical[PolicySpec], 0, []Deletion{DeleteIfUnused}},
-	{KindExchange, canonical[ExchangeSpec], 0, []Deletion{DeleteIfUnused}},
-	{KindQueue, canonical[QueueSpec], 0, []Deletion{DeleteIfEmpty, DeleteIfUnused}},
-	{KindBinding, canonical[BindingSpec], 0, nil},
-	{KindLink, canonical[LinkSpec], secret, nil},
-	{KindRule, canonical[RuleSpec], secret, nil},
-	{KindDevicePolicy, canonical[DevicePolicySpec], ofFleet, []Deletion{DeleteIfUnused}},
-	{KindDeviceGroup, canonical[DeviceGroupSpec], ofFleet, []Deletion{DeleteIfUnused}},
-	{KindProvisioningTemplate, canonical[ProvisioningTemplateSpec], ofFleet, nil},
-	{KindDevice, canonical[DeviceSpec], ofFleet, []Deletion{DeleteIfEmpty}},
-	{KindGlobalParameter, canonical[GlobalParameterSpec], global | brokerOnly, nil},
-	{KindBan, canonical[BanSpec], global | passing, []Deletion{DeleteIfExpired}},
-	{KindTrace, canonical[TraceSpec], passing | brokerOnly, nil},
+	{KindVirtualHost, specOf[VirtualHostSpec](), global, []Deletion{DeleteIfEmpty, DeleteIfUnused}},
+	{KindUser, specOf[UserSpec](), global, []Deletion{DeleteIfUnused}},
+	{KindPermission, specOf[PermissionSpec](), 0, nil},
+	{KindRole, specOf[RoleSpec](), 0, nil},
+	{KindTopicPolicy, specOf[TopicPolicySpec](), 0, nil},
+	{KindPolicy, specOf[PolicySpec](), 0, []Deletion{DeleteIfUnused}},
+	{KindOperatorPolicy, specOf[PolicySpec](), 0, []Deletion{DeleteIfUnused}},
+	{KindExchange, specOf[ExchangeSpec](), 0, []Deletion{DeleteIfUnused}},
+	{KindQueue, specOf[QueueSpec](), 0, []Deletion{DeleteIfEmpty, DeleteIfUnused}},
+	{KindBinding, specOf[BindingSpec](), 0, nil},
+	{KindLink, specOf[LinkSpec](), secret, nil},
+	{KindRule, specOf[RuleSpec](), secret, nil},
+	{KindDevicePolicy, specOf[DevicePolicySpec](), ofFleet, []Deletion{DeleteIfUnused}},
+	{KindDeviceGroup, specOf[DeviceGroupSpec](), ofFleet, []Deletion{DeleteIfUnused}},
+	{KindProvisioningTemplate, specOf[ProvisioningTemplateSpec](), ofFleet, nil},
+	{KindDevice, specOf[DeviceSpec](), ofFleet, []Deletion{DeleteIfEmpty}},
+	{KindGlobalParameter, specOf[GlobalParameterSpec](), global | brokerOnly, nil},
+	{KindBan, specOf[BanSpec](), global | passing, []Deletion{DeleteIfExpired}},
+	{KindTrace, specOf[TraceSpec](), passing | brokerOnly, nil},
 }
 
 // Kinds lists the kinds that Kubernetes has too, in dependency order.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"math"
 	"net/http"
+	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
@@ -21,59 +22,85 @@ var fleetBody = BodyLimit{512 << 10, "send a smaller document, or fewer names"}
 
 // fleetRoutes are the routes of devices, documents, history and jobs. Package management authorizes their callers.
 func (s *Server) fleetRoutes() []route {
-	const get, put, post, del = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
 	const merge, replace = false, true
 	m := s.Management
-	in := func(names ...string) []string { return append([]string{"vhost"}, names...) }
-	paged := func(filters ...string) []string { return append(in("after", "count"), filters...) }
+	var (
+		vhost       = inVirtualHost
+		device      = required[string]("name", "The name of the device.")
+		owner       = required[string]("device", "The name of the device.")
+		anyOwner    = param[string]("device", "The name of a device.")
+		credential  = required[string]("credential", "The ID of the credential.")
+		group       = required[string]("name", "The name of the group.")
+		policy      = required[string]("name", "The name of the policy.")
+		document    = param[string]("name", "The name of the document; the default is the main document.")
+		series      = required[string]("name", "The key of the series.")
+		point       = required[string]("point", "The ID of the point.")
+		job         = required[string]("name", "The name of the job.")
+		version     = param[uint64]("version", "The version that it must have; otherwise the status is 409. Zero means that a document must not exist.")
+		credentials = param[bool]("credentials", "Delete its credentials too, and detach the credentials that other devices share.")
+		force       = param[bool]("force", "Also a credential that is attached to devices, or a job that is in progress.")
+		shared      = param[bool]("shared", "Other devices may have the certificate too, and the client id tells them apart.")
+		from        = param[time.Time]("from", "Only points from this time on.")
+		to          = param[time.Time]("to", "Only points before this time.")
+		oldestFirst = param[bool]("oldestFirst", "Begin with the oldest point.")
+		interval    = required[int]("seconds", "The length of an interval. Intervals begin at its multiples since 1970.")
+		prefix      = param[string]("prefix", "Only names that begin with this text.")
+		ofGroup     = param[string]("group", "Only this group's own devices.")
+		ofPolicy    = param[string]("policy", "Only credentials with this policy.")
+		ofJob       = param[string]("job", "The name of a job.")
+		ofStatus    = param[string]("status", "Only the job's executions with this status.")
+		after       = param[string]("after", "The field next of the previous page.")
+		count       = param[int]("count", "The most items of the page: 100 by default, and never more than 500. A page may have fewer, though more follow.")
+	)
+	paged := func(filters ...parameter) query { return append(query{vhost, after, count}, filters...) }
 	return []route{
-		{get, "/v1/devices", anyTag, paged("prefix", "group"), fleetList(m, reader.Devices)},
-		{get, "/v1/device", anyTag, in("name"), fleetGet(m, "name", reader.Device)},
-		{post, "/v1/device", anyTag, in("name"), fleetPut(m, "name", editor.CreateDevice)},
-		{put, "/v1/device", anyTag, in("name"), fleetPut(m, "name", editor.ChangeDevice)},
-		{del, "/v1/device", anyTag, in("name", "version", "credentials"), fleetAction(m, deleteDevice)},
+		{get, "/v1/devices", anyTag, paged(prefix, ofGroup), fleetList(m, reader.Devices), "List devices with their connection state"},
+		{get, "/v1/device", anyTag, query{vhost, device}, fleetGet(m, "name", reader.Device), "Show a device with its connections to all nodes"},
+		{post, "/v1/device", anyTag, query{vhost, device}, fleetPut(m, "name", editor.CreateDevice), "Create a device, perhaps with a credential"},
+		{put, "/v1/device", anyTag, query{vhost, device}, fleetPut(m, "name", editor.ChangeDevice), "Change the attributes and groups of a device"},
+		{del, "/v1/device", anyTag, query{vhost, device, version, credentials}, fleetAction(m, deleteDevice), "Delete a device with its documents and executions"},
 
-		{get, "/v1/credentials", anyTag, paged("device", "policy"), fleetList(m, reader.Credentials)},
-		{get, "/v1/credential", anyTag, in("credential"), fleetGet(m, "credential", reader.Credential)},
-		{post, "/v1/credential", anyTag, in("device"), fleetPut(m, "device", editor.CreateCredential)},
-		{put, "/v1/credential", anyTag, in("credential"), fleetPut(m, "credential", editor.ChangeCredential)},
-		{del, "/v1/credential", anyTag, in("credential", "force"), fleetAction(m, deleteCredential)},
-		{put, "/v1/credential/device", anyTag, in("credential", "device", "shared"), fleetAction(m, attachCredential)},
-		{del, "/v1/credential/device", anyTag, in("credential", "device"), fleetAction(m, detachCredential)},
+		{get, "/v1/credentials", anyTag, paged(anyOwner, ofPolicy), fleetList(m, reader.Credentials), "List all credentials, those of a device, or those with a policy"},
+		{get, "/v1/credential", anyTag, query{vhost, credential}, fleetGet(m, "credential", reader.Credential), "Show a credential"},
+		{post, "/v1/credential", anyTag, query{vhost, anyOwner}, fleetPut(m, "device", editor.CreateCredential), "Create a credential, perhaps exclusive to a device, and show its secret once"},
+		{put, "/v1/credential", anyTag, query{vhost, credential}, fleetPut(m, "credential", editor.ChangeCredential), "Change the status and the policies of a credential"},
+		{del, "/v1/credential", anyTag, query{vhost, credential, force}, fleetAction(m, deleteCredential), "Delete a credential"},
+		{put, "/v1/credential/device", anyTag, query{vhost, credential, owner, shared}, fleetAction(m, attachCredential), "Attach a credential to a device"},
+		{del, "/v1/credential/device", anyTag, query{vhost, credential, owner}, fleetAction(m, detachCredential), "Detach a credential from a device"},
 
-		{get, "/v1/device-groups", anyTag, paged("prefix"), fleetList(m, reader.Groups)},
-		{get, "/v1/device-group", anyTag, in("name"), fleetGet(m, "name", reader.Group)},
-		{put, "/v1/device-group", anyTag, in("name"), fleetPut(m, "name", editor.PutGroup)},
-		{del, "/v1/device-group", anyTag, in("name"), fleetAction(m, deleteDeviceGroup)},
+		{get, "/v1/device-groups", anyTag, paged(prefix), fleetList(m, reader.Groups), "List groups of devices"},
+		{get, "/v1/device-group", anyTag, query{vhost, group}, fleetGet(m, "name", reader.Group), "Show a group of devices"},
+		{put, "/v1/device-group", anyTag, query{vhost, group}, fleetPut(m, "name", editor.PutGroup), "Create or change a group of devices"},
+		{del, "/v1/device-group", anyTag, query{vhost, group}, fleetAction(m, deleteDeviceGroup), "Delete a group, and keep its devices"},
 
-		{get, "/v1/device-policies", anyTag, paged("prefix"), fleetList(m, reader.Policies)},
-		{get, "/v1/device-policy", anyTag, in("name"), fleetGet(m, "name", reader.Policy)},
-		{put, "/v1/device-policy", anyTag, in("name"), fleetPut(m, "name", editor.PutPolicy)},
-		{del, "/v1/device-policy", anyTag, in("name"), fleetAction(m, deleteDevicePolicy)},
+		{get, "/v1/device-policies", anyTag, paged(prefix), fleetList(m, reader.Policies), "List policies of devices"},
+		{get, "/v1/device-policy", anyTag, query{vhost, policy}, fleetGet(m, "name", reader.Policy), "Show the revision in force of a policy"},
+		{put, "/v1/device-policy", anyTag, query{vhost, policy}, fleetPut(m, "name", editor.PutPolicy), "Create a policy, or put a new revision in force"},
+		{del, "/v1/device-policy", anyTag, query{vhost, policy}, fleetAction(m, deleteDevicePolicy), "Delete a policy that no credential and no group has"},
 
-		{get, "/v1/documents", anyTag, in("device"), fleetGet(m, "device", reader.DocumentNames)},
-		{get, "/v1/document", anyTag, in("device", "name"), fleetCall(m.Fleet, getDocument)},
-		{post, "/v1/document", anyTag, in("device", "name", "version"), fleetCall(m.EditFleet, writeDocument(merge))},
-		{put, "/v1/document", anyTag, in("device", "name", "version"), fleetCall(m.EditFleet, writeDocument(replace))},
-		{del, "/v1/document", anyTag, in("device", "name", "version"), fleetAction(m, deleteDocument)},
+		{get, "/v1/documents", anyTag, query{vhost, owner}, fleetGet(m, "device", reader.DocumentNames), "List the names of a device's documents"},
+		{get, "/v1/document", anyTag, query{vhost, owner, document}, fleetCall(m.Fleet, getDocument), "Read a document"},
+		{post, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetCall(m.EditFleet, writeDocument(merge))), "Merge an object into a document (RFC 7386), or create it"},
+		{put, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetCall(m.EditFleet, writeDocument(replace))), "Replace or create a document"},
+		{del, "/v1/document", anyTag, query{vhost, owner, document, version}, fleetAction(m, deleteDocument), "Delete a document"},
 
-		{get, "/v1/series/list", anyTag, paged("prefix"), fleetList(m, reader.ListSeries)},
-		{get, "/v1/series", anyTag, in("name"), fleetGet(m, "name", reader.Series)},
-		{put, "/v1/series", anyTag, in("name"), fleetPut(m, "name", editor.PutSeries)},
-		{del, "/v1/series", anyTag, in("name"), fleetAction(m, deleteSeries)},
-		{get, "/v1/series/points", anyTag, paged("name", "from", "to", "oldestFirst"), fleetCall(m.Fleet, readPoints)},
-		{post, "/v1/series/points", anyTag, in("name"), fleetPut(m, "name", editor.AppendPoints)},
-		{get, "/v1/series/point", anyTag, in("name", "point"), fleetCall(m.Fleet, getPoint)},
-		{put, "/v1/series/point", anyTag, in("name", "point"), fleetAction(m, replacePoint)},
-		{del, "/v1/series/point", anyTag, in("name", "point"), fleetAction(m, deletePoint)},
-		{get, "/v1/series/intervals", anyTag, in("name", "from", "to", "seconds"), fleetCall(m.Fleet, readIntervals)},
+		{get, "/v1/series/list", anyTag, paged(prefix), fleetList(m, reader.ListSeries), "List the series of the history"},
+		{get, "/v1/series", anyTag, query{vhost, series}, fleetGet(m, "name", reader.Series), "Show a series"},
+		{put, "/v1/series", anyTag, query{vhost, series}, fleetPut(m, "name", editor.PutSeries), "Change the fields of a retention that are present, and create the series if necessary"},
+		{del, "/v1/series", anyTag, query{vhost, series}, fleetAction(m, deleteSeries), "Delete a series with its points"},
+		{get, "/v1/series/points", anyTag, paged(series, from, to, oldestFirst), fleetCall(m.Fleet, readPoints), "List the points of a series, the newest first"},
+		{post, "/v1/series/points", anyTag, query{vhost, series}, fleetPut(m, "name", editor.AppendPoints), "Append up to 1,000 points, all or none, and create the series if necessary"},
+		{get, "/v1/series/point", anyTag, query{vhost, series, point}, fleetCall(m.Fleet, getPoint), "Show a point"},
+		{put, "/v1/series/point", anyTag, query{vhost, series, point}, takes[client.Point](fleetAction(m, replacePoint)), "Replace the value and the attributes of a point"},
+		{del, "/v1/series/point", anyTag, query{vhost, series, point}, fleetAction(m, deletePoint), "Delete a point"},
+		{get, "/v1/series/intervals", anyTag, query{vhost, series, from, to, interval}, fleetCall(m.Fleet, readIntervals), "Sum up the points of a series by interval"},
 
-		{get, "/v1/jobs", anyTag, paged("prefix"), fleetList(m, reader.Jobs)},
-		{get, "/v1/job", anyTag, in("name"), fleetGet(m, "name", reader.Job)},
-		{post, "/v1/job", anyTag, in("name"), fleetPut(m, "name", editor.CreateJob)},
-		{del, "/v1/job", anyTag, in("name", "force"), fleetAction(m, deleteJob)},
-		{post, "/v1/job/cancel", anyTag, in("name"), fleetPut(m, "name", cancelJob)},
-		{get, "/v1/executions", anyTag, paged("job", "status", "device"), fleetList(m, reader.Executions)},
+		{get, "/v1/jobs", anyTag, paged(prefix), fleetList(m, reader.Jobs), "List jobs"},
+		{get, "/v1/job", anyTag, query{vhost, job}, fleetGet(m, "name", reader.Job), "Show a job with the counts of its executions"},
+		{post, "/v1/job", anyTag, query{vhost, job}, fleetPut(m, "name", editor.CreateJob), "Create a job"},
+		{del, "/v1/job", anyTag, query{vhost, job, force}, fleetAction(m, deleteJob), "Delete a job with its executions"},
+		{post, "/v1/job/cancel", anyTag, query{vhost, job}, fleetPut(m, "name", cancelJob), "Cancel a job, or one of its executions"},
+		{get, "/v1/executions", anyTag, paged(ofJob, ofStatus, anyOwner), fleetList(m, reader.Executions), "List the executions of a job or of a device"},
 	}
 }
 
@@ -108,9 +135,9 @@ func (r fleetRequest) document() devicedoc.Target {
 	return devicedoc.Target{Device: r.device, Name: r.Name}
 }
 
-// fleetCall returns a handler that checks the caller's right by opening the fleet, before any body is read.
-func fleetCall[F, Out any](open func(*management.Caller, string) (F, error), fn func(F, fleetRequest) (Out, error)) serveFunc {
-	return call(func(r *request) (out Out, err error) {
+// fleetCall returns an operation that checks the caller's right by opening the fleet, before any body is read.
+func fleetCall[F, Out any](open func(*management.Caller, string) (F, error), fn func(F, fleetRequest) (Out, error)) operation {
+	o := call(func(r *request) (out Out, err error) {
 		f, err := open(r.caller, r.VirtualHost)
 		if err != nil {
 			return out, err
@@ -121,31 +148,36 @@ func fleetCall[F, Out any](open func(*management.Caller, string) (F, error), fn 
 		}
 		return fn(f, in)
 	})
+	o.rights = "Users other than administrators need the permission to read $devices."
+	if _, edits := any(*new(F)).(editor); edits {
+		o.rights = "Users other than administrators need the tag policymaker and the permission to configure $devices."
+	}
+	return o
 }
 
 // fleetList adapts a method that returns a page.
-func fleetList[Out any](m *management.Service, fn func(reader, context.Context, client.FleetQuery) (Out, error)) serveFunc {
+func fleetList[Out any](m *management.Service, fn func(reader, context.Context, client.FleetQuery) (Out, error)) operation {
 	return fleetCall(m.Fleet, func(f reader, r fleetRequest) (Out, error) { return fn(f, r.context(), r.page) })
 }
 
 // fleetGet adapts a method whose argument is one parameter.
-func fleetGet[Out any](m *management.Service, parameter string, fn func(reader, context.Context, string) (Out, error)) serveFunc {
+func fleetGet[Out any](m *management.Service, parameter string, fn func(reader, context.Context, string) (Out, error)) operation {
 	return fleetCall(m.Fleet, func(f reader, r fleetRequest) (Out, error) { return fn(f, r.context(), r.parameters.Get(parameter)) })
 }
 
 // fleetPut adapts a method whose arguments are one parameter and the body.
-func fleetPut[In, Out any](m *management.Service, parameter string, fn func(editor, context.Context, string, In) (Out, error)) serveFunc {
-	return fleetCall(m.EditFleet, func(e editor, r fleetRequest) (out Out, err error) {
+func fleetPut[In, Out any](m *management.Service, parameter string, fn func(editor, context.Context, string, In) (Out, error)) operation {
+	return takes[In](fleetCall(m.EditFleet, func(e editor, r fleetRequest) (out Out, err error) {
 		var in In
 		if err := fleetBody.decode(r.http, &in); err != nil {
 			return out, err
 		}
 		return fn(e, r.context(), r.parameters.Get(parameter), in)
-	})
+	}))
 }
 
 // fleetAction adapts a change that has no body and nothing to report.
-func fleetAction(m *management.Service, fn func(editor, fleetRequest) error) serveFunc {
+func fleetAction(m *management.Service, fn func(editor, fleetRequest) error) operation {
 	return fleetCall(m.EditFleet, func(e editor, r fleetRequest) (done, error) { return done{}, fn(e, r) })
 }
 

@@ -1,5 +1,5 @@
 // Package httpapi serves the broker's HTTP API: declared objects, live state, health checks and metrics.
-// openapi.json beside this file describes it, and a test compares the two.
+// "make generate" writes its description, openapi.json, from the routes and from the types of their bodies.
 //
 // It translates requests into calls of the hub and of package management, which decides what a user may do. Package object
 // defines objects; package catalog decides about changes of them.
@@ -150,27 +150,6 @@ const (
 	HeaderTimeout = 10 * time.Second
 )
 
-// need is the tag that a user needs to call a route.
-type need = management.Tag
-
-const (
-	nothing       need = "" // not even a name
-	anyTag             = management.Management
-	policymaker        = management.Policymaker
-	monitoring         = management.Monitoring
-	administrator      = management.Administrator
-)
-
-type route struct {
-	method, path string
-	need         need
-	query        []string // known parameters
-	serve        serveFunc
-}
-
-// A serveFunc responds to a request, or returns the error for the response.
-type serveFunc func(http.ResponseWriter, *http.Request) error
-
 // New makes the handler.
 func New(o Options) *Server {
 	if o.BookmarkEvery == 0 {
@@ -189,56 +168,6 @@ func New(o Options) *Server {
 		s.routes[r.path][r.method] = r
 	}
 	return s
-}
-
-func (s *Server) table() []route {
-	return slices.Concat(s.profileRoutes(), s.managementRoutes(), s.fleetRoutes(), []route{
-		{http.MethodGet, "/healthz", nothing, nil, s.health},
-		{http.MethodGet, "/readyz", nothing, nil, s.ready},
-		{http.MethodGet, "/v1/openapi.json", nothing, nil, s.openAPI},
-		{http.MethodPost, "/v1/apply", policymaker, []string{"dryRun"}, call(s.apply)},
-		{http.MethodGet, "/v1/objects", monitoring, []string{"owner", "kind", "buckets", "revision"}, s.objects},
-		{http.MethodGet, "/v1/digest", monitoring, []string{"owner", "kind", "revision"}, call(s.digest)},
-		{http.MethodGet, "/v1/watch", monitoring, []string{"since"}, s.watch},
-		{http.MethodGet, "/v1/queues", monitoring, []string{"vhost"}, s.queues},
-		{http.MethodGet, "/v1/connections", monitoring, nil, s.connections},
-		{http.MethodGet, "/v1/definitions", administrator, []string{"vhost"}, s.exportDefinitions},
-		{http.MethodPost, "/v1/definitions", administrator, []string{"vhost", "dryRun", "strict", "discard"}, s.importDefinitions},
-		{http.MethodGet, "/api/definitions", administrator, nil, s.exportDefinitions},
-		{http.MethodPost, "/api/definitions", administrator, nil, s.importDefinitions},
-		{http.MethodGet, definitionsOf + "{vhost}", administrator, nil, s.exportDefinitions},
-		{http.MethodPost, definitionsOf + "{vhost}", administrator, nil, s.importDefinitions},
-		{http.MethodGet, "/v1/backup", administrator, []string{"keys", "stale"}, s.backup},
-		{http.MethodGet, "/v1/overview", monitoring, nil, s.overview},
-		{http.MethodGet, "/v1/fleets", monitoring, nil, s.fleets},
-		{http.MethodGet, "/v1/config", monitoring, nil, s.config},
-		{http.MethodPut, "/v1/config", administrator, nil, s.takeConfig},
-		{http.MethodGet, "/v1/safe-to-stop", monitoring, nil, s.safeToStop},
-		{http.MethodPost, "/v1/authorize", monitoring, nil, withBody(ObjectBody, byTag, s.authorize)},
-		{http.MethodDelete, "/v1/login-cache", administrator, nil, s.dropLoginCache},
-		{http.MethodPost, "/v1/drain", administrator, nil, s.startDrain},
-		{http.MethodDelete, "/v1/drain", administrator, nil, s.endDrain},
-		{http.MethodGet, "/v1/goroutines", monitoring, nil, s.goroutines},
-		{http.MethodGet, "/metrics", monitoring, nil, handler(s.Metrics)},
-		{http.MethodGet, "/metrics/queues", monitoring, nil, handler(s.QueueMetrics)},
-		{http.MethodGet, "/metrics/per-object", monitoring, nil, handler(s.ObjectMetrics)},
-		{http.MethodGet, "/metrics/detailed", monitoring, []string{"family", "vhost"}, handler(s.DetailedMetrics)},
-	})
-}
-
-// Routes returns the method, the path and the parameters of each route outside of the adapters, as in "GET /v1/queue?vhost&name".
-func (s *Server) Routes() (all []string) {
-	for _, r := range s.table() {
-		all = append(all, strings.TrimSuffix(r.method+" "+r.path+"?"+strings.Join(r.query, "&"), "?"))
-	}
-	return all
-}
-
-func handler(h http.Handler) serveFunc {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		h.ServeHTTP(w, r)
-		return nil
-	}
 }
 
 // Stop ends watches and live views, so that the http.Server can shut down. It is idempotent.
@@ -296,8 +225,8 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer end()
 	for name := range r.URL.Query() {
-		if !slices.Contains(rt.query, name) && !below(rt.path, "/metrics") && !below(rt.path, "/api") { // RabbitMQ ignores unknown parameters
-			return failf(http.StatusBadRequest, "%s has no parameter %q; it has %v", r.URL.Path, name, rt.query)
+		if !slices.ContainsFunc(rt.query, func(p parameter) bool { return p.name == name }) && !below(rt.path, "/metrics") && !below(rt.path, "/api") { // RabbitMQ ignores unknown parameters
+			return failf(http.StatusBadRequest, "%s has no parameter %q; it has %v", r.URL.Path, name, rt.query.names())
 		}
 	}
 	if local {
@@ -327,10 +256,10 @@ func (s *Server) routeOf(w http.ResponseWriter, r *http.Request) (rt route, loca
 	switch a := s.adapterAt(path); {
 	case ok:
 	case reads(r) && slices.ContainsFunc(s.Mounts, func(m Mount) bool { return slices.Contains(m.StatusPaths, path) }):
-		return route{http.MethodGet, path, nothing, []string{"format"}, s.plainStatus}, true, nil
+		return route{method: get, path: path, query: query{{name: "format"}}, operation: operation{serve: s.plainStatus}}, true, nil
 	case a != nil:
 		serve := func(w http.ResponseWriter, r *http.Request) error { return a.Serve(w, r, callerOf(r)) }
-		return route{r.Method, path, anyTag, nil, serve}, a.IsLocal(path), nil
+		return route{method: r.Method, path: path, need: anyTag, operation: operation{serve: serve}}, a.IsLocal(path), nil
 	case below(path, "/cli"): // where scripts download RabbitMQ's program from a broker
 		return rt, false, failf(http.StatusNotFound, "the broker does not include rabbitmqadmin, but works with it: get it as %s describes, or use the turnstone command", rabbitmqadminPage)
 	default:

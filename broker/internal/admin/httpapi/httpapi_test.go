@@ -3,7 +3,6 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -483,73 +482,6 @@ func TestStarting(t *testing.T) {
 		Starting("1").ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
 		if w.Code != want {
 			t.Errorf("%s while starting: %d, wanted %d", path, w.Code, want)
-		}
-	}
-}
-
-// TestOpenAPI compares the document with the routes, and its schemas with the types.
-func TestOpenAPI(t *testing.T) {
-	var document struct {
-		Paths map[string]map[string]struct {
-			Parameters []struct{ Name, In string }
-			Security   *[]any
-		}
-		Components struct {
-			Schemas map[string]struct{ Properties map[string]any }
-		}
-	}
-	if err := json.Unmarshal(openAPI, &document); err != nil {
-		t.Fatal(err)
-	}
-	var documented, served []string
-	for path, methods := range document.Paths {
-		for method, op := range methods {
-			var names []string
-			for _, p := range op.Parameters {
-				if p.In == "query" {
-					names = append(names, p.Name)
-				}
-			}
-			open := op.Security != nil && len(*op.Security) == 0
-			documented = append(documented, fmt.Sprintf("%s %s %v open=%t", strings.ToUpper(method), path, names, open))
-		}
-	}
-	for _, rt := range newAPIWithoutUsers(t).table() {
-		served = append(served, fmt.Sprintf("%s %s %v open=%t", rt.method, rt.path, rt.query, rt.need == nothing))
-	}
-	slices.Sort(documented)
-	slices.Sort(served)
-	if !slices.Equal(documented, served) {
-		t.Errorf("openapi.json has\n%s\nserved is\n%s", strings.Join(documented, "\n"), strings.Join(served, "\n"))
-	}
-	for name, fields := range map[string][]string{
-		"QueueState": fieldsOf[client.QueueState](), "ConnectionState": fieldsOf[client.ConnectionState](),
-		"SafeToStop": fieldsOf[client.SafeToStop](), "ConfigState": fieldsOf[client.ConfigState](), "ConfigFile": fieldsOf[client.ConfigFile](), "Health": fieldsOf[client.Health](), "Overview": fieldsOf[client.Overview](),
-		"ApplyRequest": fieldsOf[client.ApplyRequest](), "ApplyResponse": fieldsOf[client.ApplyResponse](), "Event": fieldsOf[client.Event](),
-		"Digests": fieldsOf[client.Digests](), "ObjectList": fieldsOf[client.ObjectList](), "ImportReport": fieldsOf[client.ImportReport](), "Skipped": fieldsOf[client.Skipped](),
-		"Members": fieldsOf[client.Members](), "Member": fieldsOf[client.Member](), "WantedMembers": fieldsOf[client.WantedMembers](), "WantedMember": fieldsOf[client.WantedMember](),
-		"Question": fieldsOf[client.Question](), "Decision": fieldsOf[client.Decision](),
-		"VirtualHostSpec": fieldsOf[object.VirtualHostSpec](), "UserSpec": fieldsOf[object.UserSpec](), "PermissionSpec": fieldsOf[object.PermissionSpec](),
-		"TopicPolicySpec": fieldsOf[object.TopicPolicySpec](), "PolicySpec": fieldsOf[object.PolicySpec](), "ExchangeSpec": fieldsOf[object.ExchangeSpec](), "QueueSpec": fieldsOf[object.QueueSpec](),
-		"BindingSpec": fieldsOf[object.BindingSpec](), "Difference": fieldsOf[object.Difference](), "Data": fieldsOf[object.Data](), "Rate": fieldsOf[object.Rate](),
-		"LinkSpec": fieldsOf[object.LinkSpec](), "LinkEnd": fieldsOf[object.LinkEnd](), "LinkTopic": fieldsOf[object.LinkTopic](), "LinkTLS": fieldsOf[object.LinkTLS](),
-		"LinkMQTT": fieldsOf[object.LinkMQTT](), "LinkWebhook": fieldsOf[object.LinkWebhook](), "LinkProgress": fieldsOf[client.LinkProgress](),
-		"RuleSpec": fieldsOf[object.RuleSpec](), "RuleAction": fieldsOf[object.RuleAction](), "RuleRepublish": fieldsOf[object.RuleRepublish](),
-		"RuleEnqueue": fieldsOf[object.RuleEnqueue](), "RuleDocument": fieldsOf[object.RuleDocument](), "RuleProperties": fieldsOf[object.RuleProperties](),
-		"RuleHistory": fieldsOf[object.RuleHistory](), "Series": fieldsOf[client.Series](), "Retention": fieldsOf[client.Retention](),
-		"Point": fieldsOf[client.Point](), "Interval": fieldsOf[client.Interval](),
-		"RuleSample": fieldsOf[client.RuleSample](), "RuleOutcome": fieldsOf[client.RuleOutcome](), "RuleEffect": fieldsOf[client.RuleEffect](),
-		"DeclaredDevicePolicySpec": fieldsOf[object.DevicePolicySpec](), "DeviceGroupSpec": fieldsOf[object.DeviceGroupSpec](),
-		"ProvisioningTemplateSpec": fieldsOf[object.ProvisioningTemplateSpec](), "DeviceSpec": fieldsOf[object.DeviceSpec](),
-		"TraceSpec": fieldsOf[object.TraceSpec](), "TraceRecord": fieldsOf[object.TraceRecord](), "TracePage": fieldsOf[client.TracePage](),
-	} {
-		var has []string
-		for f := range document.Components.Schemas[name].Properties {
-			has = append(has, f)
-		}
-		slices.Sort(has)
-		if !slices.Equal(has, fields) {
-			t.Errorf("schema %s has %v, the type has %v", name, has, fields)
 		}
 	}
 }

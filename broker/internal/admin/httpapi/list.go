@@ -45,10 +45,15 @@ func (p *parameters) upTo(name string, limit uint64) uint64 {
 	return n
 }
 
-// listRoute returns the route of a list, which has the parameters of all lists and some of its own.
-func listRoute[T any](name string, list func(*management.Caller, management.Query) (management.List[T], error), own ...string) route {
-	known := append([]string{"vhost", "name", "regex", "sort", "reverse", "page", "pageSize"}, own...)
-	return route{http.MethodGet, "/v1/list/" + name, anyTag, known, func(w http.ResponseWriter, r *http.Request) error {
+// listRoute returns the route of a list, which has the parameters of all lists and some of its own. The parameter name is looked for in
+// the fields that searched names.
+func listRoute[T any](name string, list func(*management.Caller, management.Query) (management.List[T], error), doc, searched string, own ...parameter) route {
+	common := query{
+		onlyVirtualHost, param[string]("name", "A part of "+searched+", in any case."), param[bool]("regex", "The name is a regular expression (RE2)."),
+		param[string]("sort", "The field to sort by."), param[bool]("reverse", "Descending order."),
+		param[int]("page", "From 1."), param[int]("pageSize", "Items of a page; the default is the whole list."),
+	}
+	return route{get, "/v1/list/" + name, anyTag, append(common, own...), plain[none, client.Page[T]](func(w http.ResponseWriter, r *http.Request) error {
 		in, err := requestOf(r)
 		if err != nil {
 			return err
@@ -58,7 +63,7 @@ func listRoute[T any](name string, list func(*management.Caller, management.Quer
 			return err
 		}
 		return answerItems(w, client.Page[T]{Paging: l.Paging, Items: []T{}}, l.Items)
-	}}
+	}), doc}
 }
 
 // listPaths are the routes, and the folders of routes, whose responses grow with the number of objects or clients.

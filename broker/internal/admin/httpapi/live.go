@@ -40,12 +40,8 @@ func (s *Server) overview(w http.ResponseWriter, _ *http.Request) error {
 	return answer(w, http.StatusOK, out)
 }
 
-func (s *Server) fleets(w http.ResponseWriter, r *http.Request) error {
-	page, err := s.Management.Fleets(r.Context())
-	if err != nil {
-		return err
-	}
-	return answer(w, http.StatusOK, page)
+func (s *Server) fleets(r *request) (client.FleetPage[client.FleetSummary], error) {
+	return s.Management.Fleets(r.context())
 }
 
 func (s *Server) config(w http.ResponseWriter, _ *http.Request) error {

@@ -16,69 +16,103 @@ import (
 // managementRoutes are the routes of package management, which decides what a caller with any tag may see and do. Names
 // are parameters or fields, never segments of a path: proxies and browsers rewrite paths.
 func (s *Server) managementRoutes() []route {
-	const get, put, post, del = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
 	m, h := s.Management, managed{s.Management}
-	named, session, group := []string{"vhost", "name"}, []string{"vhost", "clientID"}, []string{"vhost", "name", "group"}
+	var (
+		vhost        = inVirtualHost
+		queue        = required[string]("name", "The name of the queue.")
+		newQueue     = param[string]("name", "The name of the queue; without one the broker makes one up.")
+		exchange     = param[string]("name", "The name of the exchange; empty or amq.default is the default exchange.")
+		group        = required[string]("group", "The name of the group, which may be empty.")
+		connection   = required[uint64]("id", "The ID of the connection.")
+		clientID     = required[string]("clientID", "The client ID.")
+		filter       = required[string]("filter", "An MQTT topic, or a filter, which needs the permission to subscribe.")
+		reason       = param[string]("reason", "For the client; cut to 200 bytes.")
+		truncate     = param[int]("truncate", "Bytes of each payload; the default is all.")
+		count        = param[int]("count", "The default is 100, the maximum 1,000.")
+		skip         = param[int]("skip", "How many groups to leave out.")
+		period       = param[int]("seconds", "Only the samples of this last period.")
+		ifEmpty      = param[bool]("ifEmpty", "Only without ready messages.")
+		ifUnused     = param[bool]("ifUnused", "Only a queue without consumers, or an exchange without bindings from it.")
+		history      = param[bool]("history", "Add the samples of the last two minutes.")
+		sessions     = param[bool]("sessions", "Include the items of MQTT sessions.")
+		ofUser       = param[string]("user", "Only the items of this user.")
+		ofQueue      = param[string]("queue", "Only the items of this queue.")
+		ofConnection = param[uint64]("connection", "Only the items of this connection.")
+		ofSource     = param[string]("source", "Only bindings from this exchange; amq.default is the default exchange.")
+		toExchange   = param[string]("exchange", "Only bindings to this exchange.")
+		ofFilter     = param[string]("filter", "An MQTT topic filter; the default is #.")
+	)
+	peek := query{
+		vhost, queue, param[uint64]("from", "The lowest sequence number."), count,
+		param[string]("state", "Some of ready, delivered, retrying, deferred, scheduled and pending, separated by commas; the default is all."),
+		param[string]("group", "Only the messages of this exclusive group."),
+		param[client.Encoding]("encoding", "Base64 also encodes payloads that are UTF-8."), truncate,
+	}
+	selector := query{
+		param[uint64]("id", "The ID of a connection."), onlyVirtualHost, ofUser,
+		param[string]("name", "An MQTT client id, a connection_name or a container-id."), param[bool]("all", "Needed without id, user and name."), reason,
+	}
+	trace := query{vhost, required[string]("name", "The name of the trace."), param[string]("after", "The field next of the previous page.")}
 	return []route{
-		{post, loginPath, nothing, nil, s.login},
-		{get, loginPath, anyTag, nil, s.identity},
-		{del, loginPath, nothing, nil, s.logout},
-		{get, providerPath, nothing, nil, s.loginProvider},
-		{post, providerPath, nothing, nil, s.beginProviderLogin},
-		{post, codePath, nothing, nil, s.loginByCode},
-		{get, "/v1/login-sources", monitoring, nil, call(s.loginSources)},
-		{get, "/v1/status", anyTag, nil, call(h.status)},
-		{get, "/v1/history", anyTag, []string{"seconds"}, call(h.history)},
-		{get, membersPath, monitoring, nil, call(h.members)},
-		{put, membersPath, administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.SetMembers))},
-		{post, membersPath + "/force", administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.ForceNewCluster))},
+		{post, loginPath, nothing, nil, plain[client.Credentials, client.Identity](s.login), "Log in, and get a cookie"},
+		{get, loginPath, anyTag, nil, plain[none, client.Identity](s.identity), "The user of the request"},
+		{del, loginPath, nothing, nil, plain[none, done](s.logout), "End the login of the cookie"},
+		{get, providerPath, nothing, nil, plain[none, client.LoginProvider](s.loginProvider), "The identity provider of the web page"},
+		{post, providerPath, nothing, nil, plain[client.LoginStart, client.LoginRedirect](s.beginProviderLogin), "Begin a login at the identity provider"},
+		{post, codePath, nothing, nil, plain[client.LoginCode, client.Identity](s.loginByCode), "Log in with an authorisation code, and get a cookie"},
+		{get, "/v1/login-sources", monitoring, nil, call(s.loginSources), "The login sources in their order"},
+		{get, "/v1/status", anyTag, nil, call(h.status), "Totals, rates, alarms and resources"},
+		{get, "/v1/history", anyTag, query{period}, call(h.history), "Samples of the totals and rates, for up to an hour"},
+		{get, membersPath, monitoring, nil, call(h.members), "The members of the cluster and the progress of a change, as this node sees them. 409 means that the node has no peer listener, and 410 that it was removed"},
+		{put, membersPath, administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.SetMembers)), "Set which nodes should be the members: 1, 3 or 5. 409 means that they would have no quorum. After a 503 the change may still take effect"},
+		{post, membersPath + "/force", administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.ForceNewCluster)), "Start a member without a quorum again as the only one of a new cluster. The response has the former members"},
 
-		listRoute("vhosts", m.VirtualHosts, "history"),
-		listRoute("queues", m.Queues, "sessions", "history"),
-		listRoute("exchanges", m.Exchanges),
-		listRoute("bindings", m.Bindings, "source", "queue", "exchange", "sessions"),
-		listRoute("connections", m.Connections, "user"),
-		listRoute("channels", m.Channels, "user", "connection"),
-		listRoute("consumers", m.Consumers, "queue", "connection", "sessions"),
-		listRoute("sessions", m.Sessions, "user"),
-		listRoute("retained", m.Retained, "filter", "truncate"),
-		listRoute("links", m.Links),
-		listRoute("rules", m.Rules),
-		listRoute("objects", h.listObjects, "kind"),
+		listRoute("vhosts", m.VirtualHosts, "Virtual hosts", "the name", history),
+		listRoute("queues", m.Queues, "Queues", "the name", sessions, history),
+		listRoute("exchanges", m.Exchanges, "Exchanges, transient and built-in ones included", "the name"),
+		listRoute("bindings", m.Bindings, "Bindings, also transient and implicit ones", "the source, the destination or the key", ofSource, ofQueue, toExchange, sessions),
+		listRoute("connections", m.Connections, "Connections of all protocols", "the name, the user or the peer", ofUser),
+		listRoute("channels", m.Channels, "Channels of AMQP 0-9-1 and sessions of AMQP 1.0", "the user or the peer", ofUser, ofConnection),
+		listRoute("consumers", m.Consumers, "Consumers", "the queue or the tag", ofQueue, ofConnection, sessions),
+		listRoute("sessions", m.Sessions, "MQTT sessions with their subscriptions", "the client ID", ofUser),
+		listRoute("retained", m.Retained, "Retained messages of one virtual host, never in reverse; needs the permission to subscribe to the filter", "the topic", ofFilter, truncate),
+		listRoute("links", m.Links, "Links with their status; they need the tag monitoring, or policymaker in their virtual host", "the name"),
+		listRoute("rules", m.Rules, "Rules with their status; they need the tag monitoring, or policymaker in their virtual host", "the name"),
+		listRoute("objects", h.listObjects, "Objects of the catalogue that the user may see, without passwords", "the name", onlyKind),
 
-		{get, "/v1/queue", anyTag, named, call(withName("name", m.Queue))},
-		{put, "/v1/queue", anyTag, named, withBody(ObjectBody, auth.ActionConfigure, h.declareQueue)},
-		{del, "/v1/queue", anyTag, []string{"vhost", "name", "ifEmpty", "ifUnused"}, call(h.deleteQueue)},
-		{del, "/v1/queue/messages", anyTag, named, call(withName("name", m.Purge))},
-		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get)},
-		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move))},
-		{post, "/v1/queue/return", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Return))},
-		{get, "/v1/queue/messages", anyTag, []string{"vhost", "name", "from", "count", "state", "group", "encoding", "truncate"}, call(h.peek)},
-		{post, "/v1/queue/cancel", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Cancel))},
-		{post, "/v1/queue/deferred", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.TakeDeferred))},
-		{post, renewPath, anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Renew))},
-		{post, "/v1/queue/settle", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Settle))},
-		{get, "/v1/queue/groups", anyTag, []string{"vhost", "name", "skip", "count"}, call(h.groups)},
-		{get, groupStatePath, anyTag, group, call(h.groupState)},
-		{put, groupStatePath, anyTag, group, withBody(ObjectBody, auth.ActionRead, h.setGroupState)},
-		{del, groupStatePath, anyTag, group, call(h.removeGroupState)},
-		{get, "/v1/exchange", anyTag, named, call(withName("name", m.Exchange))},
-		{put, "/v1/exchange", anyTag, named, withBody(ObjectBody, auth.ActionConfigure, h.declareExchange)},
-		{del, "/v1/exchange", anyTag, []string{"vhost", "name", "ifUnused"}, call(h.deleteExchange)},
-		{post, "/v1/bind", anyTag, []string{"vhost"}, withBody(ObjectBody, auth.ActionWrite, h.bind)},
-		{post, "/v1/unbind", anyTag, []string{"vhost"}, withBody(ObjectBody, auth.ActionWrite, h.unbind)},
-		{post, "/v1/route", anyTag, nil, withBody(ObjectBody, byTag, h.route)},
-		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish))},
-		{post, "/v1/policy/preview", policymaker, nil, withBody(ObjectBody, byTag, withCaller(m.PreviewPolicy))},
-		{post, "/v1/rule/test", anyTag, nil, withBody(ObjectBody, byTag, withCaller(m.TestRule))},
-		{get, "/v1/trace", administrator, []string{"vhost", "name", "after"}, call(h.trace)},
-		{get, "/v1/connection", anyTag, []string{"id"}, call(h.connection)},
-		{del, "/v1/connection", administrator, []string{"id", "reason"}, call(h.closeConnection)},
-		{del, "/v1/connections", administrator, []string{"id", "vhost", "user", "name", "all", "reason"}, call(h.closeConnections)},
-		{get, "/v1/session", anyTag, session, call(withName("clientID", m.Session))},
-		{del, "/v1/session", anyTag, session, call(h.endSession)},
-		{del, "/v1/retained", anyTag, []string{"vhost", "filter"}, call(h.deleteRetained)},
-		{get, "/v1/subscribe", anyTag, []string{"vhost", "filter", "truncate"}, s.subscribe},
+		{get, "/v1/queue", anyTag, query{vhost, queue}, call(withName("name", m.Queue)), "A queue with its history, consumers and bindings"},
+		{put, "/v1/queue", anyTag, query{vhost, newQueue}, withBody(ObjectBody, auth.ActionConfigure, h.declareQueue), "Declare a queue as an AMQP client does"},
+		{del, "/v1/queue", anyTag, query{vhost, queue, ifEmpty, ifUnused}, call(h.deleteQueue), "Delete a queue as an AMQP client does"},
+		{del, "/v1/queue/messages", anyTag, query{vhost, queue}, call(withName("name", m.Purge)), "Purge a queue; needs the permission to read it"},
+		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get), "Take messages from a queue; needs the permission to read it"},
+		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move)), "Move messages; needs the permissions to read the source and to write to amq.default"},
+		{post, "/v1/queue/return", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Return)), "Return the messages that a queue has set aside, or discard them; needs the permissions to read the queue and its sub-queue, and to return them also to write to amq.default"},
+		{get, "/v1/queue/messages", anyTag, peek, call(h.peek), "List messages without consuming them; needs the permission to read the queue"},
+		{post, "/v1/queue/cancel", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Cancel)), "Cancel scheduled messages; needs the permission to read the queue"},
+		{post, "/v1/queue/deferred", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.TakeDeferred)), "Lock and return deferred messages, all or none; needs the permission to read the queue"},
+		{post, renewPath, anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Renew)), "Renew locks; needs the permission to read the queue"},
+		{post, "/v1/queue/settle", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Settle)), "Settle locked messages; needs the permission to read the queue"},
+		{get, "/v1/queue/groups", anyTag, query{vhost, queue, skip, count}, call(h.groups), "List exclusive groups; needs the permission to read the queue"},
+		{get, groupStatePath, anyTag, query{vhost, queue, group}, call(h.groupState), "Read the state of a group; needs the permission to read the queue"},
+		{put, groupStatePath, anyTag, query{vhost, queue, group}, withBody(ObjectBody, auth.ActionRead, h.setGroupState), "Store the state of a group; needs the permission to read the queue"},
+		{del, groupStatePath, anyTag, query{vhost, queue, group}, call(h.removeGroupState), "Remove the state of a group; needs the permission to read the queue"},
+		{get, "/v1/exchange", anyTag, query{vhost, exchange}, call(withName("name", m.Exchange)), "An exchange"},
+		{put, "/v1/exchange", anyTag, query{vhost, exchange}, withBody(ObjectBody, auth.ActionConfigure, h.declareExchange), "Declare an exchange as an AMQP client does"},
+		{del, "/v1/exchange", anyTag, query{vhost, exchange, ifUnused}, call(h.deleteExchange), "Delete an exchange as an AMQP client does"},
+		{post, "/v1/bind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.bind), "Create a binding as an AMQP client does"},
+		{post, "/v1/unbind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.unbind), "Delete a binding as an AMQP client does"},
+		{post, "/v1/route", anyTag, nil, withBody(ObjectBody, byTag, h.route), "The queues that a message would reach, and by which bindings; changes nothing"},
+		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish)), "Publish a message, and wait for its confirmation"},
+		{post, "/v1/policy/preview", policymaker, nil, withBody(ObjectBody, byTag, withCaller(m.PreviewPolicy)), "The queues and exchanges to which a policy would apply; changes nothing"},
+		{post, "/v1/rule/test", anyTag, nil, withBody(ObjectBody, byTag, withCaller(m.TestRule)), "What a rule would do with a sample; stores and sends nothing; needs the tag policymaker or monitoring"},
+		{get, "/v1/trace", administrator, trace, call(h.trace), "The records of a trace from all nodes"},
+		{get, "/v1/connection", anyTag, query{connection}, call(h.connection), "A connection"},
+		{del, "/v1/connection", administrator, query{connection, reason}, call(h.closeConnection), "Close a connection"},
+		{del, "/v1/connections", administrator, selector, call(h.closeConnections), "Close the connections that match all given parameters, on all nodes"},
+		{get, "/v1/session", anyTag, query{vhost, clientID}, call(withName("clientID", m.Session)), "An MQTT session"},
+		{del, "/v1/session", anyTag, query{vhost, clientID}, call(h.endSession), "End an MQTT session; that of another user needs the tag administrator"},
+		{del, "/v1/retained", anyTag, query{vhost, filter}, call(h.deleteRetained), "Delete retained messages; needs the permission to publish to their topics"},
+		{get, "/v1/subscribe", anyTag, query{vhost, filter, truncate}, streams[client.LiveEvent](ndjson, s.subscribe), "A live view of a topic filter: lines of JSON, or with an upgrade the messages of a WebSocket"},
 	}
 }
 
@@ -119,9 +153,9 @@ const byTag auth.Action = ""
 // done is the answer of an action that has nothing to report.
 type done struct{}
 
-// call returns a handler that answers with the result of a function.
-func call[T any](fn func(*request) (T, error)) serveFunc {
-	return func(w http.ResponseWriter, r *http.Request) error {
+// call returns an operation that answers with the result of a function.
+func call[T any](fn func(*request) (T, error)) operation {
+	return plain[none, T](func(w http.ResponseWriter, r *http.Request) error {
 		http.NewResponseController(w).SetWriteDeadline(time.Time{}) //nolint:errcheck // a move takes as long as it needs; answer sets the deadline again
 		in, err := requestOf(r)
 		if err != nil {
@@ -132,13 +166,13 @@ func call[T any](fn func(*request) (T, error)) serveFunc {
 			return err
 		}
 		return answer(w, http.StatusOK, out)
-	}
+	})
 }
 
 // withBody adapts a function that also takes the decoded body. The body stays unread if the caller has the right for no name at
 // all; the service checks the names.
-func withBody[In, Out any](limit BodyLimit, right auth.Action, fn func(*request, In) (Out, error)) serveFunc {
-	return call(func(r *request) (out Out, err error) {
+func withBody[In, Out any](limit BodyLimit, right auth.Action, fn func(*request, In) (Out, error)) operation {
+	return takes[In](call(func(r *request) (out Out, err error) {
 		if right != byTag {
 			if err := r.caller.MayAnything(right); err != nil {
 				return out, err
@@ -149,7 +183,7 @@ func withBody[In, Out any](limit BodyLimit, right auth.Action, fn func(*request,
 			return out, err
 		}
 		return fn(r, in)
-	})
+	}))
 }
 
 // withCaller adapts a method of the service whose only argument is the body.

@@ -3,9 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -65,73 +63,6 @@ func TestMounts(t *testing.T) {
 		if status, body := a.call(t, "GET", c.path, c.user, "", ""); status != c.status || !strings.HasPrefix(body, c.begins) {
 			t.Errorf("GET %s as %q: %d %s, want %d %s", c.path, c.user, status, body, c.status, c.begins)
 		}
-	}
-}
-
-// A schema is the part of an OpenAPI schema that is compared with a Go type.
-type schema struct {
-	Ref        string `json:"$ref"`
-	Properties map[string]*schema
-	Items      *schema
-	Required   []string
-}
-
-// TestManagementSchemas compares the types of package client with their schemas, and with those that these refer to.
-func TestManagementSchemas(t *testing.T) {
-	var document struct {
-		Components struct{ Schemas map[string]*schema }
-	}
-	if err := json.Unmarshal(openAPI, &document); err != nil {
-		t.Fatal(err)
-	}
-	var compare func(name string, typ reflect.Type, s *schema)
-	compare = func(name string, typ reflect.Type, s *schema) {
-		switch {
-		case s == nil:
-			t.Errorf("%s has no schema", name)
-		case s.Ref != "":
-			name = strings.TrimPrefix(s.Ref, "#/components/schemas/")
-			compare(name, typ, document.Components.Schemas[name])
-		case typ.Kind() == reflect.Pointer:
-			compare(name, typ.Elem(), s)
-		case s.Items != nil:
-			compare(name, typ.Elem(), s.Items)
-		case typ.Kind() == reflect.Struct && strings.HasSuffix(typ.PkgPath(), "/client"):
-			var fields []string
-			for _, f := range reflect.VisibleFields(typ) {
-				if field, option, _ := strings.Cut(f.Tag.Get("json"), ","); !f.Anonymous {
-					fields = append(fields, field)
-					compare(name+"."+field, f.Type, s.Properties[field])
-					if required := slices.Contains(s.Required, field); required != (option == "") {
-						t.Errorf("%s.%s: required is %t in the schema", name, field, required)
-					}
-				}
-			}
-			if len(fields) != len(s.Properties) {
-				t.Errorf("schema %s has %v, the type has %v", name, slices.Sorted(maps.Keys(s.Properties)), fields)
-			}
-		}
-	}
-	for name, value := range map[string]any{
-		"Status": client.Status{}, "History": client.History{}, "Credentials": client.Credentials{}, "Identity": client.Identity{},
-		"VirtualHostPage": client.Page[client.VirtualHost]{}, "QueuePage": client.Page[client.Queue]{}, "ExchangePage": client.Page[client.Exchange]{},
-		"BindingPage": client.Page[client.Binding]{}, "ConnectionPage": client.Page[client.Connection]{}, "ChannelPage": client.Page[client.Channel]{},
-		"ConsumerPage": client.Page[client.Consumer]{}, "SessionPage": client.Page[client.Session]{}, "MessagePage": client.Page[client.Message]{},
-		"ObjectPage": client.Page[object.Object]{}, "QueueDetails": client.QueueDetails{}, "Declared": client.Declared{}, "Removed": client.Removed{},
-		"RouteRequest": client.RouteRequest{}, "Route": client.Route{}, "PolicyRequest": client.PolicyRequest{}, "PolicyPreview": client.PolicyPreview{},
-		"PublishRequest": client.PublishRequest{}, "Published": client.Published{}, "GetRequest": client.GetRequest{}, "Messages": client.Messages{},
-		"MoveRequest": client.MoveRequest{}, "Moved": client.Moved{}, "ReturnRequest": client.ReturnRequest{}, "Fates": client.Fates{}, "LiveEvent": client.LiveEvent{},
-		"QueuedMessages": client.QueuedMessages{}, "CancelRequest": client.CancelRequest{}, "DeferredRequest": client.DeferredRequest{},
-		"RenewRequest": client.RenewRequest{}, "Renewed": client.Renewed{}, "SettleRequest": client.SettleRequest{}, "Settled": client.Settled{},
-		"Groups": client.Groups{}, "GroupState": client.GroupState{},
-		"DevicePage": client.FleetPage[client.Device]{}, "NewDevice": client.NewDevice{}, "CreatedDevice": client.CreatedDevice{}, "DeviceChange": client.DeviceChange{},
-		"DeviceCredentialPage": client.FleetPage[client.DeviceCredential]{}, "CredentialChange": client.CredentialChange{},
-		"DeviceGroupPage": client.FleetPage[client.DeviceGroup]{}, "DeviceGroupChange": client.DeviceGroupChange{},
-		"DevicePolicyPage": client.FleetPage[client.DevicePolicy]{}, "DevicePolicySpec": client.DevicePolicySpec{},
-		"Document": client.Document{}, "DocumentNames": client.DocumentNames{}, "JobPage": client.FleetPage[client.Job]{}, "JobSpec": client.JobSpec{},
-		"JobCancellation": client.JobCancellation{}, "ExecutionPage": client.FleetPage[client.Execution]{},
-	} {
-		compare(name, reflect.TypeOf(value), document.Components.Schemas[name])
 	}
 }
 

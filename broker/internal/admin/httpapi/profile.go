@@ -23,8 +23,13 @@ var profiles = map[string]http.Handler{
 const maxProfileSeconds = 300
 
 func (s *Server) profileRoutes() (routes []route) {
+	options := query{
+		param[int]("seconds", "How long, from 1 to 300. The default is 30 for profile and 1 for trace; the others return the difference over that time."),
+		param[int]("debug", "1 is text instead of the format of pprof."),
+		param[int]("gc", "1 runs a garbage collection first."),
+	}
 	for name, h := range profiles {
-		routes = append(routes, route{http.MethodGet, "/debug/pprof/" + name, administrator, []string{"seconds", "debug", "gc"}, profile(h)})
+		routes = append(routes, route{get, "/debug/pprof/" + name, administrator, options, streams[none]("application/octet-stream", profile(h)), "Go's profile " + name})
 	}
 	return routes
 }

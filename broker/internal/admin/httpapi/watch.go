@@ -122,7 +122,7 @@ type stream struct {
 }
 
 func newStream(w http.ResponseWriter) *stream {
-	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Content-Type", ndjson)
 	w.Header().Set("Cache-Control", "no-store")
 	return &stream{w: w, out: json.NewEncoder(w)}
 }

@@ -25,7 +25,7 @@ func (s *Service) Retained(c *Caller, q Query) (out List[client.Message], err er
 		return out, err
 	}
 	if !selects(q.Sort, "topic") || q.Reverse {
-		return out, errcode.Errorf(errcode.Invalid, "retained messages are always in the order of their topics")
+		return out, errcode.Errorf(errcode.Invalid, "retained messages are always in the ascending order of their topics; the fields are [topic]")
 	}
 	filter, denied := user.Filter(cmp.Or(q.Filter, "#"))
 	matches, badName := NameFilter(q)
