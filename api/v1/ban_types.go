@@ -84,23 +84,8 @@ type BanList struct {
 	Items           []Ban `json:"items"`
 }
 
-// BrokerName implements Topology.
-func (o *Ban) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *Ban) Reference() BrokerReference { return o.Spec.BrokerRef }
-
 // VirtualHost implements Topology.
 func (o *Ban) VirtualHost() string { return "" }
 
 // NameInBroker implements Topology. The broker names a ban by its target.
 func (o *Ban) NameInBroker() string { return o.Name }
-
-// Deletion implements Topology.
-func (o *Ban) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *Ban) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *Ban) Managed() *Management { return &o.Spec.Management }

@@ -127,23 +127,5 @@ type BindingList struct {
 	Items           []Binding `json:"items"`
 }
 
-// BrokerName implements Topology.
-func (o *Binding) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *Binding) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *Binding) VirtualHost() string { return o.Spec.VHost }
-
 // NameInBroker implements Topology.
 func (o *Binding) NameInBroker() string { return o.Name }
-
-// Deletion implements Topology.
-func (o *Binding) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *Binding) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *Binding) Managed() *Management { return &o.Spec.Management }

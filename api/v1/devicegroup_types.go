@@ -92,24 +92,3 @@ type DeviceGroupList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []DeviceGroup `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *DeviceGroup) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *DeviceGroup) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *DeviceGroup) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *DeviceGroup) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *DeviceGroup) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *DeviceGroup) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *DeviceGroup) Managed() *Management { return &o.Spec.Management }

@@ -127,24 +127,3 @@ type DevicePolicyList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []DevicePolicy `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *DevicePolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *DevicePolicy) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *DevicePolicy) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *DevicePolicy) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *DevicePolicy) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *DevicePolicy) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *DevicePolicy) Managed() *Management { return &o.Spec.Management }

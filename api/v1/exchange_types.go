@@ -103,24 +103,3 @@ type ExchangeList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []Exchange `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *Exchange) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *Exchange) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *Exchange) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *Exchange) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *Exchange) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *Exchange) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *Exchange) Managed() *Management { return &o.Spec.Management }

@@ -384,24 +384,3 @@ type LinkList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []Link `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *Link) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *Link) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *Link) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *Link) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *Link) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *Link) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *Link) Managed() *Management { return &o.Spec.Management }

@@ -86,24 +86,3 @@ type OperatorPolicyList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []OperatorPolicy `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *OperatorPolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *OperatorPolicy) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *OperatorPolicy) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *OperatorPolicy) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *OperatorPolicy) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *OperatorPolicy) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *OperatorPolicy) Managed() *Management { return &o.Spec.Management }

@@ -141,23 +141,5 @@ type PermissionList struct {
 	Items           []Permission `json:"items"`
 }
 
-// BrokerName implements Topology.
-func (o *Permission) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *Permission) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *Permission) VirtualHost() string { return o.Spec.VHost }
-
 // NameInBroker implements Topology.
 func (o *Permission) NameInBroker() string { return o.Spec.User }
-
-// Deletion implements Topology.
-func (o *Permission) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *Permission) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *Permission) Managed() *Management { return &o.Spec.Management }

@@ -76,24 +76,3 @@ type ProvisioningTemplateList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []ProvisioningTemplate `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *ProvisioningTemplate) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *ProvisioningTemplate) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *ProvisioningTemplate) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *ProvisioningTemplate) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *ProvisioningTemplate) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *ProvisioningTemplate) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *ProvisioningTemplate) Managed() *Management { return &o.Spec.Management }

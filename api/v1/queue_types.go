@@ -213,24 +213,3 @@ type QueueList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []Queue `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *Queue) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *Queue) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *Queue) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *Queue) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *Queue) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *Queue) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *Queue) Managed() *Management { return &o.Spec.Management }

@@ -291,24 +291,3 @@ type RuleList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []Rule `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *Rule) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *Rule) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *Rule) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *Rule) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *Rule) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *Rule) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *Rule) Managed() *Management { return &o.Spec.Management }

@@ -190,24 +190,3 @@ type TopicPolicyList struct {
 	metav1.ListMeta `json:"metadata,omitempty"`
 	Items           []TopicPolicy `json:"items"`
 }
-
-// BrokerName implements Topology.
-func (o *TopicPolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *TopicPolicy) Reference() BrokerReference { return o.Spec.BrokerRef }
-
-// VirtualHost implements Topology.
-func (o *TopicPolicy) VirtualHost() string { return o.Spec.VHost }
-
-// NameInBroker implements Topology.
-func (o *TopicPolicy) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *TopicPolicy) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *TopicPolicy) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *TopicPolicy) Managed() *Management { return &o.Spec.Management }

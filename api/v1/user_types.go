@@ -179,12 +179,6 @@ type UserList struct {
 	Items           []User `json:"items"`
 }
 
-// BrokerName implements Topology.
-func (o *User) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *User) Reference() BrokerReference { return o.Spec.BrokerRef }
-
 // VirtualHost implements Topology.
 func (o *User) VirtualHost() string { return "" }
 
@@ -195,12 +189,3 @@ func (o *User) NameInBroker() string {
 	}
 	return nameOr(o.Spec.Name, o)
 }
-
-// Deletion implements Topology.
-func (o *User) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *User) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *User) Managed() *Management { return &o.Spec.Management }

@@ -102,23 +102,5 @@ type VirtualHostList struct {
 	Items           []VirtualHost `json:"items"`
 }
 
-// BrokerName implements Topology.
-func (o *VirtualHost) BrokerName() string { return o.Spec.BrokerRef.Name }
-
-// Reference implements Topology.
-func (o *VirtualHost) Reference() BrokerReference { return o.Spec.BrokerRef }
-
 // VirtualHost implements Topology.
 func (o *VirtualHost) VirtualHost() string { return o.NameInBroker() }
-
-// NameInBroker implements Topology.
-func (o *VirtualHost) NameInBroker() string { return nameOr(o.Spec.Name, o) }
-
-// Deletion implements Topology.
-func (o *VirtualHost) Deletion() DeletionPolicy { return o.Spec.DeletionPolicy }
-
-// Common implements Topology.
-func (o *VirtualHost) Common() *TopologyStatus { return &o.Status.TopologyStatus }
-
-// Managed implements Topology.
-func (o *VirtualHost) Managed() *Management { return &o.Spec.Management }
