@@ -48,8 +48,12 @@ const (
 // object that stands for that resource, and leaves one that stands for another.
 type Change struct {
 	Object
+	// Set to delete the object. IfEmpty is for queues and virtual hosts; IfUnused for those, exchanges, users, policies and operator policies;
+	// IfExpired for bans. With a ref, the object is deleted only if it has that ref.
 	Delete Deletion `json:"delete,omitempty"`
-	Adopt  Adoption `json:"adopt,omitempty"`
+	// Which existing objects to adopt: any without an owner, or also those of another owner. Unowned objects with equal settings are always
+	// adopted.
+	Adopt Adoption `json:"adopt,omitempty"`
 	// Discard allows the deletion or the change of a link or a rule although that loses messages which wait for it. It also allows a
 	// ban to replace a longer one.
 	Discard bool `json:"discard,omitempty"`
@@ -94,9 +98,9 @@ type Result struct {
 	Key
 	Outcome  Outcome `json:"outcome"`
 	Reason   Reason  `json:"reason,omitempty"`
-	Message  string  `json:"message,omitempty"`
-	Owner    string  `json:"owner,omitempty"` // the present owner, on a conflict
-	Ref      string  `json:"ref,omitempty"`   // and the resource for which it stands there
+	Message  string  `json:"message,omitempty"` // the suggested change
+	Owner    string  `json:"owner,omitempty"`   // the present owner, on a conflict
+	Ref      string  `json:"ref,omitempty"`     // and the resource for which it stands there
 	Revision uint64  `json:"revision,omitempty"`
 	// Warning says why an object that was stored may not do what is expected of it.
 	Warning string `json:"warning,omitempty"`
@@ -110,7 +114,8 @@ type Result struct {
 // Toll is the data that a deletion also removes, or, when it was refused, the data that prevent it. With the reason
 // Inequivalent it is the loss if the object were deleted to create it anew.
 type Toll struct {
-	Messages    int  `json:"messages,omitempty"`    // of the queue, or of all in the virtual host
+	// How many messages are lost with a deletion, or block it; with Inequivalent, how many deleting it would lose.
+	Messages    int  `json:"messages,omitempty"`
 	Consumers   int  `json:"consumers,omitempty"`   // of the same
 	Bindings    int  `json:"bindings,omitempty"`    // from and to the exchange, to the queue, or in the virtual host
 	Connections int  `json:"connections,omitempty"` // of the user, or in the virtual host
@@ -121,8 +126,8 @@ type Toll struct {
 type Difference struct {
 	// Field is the path of the field, such as arguments.x-max-length.
 	Field string `json:"field"`
-	Old   string `json:"old,omitempty"`
-	New   string `json:"new,omitempty"`
+	Old   string `json:"old,omitempty"` // JSON; absent where the field is not set
+	New   string `json:"new,omitempty"` // JSON; absent where the field is not set
 }
 
 func (d Difference) String() string {

@@ -6,8 +6,8 @@ import "time"
 
 // Times are set by the broker, and take no part in digests and comparisons.
 type Times struct {
-	Created  time.Time `json:"created,omitzero"`
-	Modified time.Time `json:"modified,omitzero"`
+	Created  time.Time `json:"created,omitzero"`  // set by the broker, and not compared
+	Modified time.Time `json:"modified,omitzero"` // set by the broker, and not compared
 }
 
 func (t *Times) omitUncompared() { *t = Times{} }
@@ -51,10 +51,10 @@ type DeviceCondition struct {
 
 // DeviceGroupSpec is a set of devices. Its members have the group's policies and its ancestors' policies.
 type DeviceGroupSpec struct {
-	Parent      string            `json:"parent,omitempty"`
+	Parent      string            `json:"parent,omitempty"` // the group above it
 	Description string            `json:"description,omitempty"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
-	Policies    []string          `json:"policies,omitempty"`
+	Policies    []string          `json:"policies,omitempty"` // the policies of its members
 	Times
 }
 

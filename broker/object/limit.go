@@ -9,9 +9,9 @@ import (
 
 // Rate limits messages, bytes and connections in a second. Zero is not set, -1 is unlimited.
 type Rate struct {
-	MessagesPerSecond float64 `json:"messagesPerSecond,omitempty"` // messages that are published in a second
-	BytesPerSecond    float64 `json:"bytesPerSecond,omitempty"`    // bytes of their payloads in a second
-	ConnectsPerSecond float64 `json:"connectsPerSecond,omitempty"` // new connections in a second
+	MessagesPerSecond float64 `json:"messagesPerSecond,omitempty" jsonschema:"minimum=-1"` // messages that are published in a second
+	BytesPerSecond    float64 `json:"bytesPerSecond,omitempty" jsonschema:"minimum=-1"`    // bytes of their payloads in a second
+	ConnectsPerSecond float64 `json:"connectsPerSecond,omitempty" jsonschema:"minimum=-1"` // new connections in a second
 }
 
 // Unlimited is the rate that switches off a default limit.
@@ -63,7 +63,7 @@ func (e OnExcess) Check() error {
 // UserLimits are those of one user. The broker's configuration has the values for unset ones.
 type UserLimits struct {
 	// MaxConnections bounds open connections; zero is unlimited.
-	MaxConnections int `json:"maxConnections,omitempty"`
+	MaxConnections int `json:"maxConnections,omitempty" jsonschema:"minimum=0"`
 	// NoConnections keeps the user from connecting; the admin API remains.
 	NoConnections bool `json:"noConnections,omitempty"`
 	// Client is the rate of each of the user's clients, User that of all of them together.

@@ -45,12 +45,12 @@ type LinkSpec struct {
 	// A message that the target refuses for good, or MaxAttempts times, goes to DeadLetterQueue, a queue of this broker. With
 	// DropRefused it is rejected at the source. With neither, the link tries it for ever, and the messages behind it wait.
 	MaxAttempts     int    `json:"maxAttempts,omitempty"`
-	DeadLetterQueue string `json:"deadLetterQueue,omitempty"`
-	DropRefused     bool   `json:"dropRefused,omitempty"`
+	DeadLetterQueue string `json:"deadLetterQueue,omitempty"` // a queue of this broker for the messages that the target refuses
+	DropRefused     bool   `json:"dropRefused,omitempty"`     // rejects those messages at the source
 	// DropWhileAway names the messages that the link does not gather from this broker's topics while it cannot connect to its peer.
 	DropWhileAway LinkDrop `json:"dropWhileAway,omitempty"`
 
-	Set        LinkChanges    `json:"set,omitzero"`
+	Set        LinkChanges    `json:"set,omitzero"` // what the link changes in each message
 	Federation LinkFederation `json:"federation,omitzero"`
 
 	// Sealed has the hidden secrets in encrypted form. The broker writes it, and only exports show it.
@@ -137,7 +137,7 @@ type LinkEnd struct {
 	// VirtualHost is a virtual host of this broker other than the link's, or that of an AMQP broker behind a ws or wss URL.
 	VirtualHost string  `json:"vhost,omitempty"`
 	Username    string  `json:"username,omitempty"`
-	Password    string  `json:"password,omitempty"` // a secret
+	Password    string  `json:"password,omitempty"` // a secret: it is returned as ********, which in a request keeps the stored one
 	TLS         LinkTLS `json:"tls,omitzero"`
 	// HeartbeatSeconds is the heartbeat of AMQP, or the keep-alive of MQTT; zero is DefaultLinkHeartbeat.
 	HeartbeatSeconds int `json:"heartbeatSeconds,omitempty"`
@@ -146,7 +146,7 @@ type LinkEnd struct {
 	// QueueArguments also apply to the queue in which a source gathers the messages of an exchange or of topics.
 	Queue          string    `json:"queue,omitempty"`
 	QueueArguments Arguments `json:"queueArguments,omitempty"`
-	Predeclared    bool      `json:"predeclared,omitempty"`
+	Predeclared    bool      `json:"predeclared,omitempty"` // the link does not declare a missing queue
 	// ConsumerArguments are those of basic.consume at a source of AMQP 0-9-1.
 	ConsumerArguments Arguments `json:"consumerArguments,omitempty"`
 	// Exchange and RoutingKey are the binding of a source. At a target, each replaces that of the message if it is set.
@@ -170,7 +170,7 @@ type LinkTLS struct {
 	CA string `json:"ca,omitempty"`
 	// Certificate and Key are the link's client certificate. With them and without a Username, AMQP logs in by EXTERNAL.
 	Certificate string `json:"certificate,omitempty"`
-	Key         string `json:"key,omitempty"` // a secret
+	Key         string `json:"key,omitempty"` // a secret: it is returned as ********, which in a request keeps the stored one
 	// ServerName is the name that the peer's certificate must have, in place of the URL's host.
 	ServerName string `json:"serverName,omitempty"`
 	// Insecure accepts any certificate.
@@ -194,8 +194,8 @@ type LinkMQTT struct {
 // LinkWebhook configures a target that is a web service. The URLs' paths and queries, the headers' values and the body are templates.
 type LinkWebhook struct {
 	// Method is POST, PUT or PATCH; empty is POST.
-	Method  string            `json:"method,omitempty"`
-	Headers map[string]string `json:"headers,omitempty"`
+	Method  string            `json:"method,omitempty" jsonschema:"enum=POST,enum=PUT,enum=PATCH"`
+	Headers map[string]string `json:"headers,omitempty"` // the values are templates
 	// Body is empty for the message's payload.
 	Body string `json:"body,omitempty"`
 	// BatchSize is how many messages one request may have, as a JSON array; zero sends each message by itself.
@@ -250,7 +250,7 @@ type LinkChanges struct {
 	Headers    Arguments `json:"headers,omitempty"`
 	// Trace adds the link and its ends to the header x-shovelled, and Timestamp sets the header x-shovelled-timestamp.
 	Trace     bool `json:"trace,omitempty"`
-	Timestamp bool `json:"timestamp,omitempty"`
+	Timestamp bool `json:"timestamp,omitempty"` // sets the header x-shovelled-timestamp
 }
 
 // IsZero reports whether messages stay as they are.

@@ -18,8 +18,8 @@ import (
 // The name of a Permission is its user; the name of a Binding is BindingSpec.Name, and the name of a Ban is BanTarget.Name.
 type Key struct {
 	Kind        Kind   `json:"kind"`
-	VirtualHost string `json:"vhost,omitempty"`
-	Name        string `json:"name"`
+	VirtualHost string `json:"vhost,omitempty"` // empty for VirtualHost, User and GlobalParameter
+	Name        string `json:"name"`            // For a Permission, its user. For a Binding, derived from its spec; may be empty in a request.
 }
 
 func (k Key) String() string {
@@ -49,7 +49,7 @@ type Object struct {
 	Owner string `json:"owner,omitempty"`
 	// Ref names the owner's resource for which the object stands, such as "namespace/name".
 	Ref  string          `json:"ref,omitempty"`
-	Spec json.RawMessage `json:"spec"`
+	Spec json.RawMessage `json:"spec"` // The spec of its kind. Passwords, their hashes and keys are never returned.
 	// Authors identify the clients whose rights a binding, or an object that forwards messages, rests on. The broker sets them, and an administrator's object has none.
 	Authors []string `json:"authors,omitempty"`
 	// Revision is the revision of the broker's metadata that wrote the object last; zero in a request.
@@ -77,18 +77,18 @@ type VirtualHostSpec struct {
 	MaxQueues      int `json:"maxQueues,omitempty"`
 	// NoConnections closes the virtual host to new connections, NoQueues to new queues of clients.
 	NoConnections bool `json:"noConnections,omitempty"`
-	NoQueues      bool `json:"noQueues,omitempty"`
+	NoQueues      bool `json:"noQueues,omitempty"` // new queues of clients are refused; the admin API can make them
 	// Events are those of clients that the broker publishes in the virtual host, on topics below $events/; none is none.
 	Events []EventKind `json:"events,omitempty"`
 	// DefaultQueueType is the type of queues whose declaration names none, one of QueueTypes; empty is classic.
-	DefaultQueueType string `json:"defaultQueueType,omitempty"`
+	DefaultQueueType string `json:"defaultQueueType,omitempty" jsonschema:"enum=classic,enum=quorum"`
 	// TopicMapping determines the routing key of an MQTT topic, and the reverse; empty is MappingSwap.
 	TopicMapping TopicMapping `json:"topicMapping,omitempty"`
 	// ProtectedFromDeletion refuses the deletion of the virtual host; objects in it can be deleted.
 	ProtectedFromDeletion bool `json:"protectedFromDeletion,omitempty"`
 	// Tags and Tracing are stored for RabbitMQ's tools, and have no effect.
-	Tags    []string `json:"tags,omitempty"`
-	Tracing bool     `json:"tracing,omitempty"`
+	Tags    []string `json:"tags,omitempty" jsonschema:"minLength=1,maxLength=255,maxItems=32"`
+	Tracing bool     `json:"tracing,omitempty"` // stored for RabbitMQ's tools, without effect
 }
 
 // The types of queues.
@@ -131,7 +131,7 @@ var EventKinds = []EventKind{EventConnected, EventDisconnected, EventSubscribed,
 
 // ExchangeSpec is an AMQP exchange.
 type ExchangeSpec struct {
-	Type       string    `json:"type"` // direct, topic, fanout, headers
+	Type       string    `json:"type" jsonschema:"enum=direct,enum=topic,enum=fanout,enum=headers,enum=x-consistent-hash,enum=x-delayed-message,enum=x-local-random,enum=x-random"`
 	Durable    bool      `json:"durable"`
 	AutoDelete bool      `json:"autoDelete,omitempty"`
 	Internal   bool      `json:"internal,omitempty"`
@@ -162,7 +162,7 @@ type BindingSpec struct {
 	Source          string          `json:"source"`
 	DestinationType DestinationType `json:"destinationType"`
 	Destination     string          `json:"destination"`
-	RoutingKey      string          `json:"routingKey,omitempty"`
+	RoutingKey      string          `json:"routingKey,omitempty"` // in AMQP form, with dots
 	Arguments       Arguments       `json:"arguments,omitempty"`
 }
 
@@ -183,31 +183,33 @@ var escaper = strings.NewReplacer(`\`, `\\`, `|`, `\|`)
 // stored form, as package auth writes it, and Scram beside it: keys of the same password, at most one entry for each
 // mechanism, in the form of ScramKeys. None of them takes part in digests and comparisons of specs.
 type UserSpec struct {
-	Password     string   `json:"password,omitempty"`
-	PasswordHash string   `json:"passwordHash,omitempty"`
-	Scram        []string `json:"scram,omitempty"`
+	Password     string `json:"password,omitempty" jsonschema:"writeOnly=true"`     // write only; 1024 bytes at most
+	PasswordHash string `json:"passwordHash,omitempty" jsonschema:"writeOnly=true"` // write only; $argon2id$v=19$m=…,t=…,p=…$salt$hash
+	// Write only, with passwordHash: keys of the same password, SCRAM-SHA-256$iterations:salt$StoredKey:ServerKey (RFC 5803), and SCRAM-SHA-512
+	// likewise. Given a password, the broker derives them.
+	Scram []string `json:"scram,omitempty" jsonschema:"writeOnly=true"`
 	// NoPassword, in a request, removes the user's password; without it, a request that has none leaves it.
-	NoPassword bool `json:"noPassword,omitempty"`
+	NoPassword bool `json:"noPassword,omitempty" jsonschema:"writeOnly=true"`
 	// OverlapSeconds, in a request, is how long the former password stays valid beside a new one.
-	OverlapSeconds int64 `json:"overlapSeconds,omitempty"`
+	OverlapSeconds int64 `json:"overlapSeconds,omitempty" jsonschema:"minimum=0,maximum=2592000"`
 	// Previous is the stored form of the former password while it is valid. The broker alone writes it.
-	Previous *PreviousPassword `json:"previous,omitempty"`
+	Previous *PreviousPassword `json:"previous,omitempty" jsonschema_extras:"readOnly=true"`
 	// PrimaryKey and SecondaryKey, in a request, set the user's shared access keys. A request without one leaves that key, unless it has NoKeys.
 	PrimaryKey   string `json:"primaryKey,omitempty"`
-	SecondaryKey string `json:"secondaryKey,omitempty"`
-	NoKeys       bool   `json:"noKeys,omitempty"`
+	SecondaryKey string `json:"secondaryKey,omitempty"` // sets the secondary shared access key
+	NoKeys       bool   `json:"noKeys,omitempty"`       // Removes the shared access keys that the request does not set. Never returned.
 	// SealedKeys is the stored form of the keys. It is never returned, and takes no part in digests and comparisons.
 	SealedKeys SealedKeys `json:"sealedKeys,omitzero"`
-	Tags       []string   `json:"tags,omitempty"` // only the four in the variable Tags grant something
+	Tags       []string   `json:"tags,omitempty" jsonschema:"minLength=1,maxLength=255,maxItems=32"` // administrator, monitoring, management and policymaker open the admin API. Other tags grant nothing.
 	// Limits of the user's connections and of the messages that come over them.
 	Limits UserLimits `json:"limits,omitzero"`
 	// ClientIDs are patterns of the MQTT client ids that the user may have; none is any.
-	ClientIDs []string `json:"clientIds,omitempty"`
+	ClientIDs []string `json:"clientIds,omitempty" jsonschema:"minLength=1,maxLength=1024,maxItems=64"`
 	// Disabled refuses the user's logins and ends its connections. Its sessions stay, with their subscriptions suspended.
 	Disabled bool `json:"disabled,omitempty"`
 	// DisplayName and Description are for people.
 	DisplayName string `json:"displayName,omitempty"`
-	Description string `json:"description,omitempty"`
+	Description string `json:"description,omitempty"` // for people; 1024 bytes at most
 }
 
 // PreviousPassword is a former password that stays valid for some time.
@@ -220,7 +222,7 @@ type PreviousPassword struct {
 // PermissionSpec is a user's rights in a virtual host: regular expressions over names, as in RabbitMQ (anchored only if
 // they have anchors; empty matches nothing), and topic rules beside them.
 type PermissionSpec struct {
-	Configure string `json:"configure"`
+	Configure string `json:"configure"` // regular expression over names; empty matches nothing
 	Write     string `json:"write"`
 	Read      string `json:"read"`
 	// Topics restrict publishing and subscribing by MQTT topic filter (AMQP routing keys are seen as topics).
@@ -232,7 +234,7 @@ type PermissionSpec struct {
 	// an expression, a topic rule or a role is stored without it.
 	NoAccess bool `json:"noAccess,omitempty"`
 	// Roles are roles that the user has beside the roles whose patterns match its name.
-	Roles []RoleAssignment `json:"roles,omitempty"`
+	Roles []RoleAssignment `json:"roles,omitempty" jsonschema:"maxItems=1000"`
 }
 
 // TopicPermission restricts the routing keys of one topic exchange by regular expressions, as in RabbitMQ: Write those that are
@@ -240,8 +242,8 @@ type PermissionSpec struct {
 // and {client_id} stand for names, which are literal.
 type TopicPermission struct {
 	Exchange string `json:"exchange"`
-	Write    string `json:"write"`
-	Read     string `json:"read"`
+	Write    string `json:"write"` // keys that may be published with; empty matches an empty key alone
+	Read     string `json:"read"`  // keys of bindings and subscriptions, whose wildcards are seen as text
 }
 
 // CheckExpression reports why a text is no regular expression over names or routing keys, or too large a one; nil when it is one.
@@ -249,14 +251,14 @@ func CheckExpression(e string) error { return pattern.Check(e) }
 
 // TopicRule allows topics. %u stands for the user's name and %c for the MQTT client id; their values are literal.
 type TopicRule struct {
-	Filter    string `json:"filter"`
+	Filter    string `json:"filter"` // MQTT topic filter; %u is the user's name, %c the client id
 	Publish   bool   `json:"publish,omitempty"`
 	Subscribe bool   `json:"subscribe,omitempty"`
 }
 
 // GlobalParameterSpec is a value that tools keep in the broker under a name. Only ClusterName and LoginRelease have an effect.
 type GlobalParameterSpec struct {
-	Value json.RawMessage `json:"value"`
+	Value json.RawMessage `json:"value"` // Any JSON value. Only cluster_name, a text, has an effect.
 }
 
 // ClusterName is the global parameter with the name that the broker reports for its cluster.
@@ -272,7 +274,7 @@ type TopicPolicySpec struct {
 	Publishers  []string `json:"publishers,omitempty"`
 	Subscribers []string `json:"subscribers,omitempty"`
 	// MaxQoS lowers the QoS that SUBSCRIBE is granted; RetainAllowed false drops the retain flag of a publish.
-	MaxQoS        *uint8 `json:"maxQoS,omitempty"`
+	MaxQoS        *uint8 `json:"maxQoS,omitempty" jsonschema:"minimum=0,maximum=2"`
 	RetainAllowed *bool  `json:"retainAllowed,omitempty"`
 	// MessageExpirySeconds is the longest time a message lives; MaxPayloadBytes refuses larger ones.
 	MessageExpirySeconds int64 `json:"messageExpirySeconds,omitempty"`
@@ -281,20 +283,22 @@ type TopicPolicySpec struct {
 	// the way, slow-down when it is empty.
 	MaxMessagesPerSecond float64  `json:"maxMessagesPerSecond,omitempty"`
 	MaxBytesPerSecond    float64  `json:"maxBytesPerSecond,omitempty"`
-	OnExcess             OnExcess `json:"onExcess,omitempty"`
+	OnExcess             OnExcess `json:"onExcess,omitempty"` // action when a client exceeds a rate; defaults to slow-down
 	// QueuePattern is a regular expression over queue names; QueueArguments are used where the queue did not set them.
 	QueuePattern   string    `json:"queuePattern,omitempty"`
 	QueueArguments Arguments `json:"queueArguments,omitempty"`
 	// Rewrite gives topics that match Filter another name, for MQTT clients.
 	Rewrite *TopicRewrite `json:"rewrite,omitempty"`
 	// AutoSubscribe are the subscriptions that MQTT clients get when they connect; all of the virtual host, or Subscribers.
-	AutoSubscribe []AutoSubscription `json:"autoSubscribe,omitempty"`
+	AutoSubscribe []AutoSubscription `json:"autoSubscribe,omitempty" jsonschema:"maxItems=64"`
 }
 
 // TopicRewrite gives topics another name. To is a topic name, some of whose levels are placeholders: {1} is the level that
 // the first + of the policy's filter matches, {2} the second, and so on; {#} is the levels that # matches, which may be
 // none or several. %u stands for the user's name and %c for the client id, as in filters.
 type TopicRewrite struct {
+	// A topic name; the level {1} is the match of the filter's first +, {#} as the last level the match of #, %u the user's name, %c the client
+	// id.
 	To string `json:"to"`
 	// Publish renames the topics that clients publish to, Subscribe the filters that they subscribe with.
 	Publish   bool `json:"publish,omitempty"`
@@ -317,11 +321,11 @@ func RewritePlaceholder(level string) (plus int) {
 // %c, and the beginnings $share/NAME/, $exclusive/ and $queue/.
 type AutoSubscription struct {
 	Filter            string `json:"filter"`
-	QoS               uint8  `json:"qos,omitempty"`
+	QoS               uint8  `json:"qos,omitempty" jsonschema:"minimum=0,maximum=2"`
 	NoLocal           bool   `json:"noLocal,omitempty"`
 	RetainAsPublished bool   `json:"retainAsPublished,omitempty"`
 	// RetainHandling is 0, retained messages at each subscribing; 1, only with a new one; 2, none.
-	RetainHandling uint8 `json:"retainHandling,omitempty"`
+	RetainHandling uint8 `json:"retainHandling,omitempty" jsonschema:"minimum=0,maximum=2"`
 }
 
 // New returns an object with a spec.

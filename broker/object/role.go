@@ -17,7 +17,7 @@ type RoleSpec struct {
 	Users []string `json:"users"`
 	// Priority decides between the rules of several roles: those of the highest come first, then those of the smaller name.
 	Priority  int    `json:"priority,omitempty"`
-	Configure string `json:"configure,omitempty"`
+	Configure string `json:"configure,omitempty"` // regular expression over names; empty matches nothing
 	Write     string `json:"write,omitempty"`
 	Read      string `json:"read,omitempty"`
 	// Topics are evaluated in their order, and the first that matches a topic decides. A role without any allows all topics
@@ -26,10 +26,10 @@ type RoleSpec struct {
 	// NoWildcards denies every subscription with a wildcard that no earlier role has allowed.
 	NoWildcards bool `json:"noWildcards,omitempty"`
 	// Roles are further roles that the users of this role have. A role with nothing else is a group.
-	Roles []RoleAssignment `json:"roles,omitempty"`
+	Roles []RoleAssignment `json:"roles,omitempty" jsonschema:"maxItems=1000"`
 	// DisplayName and Description are for people.
 	DisplayName string `json:"displayName,omitempty"`
-	Description string `json:"description,omitempty"`
+	Description string `json:"description,omitempty"` // for people; 1024 bytes at most
 }
 
 // A RoleAssignment names a role in the same virtual host. It has no effect while there is no such role.
@@ -47,13 +47,14 @@ func (a RoleAssignment) Compare(o RoleAssignment) int {
 // RoleRule allows topics or, with Deny, forbids them. In Filter, %u stands for the user's name, %c for the MQTT client id,
 // and {certificate.NAME} for an attribute of the client's certificate; their values are literal.
 type RoleRule struct {
+	// MQTT topic filter; %u is the user's name, %c the client id, {certificate.common-name} and the like an attribute of the client's certificate.
 	Filter    string `json:"filter"`
 	Publish   bool   `json:"publish,omitempty"`
 	Subscribe bool   `json:"subscribe,omitempty"`
-	Deny      bool   `json:"deny,omitempty"`
+	Deny      bool   `json:"deny,omitempty"` // the rule forbids the topics
 	// Receive concerns the messages of a subscription, and Unsubscribe its end. Both are allowed unless a rule denies them.
 	Receive     bool `json:"receive,omitempty"`
-	Unsubscribe bool `json:"unsubscribe,omitempty"`
+	Unsubscribe bool `json:"unsubscribe,omitempty"` // concerns the end of a subscription, which is allowed unless a rule denies it
 	// Match is how Filter is compared.
 	Match RuleMatch `json:"match,omitempty"`
 	// Priority moves the rule ahead of the role's rules with a lower priority.

@@ -88,14 +88,14 @@ type RuleAction struct {
 
 // RuleRepublish publishes to a topic.
 type RuleRepublish struct {
-	Topic string `json:"topic"`
+	Topic string `json:"topic"` // a template
 	// Payload is empty for the statement's result.
 	Payload string `json:"payload,omitempty"`
 	// QoS is nil for the QoS of the message.
 	QoS *uint8 `json:"qos,omitempty"`
 	// Retain sets the retain flag, and KeepRetain passes on the message's flag.
 	Retain     bool           `json:"retain,omitempty"`
-	KeepRetain bool           `json:"keepRetain,omitempty"`
+	KeepRetain bool           `json:"keepRetain,omitempty"` // pass on the message's retain flag
 	Properties RuleProperties `json:"properties,omitzero"`
 }
 
@@ -116,7 +116,7 @@ type RuleProperties struct {
 	ResponseTopic string `json:"responseTopic,omitempty"`
 	// CorrelationBase64 replaces CorrelationData for bytes that are no text.
 	CorrelationData   string `json:"correlationData,omitempty"`
-	CorrelationBase64 string `json:"correlationBase64,omitempty"`
+	CorrelationBase64 string `json:"correlationBase64,omitempty"` // in place of correlationData, for bytes that are no text
 	// PayloadFormat marks a payload as text if it gives 1 or UTF8_DATA.
 	PayloadFormat string `json:"payloadFormat,omitempty"`
 	// Expiry must give a whole number of seconds.
@@ -127,7 +127,7 @@ type RuleProperties struct {
 
 // RuleDocument merges an object into the document of a device, such as its shadow.
 type RuleDocument struct {
-	Device string `json:"device"`
+	Device string `json:"device"` // a template
 	// Name is empty for the device's main document.
 	Name string `json:"name,omitempty"`
 	// Patch is empty for the statement's result.
@@ -163,9 +163,9 @@ func (r *RuleRetention) isValid() bool {
 
 // RuleWebhook sends a request to a web service. Its body is the statement's result unless it has a template. It has no batches.
 type RuleWebhook struct {
-	URL      string  `json:"url"`
+	URL      string  `json:"url"` // its path and its query are templates
 	Username string  `json:"username,omitempty"`
-	Password string  `json:"password,omitempty"` // a secret
+	Password string  `json:"password,omitempty"` // a secret: it is returned as ********, which in a request keeps the stored one
 	TLS      LinkTLS `json:"tls,omitzero"`
 	LinkWebhook
 }

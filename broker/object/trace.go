@@ -12,7 +12,7 @@ type TraceSpec struct {
 
 	// From is zero for at once. Until may be at most MaxTraceTime from now.
 	From  time.Time `json:"from,omitzero"`
-	Until time.Time `json:"until"`
+	Until time.Time `json:"until"` // at most 24 hours from now
 	// PayloadBytes is how much of each payload is recorded, up to MaxTracedPayload.
 	PayloadBytes int `json:"payloadBytes,omitempty"`
 }
@@ -77,5 +77,5 @@ type TraceRecord struct {
 	Detail string `json:"detail"`
 	// Size is the length of the whole payload, and Payload its beginning.
 	Size    int    `json:"size,omitempty"`
-	Payload []byte `json:"payload,omitempty"`
+	Payload []byte `json:"payload,omitempty"` // the beginning of the payload, in Base64
 }

@@ -28,15 +28,17 @@ import (
 // commits the possible ones as one change of its metadata, or in portions if they are more than 1,000. One change that is refused
 // does not hold up the others.
 type ApplyRequest struct {
-	Owner   string          `json:"owner"`
-	Changes []object.Change `json:"changes"`
+	// The owner making the changes. Objects of another owner are conflicts; empty leaves objects without an owner; * keeps each object's owner and
+	// overrides it.
+	Owner   string          `json:"owner,omitempty"`
+	Changes []object.Change `json:"changes" jsonschema:"maxItems=20000"`
 }
 
 // ApplyResponse is the answer to POST /v1/apply.
 type ApplyResponse struct {
-	Incarnation string          `json:"incarnation"`
+	Incarnation string          `json:"incarnation"` // identifies the data directory
 	Revision    uint64          `json:"revision"`
-	Results     []object.Result `json:"results"`
+	Results     []object.Result `json:"results"` // one per change, in the order of the request
 }
 
 // Digests is the answer to GET /v1/digest: one digest per kind over the objects of one owner (see object.Digest).
@@ -93,8 +95,8 @@ type QueueState struct {
 	Fates          Fates  `json:"fates"`
 	// Scheduled, Deferred and Retrying count the messages of a work queue that are neither ready nor unacknowledged.
 	Scheduled int `json:"scheduled,omitempty"`
-	Deferred  int `json:"deferred,omitempty"`
-	Retrying  int `json:"retrying,omitempty"`
+	Deferred  int `json:"deferred,omitempty"` // messages that wait until a consumer asks for them
+	Retrying  int `json:"retrying,omitempty"` // messages that have come back and wait for their next delivery
 	// SubQueueMessages counts the dead letters in its sub-queue.
 	SubQueueMessages int `json:"subQueueMessages,omitempty"`
 	// StateBytes is the memory of its annotations, its states of groups and the IDs in its duplicate window.
@@ -134,14 +136,14 @@ type ImportReport struct {
 	Created   int       `json:"created"`
 	Updated   int       `json:"updated"`
 	Unchanged int       `json:"unchanged"`
-	Skipped   []Skipped `json:"skipped,omitempty"`
+	Skipped   []Skipped `json:"skipped,omitempty"` // items that were not imported
 	// Translated are the items that have another form here with the same meaning.
 	Translated []Skipped `json:"translated,omitempty"`
 }
 
 // Skipped is something in definitions that was not taken over, or not as it stands there: where it stands, such as queues[3], and why.
 type Skipped struct {
-	What string `json:"what"`
+	What string `json:"what"` // position in the definitions, such as queues[3]
 	Why  string `json:"why"`
 	// Advisory means that the import lacks nothing for it, as with an unknown field, which RabbitMQ ignores as well.
 	Advisory bool `json:"advisory,omitempty"`

@@ -23,8 +23,8 @@ type DeviceCredential struct {
 	Certificate string    `json:"certificate,omitempty"`
 	Subject     string    `json:"subject,omitempty"`
 	Expires     time.Time `json:"expires,omitzero"`
-	Created     time.Time `json:"created"`
-	Modified    time.Time `json:"modified"`
+	Created     time.Time `json:"created"`  // set by the broker, and not compared
+	Modified    time.Time `json:"modified"` // set by the broker, and not compared
 }
 
 // A CredentialSource is a way to get a credential.
@@ -40,7 +40,7 @@ const (
 
 // A NewCredential describes a credential to create.
 type NewCredential struct {
-	From CredentialSource `json:"from"`
+	From CredentialSource `json:"from"` // a new token, new keys with a certificate, a certificate for a signing request, or an existing certificate
 	// PEM is the signing request or the certificate.
 	PEM string `json:"pem,omitempty"`
 	// Status is active by default.

@@ -71,7 +71,7 @@ const (
 // A Device is an entry in the registry of a virtual host.
 type Device struct {
 	Name  string      `json:"name"`
-	State DeviceState `json:"state"`
+	State DeviceState `json:"state"` // unknown means that a node has not responded, and no other has a connection
 	// Since is when its newest connection began.
 	Since time.Time `json:"since,omitzero"`
 	// Connections are its newest connections, at most 20. They need the tag monitoring, and lists omit them.

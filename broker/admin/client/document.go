@@ -23,7 +23,7 @@ type Document struct {
 	Version uint64    `json:"version"`
 	Time    time.Time `json:"time"`
 	// Body has every number with the digits that were written. The response to a change omits it.
-	Body json.RawMessage `json:"body,omitempty"`
+	Body json.RawMessage `json:"body,omitempty" jsonschema:"type=object"`
 }
 
 // DocumentNames lists the documents of a device.

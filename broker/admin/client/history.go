@@ -21,7 +21,7 @@ type Series struct {
 	Name string `json:"name"`
 	// Retention is the one that applies, with its defaults.
 	Retention   Retention         `json:"retention"`
-	Annotations map[string]string `json:"annotations,omitempty"`
+	Annotations map[string]string `json:"annotations,omitempty"` // what a dialect keeps with the series
 	Points      int64             `json:"points"`
 	Bytes       int64             `json:"bytes"`
 	// Oldest is the time of the oldest point, and Last is the newest point. A series without points has neither.
@@ -41,9 +41,9 @@ type Retention struct {
 
 // A RetentionChange sets the fields of a Retention that are not nil.
 type RetentionChange struct {
-	MaxAgeSeconds *int64 `json:"maxAgeSeconds,omitempty"`
-	MaxPoints     *int64 `json:"maxPoints,omitempty"`
-	MaxBytes      *int64 `json:"maxBytes,omitempty"`
+	MaxAgeSeconds *int64 `json:"maxAgeSeconds,omitempty"` // zero is 30 days
+	MaxPoints     *int64 `json:"maxPoints,omitempty"`     // zero is no limit
+	MaxBytes      *int64 `json:"maxBytes,omitempty"`      // zero is 64 MiB
 }
 
 // A Point is a value at a time.
@@ -53,7 +53,7 @@ type Point struct {
 	// Time is kept in milliseconds. A new point without one gets the present time.
 	Time       time.Time         `json:"time,omitzero"`
 	Value      string            `json:"value"`
-	Attributes map[string]string `json:"attributes,omitempty"`
+	Attributes map[string]string `json:"attributes,omitempty"` // small texts, such as a location
 }
 
 // Points are the points of an append.

@@ -18,7 +18,7 @@ type JobSpec struct {
 	// TimeoutMinutes is for how long an execution may be in progress; zero is for ever.
 	TimeoutMinutes int `json:"timeoutMinutes,omitempty"`
 	// Document is the JSON object that the devices get. A new job needs it.
-	Document json.RawMessage `json:"document,omitempty"`
+	Document json.RawMessage `json:"document,omitempty" jsonschema:"type=object"`
 }
 
 // A Job is a JobSpec with its progress. Lists omit its document, its devices and its counts.

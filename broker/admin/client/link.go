@@ -45,7 +45,7 @@ type Link struct {
 
 // Aside has the messages that a link or a rule could not pass on, and that wait for a decision.
 type Aside struct {
-	SetAside int `json:"setAside,omitempty"`
+	SetAside int `json:"setAside,omitempty"` // messages that could not be passed on, and wait for a decision
 	// SetAsideIn are the queues that have set them aside; see Client.Return.
 	SetAsideIn []string `json:"setAsideIn,omitempty"`
 }
@@ -72,10 +72,10 @@ type LinkProgress struct {
 	Errors uint64 `json:"errors"`
 	// Moved counts the messages that the target has confirmed, and Rate is how many those are per second.
 	Moved uint64  `json:"moved"`
-	Rate  float64 `json:"rate"`
+	Rate  float64 `json:"rate"` // moved messages per second
 	// Refused counts the messages that were dead-lettered or dropped because the target refused them, and Looped those over maxHops.
 	Refused uint64 `json:"refused"`
-	Looped  uint64 `json:"looped"`
+	Looped  uint64 `json:"looped"` // messages over maxHops
 	// InFlight counts the messages that are taken from the source and not yet settled.
 	InFlight int `json:"inFlight"`
 	// Lag is InFlight and the messages that wait at the source, as far as the source tells: MQTT and AMQP 1.0 do not.

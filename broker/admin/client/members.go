@@ -22,7 +22,7 @@ type Member struct {
 	Address string `json:"address"`
 	// Number identifies the member's data directory; zero while the cluster waits for the node.
 	Number   uint64 `json:"number"`
-	State    string `json:"state"`
+	State    string `json:"state" jsonschema:"enum=waiting,enum=copying,enum=voter,enum=leaving"`
 	Responds bool   `json:"responds"`
 	// Lease means that the member may serve clients.
 	Lease bool `json:"lease"`
@@ -58,7 +58,7 @@ type WantedMembers struct {
 // A WantedMember is a node that should be a member. Address is the HOST:PORT of its peer listener.
 type WantedMember struct {
 	Name    string `json:"name"`
-	Address string `json:"address"`
+	Address string `json:"address"` // HOST:PORT of its peer listener
 }
 
 // Wanted returns the members that do not leave.

@@ -110,10 +110,10 @@ type Message struct {
 	PayloadBytes    int             `json:"payloadBytes"` // before it was truncated
 	Truncated       bool            `json:"truncated,omitempty"`
 	Redelivered     bool            `json:"redelivered,omitempty"`
-	DeliveryCount   uint32          `json:"deliveryCount,omitempty"` // failed deliveries, in a queue that counts them
-	Remaining       int             `json:"remaining,omitempty"`     // messages behind it in its queue
-	DeathReason     string          `json:"deathReason,omitempty"`   // why it is in a sub-queue
-	Error           string          `json:"error,omitempty"`         // of the link or the rule that has set it aside
+	DeliveryCount   uint32          `json:"deliveryCount,omitempty"`                                                                                                  // failed deliveries, in a queue that counts them
+	Remaining       int             `json:"remaining,omitempty"`                                                                                                      // messages behind it in its queue
+	DeathReason     string          `json:"deathReason,omitempty" jsonschema:"enum=rejected,enum=expired,enum=maxlen,enum=delivery_limit,enum=forwarded,enum=looped"` // why it is in a sub-queue
+	Error           string          `json:"error,omitempty"`                                                                                                          // of the link or the rule that has set it aside
 }
 
 // An AckMode is the settlement of the messages of a get.

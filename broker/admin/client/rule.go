@@ -41,7 +41,7 @@ type Rule struct {
 	ErrorAt time.Time `json:"errorAt,omitzero"`
 	// Rate is how many messages the rule has handled per second, and Lag how many wait for it.
 	Rate float64 `json:"rate"`
-	Lag  int     `json:"lag"`
+	Lag  int     `json:"lag"` // messages that wait for the rule
 	RuleCounts
 	Aside
 }
@@ -50,10 +50,10 @@ type Rule struct {
 type RuleCounts struct {
 	// Matched counts the messages that the statement was run on, and Selected those that have passed its condition.
 	Matched  uint64 `json:"matched"`
-	Selected uint64 `json:"selected"`
+	Selected uint64 `json:"selected"` // messages that have passed the condition
 	// Failed counts the messages whose statement or one of whose actions has failed, and Unhandled those of them that no error action has taken.
 	Failed    uint64 `json:"failed"`
-	Unhandled uint64 `json:"unhandled"`
+	Unhandled uint64 `json:"unhandled"` // failed messages that no error action has taken
 	// Looped counts the messages over maxHops.
 	Looped uint64 `json:"looped"`
 	// Dropped counts the messages that the rule's own queue has lost because of a limit that its user has set. It begins again with another leader of that queue.
@@ -99,7 +99,7 @@ type RuleSample struct {
 type RuleOutcome struct {
 	// Topic is the sample's topic, and Matched reports whether FROM takes the sample.
 	Topic   string `json:"topic"`
-	Matched bool   `json:"matched"`
+	Matched bool   `json:"matched"` // FROM takes the sample
 	// Selected reports whether the sample has passed the condition. Result is then the statement's result.
 	Selected bool   `json:"selected"`
 	Result   string `json:"result,omitempty"`
@@ -115,7 +115,7 @@ type RuleOutcome struct {
 type RuleEffect struct {
 	Name string `json:"name"`
 	// Kind is republish, queue, document, history or webhook.
-	Kind string `json:"kind"`
+	Kind string `json:"kind" jsonschema:"enum=republish,enum=queue,enum=document,enum=history,enum=webhook"`
 	// Target is the topic, the queue, the device with the document's name behind a slash, or the URL.
 	Target  string `json:"target,omitempty"`
 	Payload string `json:"payload,omitempty"`

@@ -25,11 +25,11 @@ type ConfigState struct {
 	// Hash identifies the keys in force that need a restart to change.
 	Hash string `json:"hash"`
 	// Config is the configuration in force, as in the configuration file.
-	Config json.RawMessage `json:"config"`
+	Config json.RawMessage `json:"config" jsonschema:"type=object"`
 	Keys   []ConfigKey     `json:"keys"`
 	// Pending are the keys that the file changed and that wait for a restart; Problem is why the file could not be read.
 	Pending []string `json:"pending,omitempty"`
-	Problem string   `json:"problem,omitempty"`
+	Problem string   `json:"problem,omitempty"` // why the file cannot be used
 	// Content is the SHA-256, in hexadecimal digits, of the configuration file that is wholly in force, or of the text that was
 	// put ahead of it; empty while there is none, or keys of it wait.
 	Content string `json:"content,omitempty"`
@@ -51,15 +51,15 @@ type Overview struct {
 	Version     string `json:"version"`
 	Connections int64  `json:"connections"` // authenticated ones
 	Queues      int64  `json:"queues"`      // those of MQTT sessions included
-	Consumers   int64  `json:"consumers"`
-	Ready       int64  `json:"ready"`    // messages that wait in queues
-	Messages    int64  `json:"messages"` // the same, and those delivered and not settled
-	Bytes       int64  `json:"bytes"`    // of the messages
-	Sessions    int64  `json:"sessions"` // of MQTT, connected or not
+	Consumers   int64  `json:"consumers"`   // consumers, connected MQTT sessions included
+	Ready       int64  `json:"ready"`       // messages that wait in queues
+	Messages    int64  `json:"messages"`    // the same, and those delivered and not settled
+	Bytes       int64  `json:"bytes"`       // of the messages
+	Sessions    int64  `json:"sessions"`    // of MQTT, connected or not
 	// StorageUsed is how many bytes of the disk the data directory takes, StorageSize how many its file system has; zero
 	// when that is unknown.
 	StorageUsed int64 `json:"storageUsed"`
-	StorageSize int64 `json:"storageSize"`
+	StorageSize int64 `json:"storageSize"` // size of the disk; 0 if unknown
 }
 
 // Overview returns the broker's contents in a few numbers.
@@ -136,18 +136,19 @@ func (c *Client) TakeConfig(ctx context.Context, text string) (ConfigState, erro
 type Question struct {
 	// User is empty for an anonymous client.
 	User        string `json:"user"`
-	VirtualHost string `json:"vhost,omitempty"` // "/" when it is empty
-	ClientID    string `json:"clientID,omitempty"`
+	VirtualHost string `json:"vhost,omitempty"`    // "/" when it is empty
+	ClientID    string `json:"clientID,omitempty"` // MQTT client id, for rules with %c
 	// Action is configure, write or read, of which Target names an exchange or a queue, or publish, subscribe, receive or
 	// unsubscribe, for which Target is a topic or filter of MQTT.
-	Action string `json:"action"`
+	Action string `json:"action" jsonschema:"enum=configure,enum=write,enum=read,enum=publish,enum=subscribe,enum=receive,enum=unsubscribe"`
+	// The name of an exchange or queue; for publish, subscribe, receive and unsubscribe a topic or filter of MQTT.
 	Target string `json:"target"`
 	// Exchange makes Target the routing or binding key that an AMQP client uses with this exchange.
 	Exchange string `json:"exchange,omitempty"`
 	// Password is a password or a token with which the user first logs in, at Listener or else at the first listener. Without it, a user of
 	// a login source is judged by one of its connections to the node.
 	Password string `json:"password,omitempty"`
-	Listener string `json:"listener,omitempty"`
+	Listener string `json:"listener,omitempty"` // The scheme or the URL of the listener for that login. The default is the first listener.
 }
 
 // Decision is the answer.

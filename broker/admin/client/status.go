@@ -125,7 +125,7 @@ type Sample struct {
 	Ready        int64     `json:"ready"`
 	Unacked      int64     `json:"unacked"`
 	Connections  int64     `json:"connections"`
-	Memory       int64     `json:"memory"` // as in Node
+	Memory       int64     `json:"memory"` // resident bytes, without mapped files such as the program
 	Received     float64   `json:"received"`
 	Confirmed    float64   `json:"confirmed"`
 	Unroutable   float64   `json:"unroutable"`

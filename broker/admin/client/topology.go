@@ -43,7 +43,7 @@ type QueueRates struct {
 	Settle  float64 `json:"settle"`
 	// Ready and Unacked are the growth of those depths, which may be negative.
 	Ready   float64 `json:"ready"`
-	Unacked float64 `json:"unacked"`
+	Unacked float64 `json:"unacked"` // the growth of the unacknowledged messages, which may be negative
 }
 
 // QueueHistory has up to two minutes of samples, five seconds apart, the oldest first. It is absent while nothing changes.

@@ -12,7 +12,7 @@ type TracePage struct {
 	Records []object.TraceRecord `json:"records"`
 	// Next asks for the records that follow, also those that are not made yet. More means that there are some already.
 	Next string `json:"next"`
-	More bool   `json:"more"`
+	More bool   `json:"more"` // further records are there already
 	// Lost counts the records before and among these that newer ones have overwritten.
 	Lost uint64 `json:"lost"`
 }

@@ -60,14 +60,14 @@ type PeekRequest struct {
 type CancelRequest struct {
 	VirtualHost string   `json:"vhost,omitempty"`
 	Queue       string   `json:"queue"`
-	Sequences   []uint64 `json:"sequences"`
+	Sequences   []uint64 `json:"sequences"` // 1 to 1,000 sequence numbers
 }
 
 // DeferredRequest is the body of POST /v1/queue/deferred.
 type DeferredRequest struct {
 	VirtualHost string   `json:"vhost,omitempty"`
 	Queue       string   `json:"queue"`
-	Sequences   []uint64 `json:"sequences"`
+	Sequences   []uint64 `json:"sequences"`          // 1 to 1,000 sequence numbers
 	Encoding    Encoding `json:"encoding,omitempty"` // as in GetRequest
 	Truncate    int      `json:"truncate,omitempty"` // as in GetRequest
 }
@@ -76,7 +76,7 @@ type DeferredRequest struct {
 type RenewRequest struct {
 	VirtualHost string   `json:"vhost,omitempty"`
 	Queue       string   `json:"queue"`
-	Tokens      []string `json:"tokens"`
+	Tokens      []string `json:"tokens"` // 1 to 1,000 tokens of locks
 }
 
 // Renewed is the answer to POST /v1/queue/renew.
@@ -101,7 +101,7 @@ const (
 type SettleRequest struct {
 	VirtualHost string   `json:"vhost,omitempty"`
 	Queue       string   `json:"queue"`
-	Tokens      []string `json:"tokens"`
+	Tokens      []string `json:"tokens"` // 1 to 1,000 tokens of locks
 	Outcome     Outcome  `json:"outcome"`
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/invopop/jsonschema"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -45,8 +46,10 @@ func newSchemas(t *testing.T) *schemas {
 		}
 		s.readConstants(t, folder)
 	}
-	for key, comment := range s.reflector.CommentMap {
-		s.reflector.CommentMap[key] = strings.Join(strings.Fields(comment), " ")
+	s.reflector.LookupComment = func(typ reflect.Type, field string) string {
+		generic, _, _ := strings.Cut(typ.Name(), "[")
+		comment := s.reflector.CommentMap[strings.TrimSuffix(typ.PkgPath()+"."+generic+"."+field, ".")]
+		return strings.Join(strings.Fields(comment), " ")
 	}
 	var specs []*jsonschema.Schema
 	for _, kind := range object.AllKinds {
@@ -57,6 +60,7 @@ func newSchemas(t *testing.T) *schemas {
 	}
 	s.of(reflect.TypeFor[object.Object]())
 	s.of(reflect.TypeFor[object.Change]())
+	s.of(reflect.TypeFor[client.LinkProgress]()) // the page names this part of a link and of a flow
 	s.named["Object"].Properties.Value("spec").OneOf = specs
 	s.named["Change"].Properties.Value("spec").OneOf = specs
 	return s
@@ -71,7 +75,10 @@ func (s *schemas) of(typ reflect.Type) *jsonschema.Schema {
 }
 
 // otherNames are the schemas that do not have the name of their type.
-var otherNames = map[string]string{"object.DevicePolicySpec": "DeclaredDevicePolicySpec", "httpapi.done": "Done"}
+var otherNames = map[string]string{
+	"object.DevicePolicySpec": "DeclaredDevicePolicySpec", "httpapi.done": "Done",
+	"client.Counts[uint64]": "Counters", "client.Counts[float64]": "Rates",
+}
 
 // nameOf returns the name of a type's schema, such as QueuePage for client.Page[client.Queue]; empty for a type that is no struct.
 func nameOf(typ reflect.Type) string {
@@ -91,8 +98,10 @@ func (s *schemas) scalar(typ reflect.Type) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "string"}
 	case kind == reflect.String:
 		return &jsonschema.Schema{Type: "string", Enum: s.constants[typ.String()]}
-	case kind == reflect.Int64, kind == reflect.Uint64:
+	case kind == reflect.Int64:
 		return &jsonschema.Schema{Type: "integer", Format: "int64"}
+	case kind == reflect.Uint64:
+		return &jsonschema.Schema{Type: "integer", Format: "int64", Minimum: "0"}
 	}
 	return nil
 }
