@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
-	"os"
 	"strings"
 	"time"
 
@@ -163,22 +161,13 @@ func (l *publication) read(args []string) error {
 
 // readBody reads the file or standard input, up to the maximum size of a message.
 func (l *publication) readBody() error {
-	in := l.In
-	if l.file != "" && l.file != "-" {
-		f, err := os.Open(l.file)
-		if err != nil {
-			return manage.Usage(err)
-		}
-		defer f.Close() //nolint:errcheck // it was only read
-		in = f
-	}
 	const maxBodyBytes = 256 << 20 // more than any broker accepts
-	b, err := io.ReadAll(io.LimitReader(in, maxBodyBytes+1))
-	if err == nil && len(b) > maxBodyBytes {
-		return manage.Usagef("the body is longer than %d bytes", maxBodyBytes)
+	body, err := console.ReadInput(cmp.Or(l.file, "-"), l.In, maxBodyBytes)
+	if err != nil {
+		return manage.Usage(err)
 	}
-	l.message.Body = b
-	return err
+	l.message.Body = body
+	return nil
 }
 
 func (l *publication) run(ctx context.Context, broker string) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/s3"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 )
@@ -184,13 +185,6 @@ func (o *backupOptions) backup(ctx context.Context, destination string, stdout, 
 	}
 	switch {
 	case place != nil:
-		if from.Incarnation == "" {
-			data, err := c.Digest(ctx, "")
-			if err != nil {
-				return done, fmt.Errorf("backup: %w", err)
-			}
-			from.Incarnation = data.Incarnation
-		}
 		done, err = o.upload(ctx, place, done, from, archive)
 	case destination == "-":
 		done.Name = "standard output"
@@ -220,9 +214,7 @@ func (o *backupOptions) request(ctx context.Context, c *client.Client, how clien
 			return from, began, err
 		}
 		fmt.Fprintf(stderr, "waiting for the broker: %v\n", err)
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if !syncs.Sleep(retryInterval, ctx.Done()) {
 			return nil, began, ctx.Err()
 		}
 	}

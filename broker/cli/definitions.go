@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/manage"
 )
 
@@ -59,7 +59,7 @@ func importDefinitions(stdout io.Writer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Import definitions into a running broker; - is standard input", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := readFile(args[0], cmd.InOrStdin())
+			file, err := console.ReadInput(args[0], cmd.InOrStdin(), console.Unlimited)
 			if err != nil {
 				return manage.Usage(err)
 			}
@@ -79,13 +79,6 @@ func importDefinitions(stdout io.Writer) *cobra.Command {
 }
 
 const discardUsage = "also change links and rules if that loses messages that wait for them"
-
-func readFile(name string, stdin io.Reader) ([]byte, error) {
-	if name == "-" {
-		return io.ReadAll(stdin)
-	}
-	return os.ReadFile(name)
-}
 
 // showItems prints the items that were not imported, with their place in the files.
 func showItems(stdout io.Writer, report client.ImportReport) error {

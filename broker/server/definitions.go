@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/reimport"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -157,9 +158,7 @@ func (p *provisioner) importWithQuorum(ctx context.Context, load func() error) {
 			return
 		}
 		p.server.logger.Warn("cannot import definitions yet", "error", err)
-		select {
-		case <-time.After(importRetry):
-		case <-ctx.Done():
+		if !syncs.Sleep(importRetry, ctx.Done()) {
 			return
 		}
 	}

@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
@@ -195,19 +194,7 @@ const maxTextFile = 4 << 20
 
 // readText returns a file in UTF-8. The name - is standard input.
 func (c *call) readText(name string) ([]byte, error) {
-	from := c.cmd.InOrStdin()
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, Usage(err)
-		}
-		defer f.Close() //nolint:errcheck // it was only read
-		from = f
-	}
-	text, err := io.ReadAll(io.LimitReader(from, maxTextFile+1))
-	if len(text) > maxTextFile {
-		return nil, Usagef("%s has more than %d bytes", name, maxTextFile)
-	}
+	text, err := console.ReadInput(name, c.cmd.InOrStdin(), maxTextFile)
 	if err == nil {
 		text, err = textfile.Decode(text)
 	}

@@ -146,10 +146,8 @@ func (p *publication) body(args []string, stdin io.Reader) ([]byte, error) {
 		return nil, errors.New("give the body as an argument, or with --file FILE, where - is standard input")
 	case len(args) > 0:
 		return []byte(args[0]), nil
-	case p.file == "-":
-		return io.ReadAll(stdin)
 	}
-	return os.ReadFile(p.file)
+	return console.ReadInput(p.file, stdin, console.Unlimited)
 }
 
 // untilInterrupted returns a context that also ends with SIGINT or SIGTERM, the normal end of sub and top.

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
@@ -32,10 +31,7 @@ func readSpec[S any](c *call, kind object.Kind, file string, args []string) (s S
 }
 
 func (c *call) readFile(name string) ([]byte, error) {
-	if name == "-" {
-		return io.ReadAll(c.cmd.InOrStdin())
-	}
-	return os.ReadFile(name)
+	return console.ReadInput(name, c.cmd.InOrStdin(), console.Unlimited)
 }
 
 // changeSpec returns a command that changes the spec of an object. It sends hidden secrets back, which keeps them.

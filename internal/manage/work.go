@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -214,10 +212,8 @@ func groupState() verb {
 				return c.report(struct{}{}, "removed the state of group %q of %s", group, c.named("queue", queue))
 			case len(given) > 0:
 				state = []byte(given[0])
-			case file == "-":
-				state, err = io.ReadAll(c.cmd.InOrStdin())
 			case file != "":
-				state, err = os.ReadFile(file)
+				state, err = c.readFile(file)
 			default:
 				return c.printGroupState(ctx, queue, group)
 			}

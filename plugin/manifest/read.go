@@ -22,6 +22,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/subscription"
+	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/internal/spec"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
@@ -92,22 +93,7 @@ func files(path string, recursive bool) ([]string, error) {
 
 // ReadBytes reads a file of at most maxBytes.
 func ReadBytes(name string, in io.Reader) ([]byte, error) {
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close() //nolint:errcheck // it was only read
-		in = f
-	}
-	b, err := io.ReadAll(io.LimitReader(in, maxBytes+1))
-	if err == nil && len(b) > maxBytes {
-		err = fmt.Errorf("it is longer than %d bytes: split it", maxBytes)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return b, nil
+	return console.ReadInput(name, in, maxBytes)
 }
 
 // ReadStream parses the documents of a file.

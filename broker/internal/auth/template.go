@@ -104,25 +104,7 @@ func lacks(text string, n placeholders) bool {
 func (t template) spans(clientID string) bool { return t.client && strings.Contains(clientID, "/") }
 
 // matches reports whether the filter matches a topic name.
-func (t template) matches(topic string, n placeholders) bool {
-	levels, ok := t.expand(n)
-	if !ok || t.hides(levels, topic) {
-		return false
-	}
-	for {
-		if len(levels) > 0 && levels[0].kind == all {
-			return true
-		}
-		text, rest, more := strings.Cut(topic, "/")
-		if len(levels) == 0 || levels[0].kind == literal && levels[0].text != text {
-			return false
-		}
-		levels, topic = levels[1:], rest
-		if !more {
-			return len(levels) == 0 || levels[0].kind == all
-		}
-	}
-}
+func (t template) matches(topic string, n placeholders) bool { return t.includes(topic, n, false) }
 
 // hides reports whether a topic begins with $, and the filter with a wildcard that does not match such topics. [MQTT-4.7.2-1]
 func (t template) hides(levels []level, topic string) bool {
@@ -130,7 +112,10 @@ func (t template) hides(levels []level, topic string) bool {
 }
 
 // covers reports whether the filter matches every topic that another filter matches.
-func (t template) covers(filter string, n placeholders) bool {
+func (t template) covers(filter string, n placeholders) bool { return t.includes(filter, n, true) }
+
+// includes compares the filter's levels with the levels of a topic name, or of another filter.
+func (t template) includes(filter string, n placeholders, hasWildcards bool) bool {
 	levels, ok := t.expand(n)
 	if !ok || t.hides(levels, filter) {
 		return false
@@ -141,9 +126,9 @@ func (t template) covers(filter string, n placeholders) bool {
 		}
 		text, rest, more := strings.Cut(filter, "/")
 		switch {
-		case len(levels) == 0 || text == "#":
+		case len(levels) == 0 || hasWildcards && text == "#":
 			return false
-		case levels[0].kind == literal && (n.wild(text) || levels[0].text != text):
+		case levels[0].kind == literal && (hasWildcards && n.wild(text) || levels[0].text != text):
 			return false
 		}
 		levels, filter = levels[1:], rest

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A Proof stands for a user's password that was verified against a hash: a MAC of all three under the Secret. It fits no other hash, so
@@ -104,7 +105,7 @@ func (v *verifier) verify(ctx context.Context, c Credentials, u *user, late bool
 	case <-shared.done:
 	case <-ctx.Done():
 	}
-	if !shared.isDone() { // a result counts also if ctx has ended meanwhile
+	if !syncs.Closed(shared.done) { // a result counts also if ctx has ended meanwhile
 		return false, errBusy(ctx)
 	}
 	return shared.right, nil
@@ -124,17 +125,8 @@ func (v *verifier) leave(key attemptKey, shared *verification) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	shared.waiting--
-	if v.attempts[key] == shared && (shared.waiting == 0 || shared.isDone()) {
+	if v.attempts[key] == shared && (shared.waiting == 0 || syncs.Closed(shared.done)) {
 		delete(v.attempts, key) // a later attempt must not get an old result: a former password expires
-	}
-}
-
-func (s *verification) isDone() bool {
-	select {
-	case <-s.done:
-		return true
-	default:
-		return false
 	}
 }
 

@@ -8,7 +8,11 @@
 // only version 5 does.
 package packet
 
-import "math"
+import (
+	"encoding/binary"
+	"math"
+	"math/bits"
+)
 
 // Version is the protocol level that a client names in CONNECT.
 type Version uint8
@@ -150,21 +154,9 @@ func varint(src []byte) (value, n int) {
 	return 0, malformedLength
 }
 
-func appendVarint(dst []byte, v int) []byte {
-	for v >= more {
-		dst = append(dst, byte(v)|more)
-		v >>= 7
-	}
-	return append(dst, byte(v))
-}
+func appendVarint(dst []byte, v int) []byte { return binary.AppendUvarint(dst, uint64(v)) }
 
-func varintLen(v int) int {
-	n := 1
-	for ; v >= more; v >>= 7 {
-		n++
-	}
-	return n
-}
+func varintLen(v int) int { return (bits.Len(uint(v)|1) + 6) / 7 }
 
 // open checks the fixed header of a packet and returns a cursor over the rest of the packet, and the flags.
 func open(src []byte, t Type, v Version) (c cursor, flags byte) {

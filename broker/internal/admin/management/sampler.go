@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // A sampler turns counters into rates. It always samples the broker's counters and the declared queues, so that the first request
@@ -93,10 +94,7 @@ func (s *sampler) markUse(now time.Time) {
 	if inUse(s.lastUse.Swap(now.UnixNano()), now) {
 		return
 	}
-	select {
-	case s.wake <- struct{}{}:
-	default: // run is about to wake
-	}
+	syncs.Offer(s.wake, struct{}{}) // run is about to wake
 }
 
 func inUse(lastUse int64, now time.Time) bool { return now.Sub(time.Unix(0, lastUse)) < useTimeout }

@@ -85,10 +85,7 @@ func (t *Tracker) Run(stop <-chan struct{}) {
 }
 
 func (t *Tracker) wake() {
-	select {
-	case t.changed <- struct{}{}:
-	default:
-	}
+	syncs.Offer(t.changed, struct{}{})
 }
 
 func (t *Tracker) askForAll() {

@@ -1,10 +1,9 @@
 package rule
 
 import (
-	"crypto/rand"
-	"fmt"
 	"strconv"
 	"strings"
+	"uuid"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 )
@@ -71,7 +70,7 @@ func (f *Fields) property(name string, anyCase bool) selector.Value {
 func (f *Fields) System(h selector.Header) selector.Value {
 	switch h {
 	case selector.NewID:
-		return selector.String(newUUID())
+		return selector.String(uuid.NewV4().String())
 	case selector.MessageID, selector.CorrelationID:
 		if v := f.Headers[h]; v.Kind() == selector.Exact {
 			return selector.String(strconv.FormatInt(v.AsInt(), 10))
@@ -87,14 +86,6 @@ func (f *Fields) System(h selector.Header) selector.Value {
 		return selector.Value{}
 	}
 	return f.Headers[h]
-}
-
-// newUUID returns a random UUID. RFC 9562 §5.4
-func newUUID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 // lacks reports whether the message does not have the value of an equality.

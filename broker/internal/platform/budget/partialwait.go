@@ -26,10 +26,7 @@ type partialWait struct {
 }
 
 func (w *partialWait) raise() {
-	select {
-	case w.signal <- struct{}{}:
-	default:
-	}
+	syncs.Offer(w.signal, struct{}{})
 }
 
 // mayGoOn reports whether takePartial would succeed.

@@ -2,7 +2,11 @@
 // logins through a Line, and count them with Join. The command serve postpones garbage collections while there is a crowd.
 package crowd
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+)
 
 // minSize is how many logins in progress are a crowd.
 const minSize = 128
@@ -16,10 +20,7 @@ var (
 // Join counts a login until Leave.
 func Join() {
 	if size.Add(1) == minSize {
-		select {
-		case gathered <- struct{}{}:
-		default:
-		}
+		syncs.Offer(gathered, struct{}{})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint/outbox"
 )
 
@@ -22,10 +23,7 @@ func (s *Signal) Channel() <-chan struct{} {
 // Raise wakes the waiter.
 func (s *Signal) Raise() {
 	if c := s.made.Load(); c != nil {
-		select {
-		case *c <- struct{}{}:
-		default:
-		}
+		syncs.Offer(*c, struct{}{})
 	}
 }
 

@@ -2,12 +2,12 @@ package mapping
 
 import (
 	"encoding/binary"
-	"encoding/hex"
 	"math"
 	"net/url"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+	"uuid"
 
 	basic "github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
@@ -244,13 +244,13 @@ func (a *toAMQP10) identify(field *frame.Value, id []byte, kind string) {
 		return
 	}
 	n, err := strconv.ParseUint(string(id), 10, 64)
-	uuid, isUUID := parseUUID(string(id))
+	asUUID, isUUID := parseUUID(string(id))
 	var b []byte
 	switch {
 	case kind == idUlong && err == nil:
 		b = frame.AppendUlong(nil, n)
 	case kind == "" && isUUID:
-		b = frame.AppendUUID(nil, uuid)
+		b = frame.AppendUUID(nil, asUUID)
 	case kind == idBytes || !utf8.Valid(id):
 		b = frame.AppendBinary(nil, id)
 	default:
@@ -270,17 +270,14 @@ func valueOf(b []byte) frame.Value {
 
 func parseUUID(s string) (id [16]byte, ok bool) {
 	digits, ok := strings.CutPrefix(s, uuidPrefix)
-	if !ok || len(digits) != 36 || digits[8] != '-' || digits[13] != '-' || digits[18] != '-' || digits[23] != '-' {
+	if !ok {
 		return id, false
 	}
-	n, err := hex.Decode(id[:], []byte(strings.ReplaceAll(digits, "-", "")))
-	return id, err == nil && n == len(id) && textOfUUID(id) == s
+	id, err := uuid.Parse(digits)
+	return id, err == nil && textOfUUID(id) == s
 }
 
-func textOfUUID(id [16]byte) string {
-	h := hex.EncodeToString(id[:])
-	return uuidPrefix + h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
-}
+func textOfUUID(id [16]byte) string { return uuidPrefix + uuid.UUID(id).String() }
 
 // header gives a header its place: a property that AMQP 1.0 has, an annotation if its name begins with x- or its value is none
 // of an application property, else an application property.

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -136,9 +137,7 @@ func (qs *queueConsumers) rejoinLater() {
 		return
 	}
 	qs.conn.Spawn(func() { // ends after one attempt, or with the connection
-		select {
-		case <-time.After(rejoinInterval):
-		case <-qs.conn.End.Done():
+		if !syncs.Sleep(rejoinInterval, qs.conn.End.Done()) {
 			return
 		}
 		qs.rejoining.Store(false)

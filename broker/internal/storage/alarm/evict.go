@@ -50,10 +50,7 @@ func (bs *backlogs) list() []*Backlog {
 
 // wake has the monitor evict backlogs.
 func (bs *backlogs) wake() {
-	select {
-	case bs.pressed <- struct{}{}:
-	default:
-	}
+	syncs.Offer(bs.pressed, struct{}{})
 }
 
 // growthFraction is the part of a share by which the backlogs may grow before the disk is measured again.

@@ -9,6 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // In a cluster a terminus that may outlive its connection is on one node at a time, which holds the claim of its name from the attach
@@ -80,10 +81,7 @@ func (r *Registry[C, L]) yieldOf(t *Terminus[C, L]) func(lost bool) {
 }
 
 func (r *Registry[C, L]) signalDemands() {
-	select {
-	case r.demanded <- struct{}{}:
-	default:
-	}
+	syncs.Offer(r.demanded, struct{}{})
 }
 
 // Demanded returns a channel that gets a value when there is a new demand, or the terminus of one has lost its owner.

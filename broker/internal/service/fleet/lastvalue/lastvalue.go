@@ -179,10 +179,7 @@ func (w *Writer) add(o owner, v Value) {
 }
 
 func (w *Writer) signal() {
-	select {
-	case w.noted <- struct{}{}:
-	default:
-	}
+	syncs.Offer(w.noted, struct{}{})
 }
 
 func (w *Writer) setLocked(o owner, values []Value) {

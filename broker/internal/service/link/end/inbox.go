@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // maxInboxBytes is how many bytes of unsettled messages make an inbox full.
@@ -287,8 +288,5 @@ func NewSignal() Signal { return make(Signal, 1) }
 
 // Raise raises the signal without blocking.
 func (s Signal) Raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
+	syncs.Offer(s, struct{}{})
 }

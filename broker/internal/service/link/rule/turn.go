@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/turn"
@@ -24,40 +26,18 @@ const (
 
 // Turns are shared by all rules of a node.
 type Turns struct {
-	all   semaphore // one for each processor
-	heavy semaphore // half as many, so that heavy rules delay neither clients nor other rules
+	all   *semaphore.Weighted // one for each processor
+	heavy *semaphore.Weighted // half as many, so that heavy rules delay neither clients nor other rules
 	// overdrafts let one rule of each lane exceed the budget, which the unsettled messages of the waiting rules may fill.
-	overdrafts map[budget.Lane]semaphore
+	overdrafts map[budget.Lane]*semaphore.Weighted
 }
 
 // NewTurns returns the turns of a node.
 func NewTurns() Turns {
 	n := runtime.GOMAXPROCS(0)
-	overdrafts := map[budget.Lane]semaphore{budget.Moving: make(semaphore, 1), budget.Stalled: make(semaphore, 1), budget.Keeping: make(semaphore, 1)}
-	return Turns{all: make(semaphore, max(n, 2)), heavy: make(semaphore, max(n/2, 1)), overdrafts: overdrafts}
+	overdrafts := map[budget.Lane]*semaphore.Weighted{budget.Moving: semaphore.NewWeighted(1), budget.Stalled: semaphore.NewWeighted(1), budget.Keeping: semaphore.NewWeighted(1)}
+	return Turns{all: semaphore.NewWeighted(int64(max(n, 2))), heavy: semaphore.NewWeighted(int64(max(n/2, 1))), overdrafts: overdrafts}
 }
-
-type semaphore chan struct{}
-
-func (s semaphore) acquire(ctx context.Context) error {
-	select {
-	case s <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-func (s semaphore) tryAcquire() bool {
-	select {
-	case s <- struct{}{}:
-		return true
-	default:
-		return false
-	}
-}
-
-func (s semaphore) release() { <-s }
 
 // A batch is the tasks that one turn has made of some messages.
 type batch struct {
@@ -68,7 +48,7 @@ type batch struct {
 // A holding counts the outputs that a rule holds.
 type holding struct {
 	account   *budget.Account
-	overdraft semaphore
+	overdraft *semaphore.Weighted
 	overdraws bool
 	bytes     int64
 }
@@ -79,7 +59,7 @@ func (h *holding) take(outputBytes int) error {
 	if n <= modestBytes {
 		h.account.Add(n)
 	} else if err := h.account.TakeUrgent(n, "the outputs of a rule"); err != nil {
-		if !h.overdraft.tryAcquire() {
+		if !h.overdraft.TryAcquire(1) {
 			return err
 		}
 		h.overdraws = true
@@ -101,7 +81,7 @@ func (h *holding) release() {
 	h.bytes = 0
 	if h.overdraws {
 		h.overdraws = false
-		h.overdraft.release()
+		h.overdraft.Release(1)
 	}
 }
 
@@ -149,15 +129,15 @@ func (t *target) compute(ctx context.Context, r *round, makeBatch func() batch) 
 // inTurn calls a function that runs the statement on some messages and returns their number.
 func (t *target) inTurn(ctx context.Context, run func() (messages int)) error {
 	if t.isHeavy {
-		if err := t.Turns.heavy.acquire(ctx); err != nil {
-			return err
+		if t.Turns.heavy.Acquire(ctx, 1) != nil {
+			return context.Cause(ctx)
 		}
-		defer t.Turns.heavy.release()
+		defer t.Turns.heavy.Release(1)
 	}
-	if err := t.Turns.all.acquire(ctx); err != nil {
-		return err
+	if t.Turns.all.Acquire(ctx, 1) != nil {
+		return context.Cause(ctx)
 	}
-	defer t.Turns.all.release()
+	defer t.Turns.all.Release(1)
 	turn.AwaitHalt()
 	begun := time.Now()
 	n := run()
