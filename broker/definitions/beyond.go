@@ -21,7 +21,11 @@ var plugins = map[string]string{
 }
 
 // ownArguments are those of queues that mean nothing to RabbitMQ.
-var ownArguments = []string{object.Durability, "x-group-buckets", "x-group-rebalance", "x-last-value-key"}
+var ownArguments = []string{
+	object.Durability, "x-group-buckets", "x-group-rebalance", "x-last-value-key", object.LockDuration, object.DelayedRetryType, object.DelayedRetryMin,
+	object.DelayedRetryMax, object.Scheduling, object.ExclusiveGroups, object.DuplicateWindow, object.DeadLetterQueue, object.DeadLetterExpired,
+	object.ForwardExchange, object.ForwardRoutingKey,
+}
 
 // refusedArguments are those that RabbitMQ has only for the other type of queues, by type.
 var refusedArguments = map[string][]string{

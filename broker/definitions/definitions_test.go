@@ -283,8 +283,8 @@ func TestBeyond(t *testing.T) {
 		{object.KindUser, "", "plain", object.UserSpec{PasswordHash: object.HashRabbitSHA256 + "H7dLR0wsOEEbzZXWLUS9iL2RjnFo/Zreoix7P7Q4tAWv53Dx"}},
 		{object.KindUser, "", "own", object.UserSpec{PasswordHash: object.HashMosquitto + "6$a$b", ClientIDs: []string{"a*"}}},
 		{object.KindPermission, "/", "own", object.PermissionSpec{Topics: []object.TopicRule{{Filter: "a", Publish: true}}}},
-		{object.KindPolicy, "/", "p", object.PolicySpec{Pattern: "a", Definition: object.Arguments{"durability": "none", "max-length": int64(5)}}},
-		{object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-last-value-key": "k"}}},
+		{object.KindPolicy, "/", "p", object.PolicySpec{Pattern: "a", Definition: object.Arguments{"durability": "none", "lock-duration": int64(5000), "max-length": int64(5)}}},
+		{object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-last-value-key": "k", "x-scheduling": true}}},
 	} {
 		made, err := object.New(o.kind, o.vhost, o.name, o.spec)
 		if err != nil {
@@ -315,7 +315,7 @@ func TestBeyond(t *testing.T) {
 	for _, b := range beyond {
 		got = append(got, b.What)
 	}
-	want := []string{`vhost "/" events`, `password of user "own"`, `client ids of user "own"`, `topic rules of "own" in "/"`, `policy "p" in "/": durability`, `queue "q" in "/": x-last-value-key`}
+	want := []string{`vhost "/" events`, `password of user "own"`, `client ids of user "own"`, `topic rules of "own" in "/"`, `policy "p" in "/": durability, lock-duration`, `queue "q" in "/": x-last-value-key, x-scheduling`}
 	if !slices.Equal(got, want) {
 		t.Errorf("named are %q, not %q", got, want)
 	}

@@ -188,7 +188,10 @@ func userOf(name string, s object.UserSpec) user {
 }
 
 // ownPolicyKeys are those of policies that RabbitMQ does not have.
-var ownPolicyKeys = []string{"durability", "group-buckets", "group-rebalance", "last-value-key"}
+var ownPolicyKeys = []string{
+	"durability", "group-buckets", "group-rebalance", "last-value-key", "lock-duration", "delayed-retry-type", "delayed-retry-min", "delayed-retry-max",
+	"scheduling", "duplicate-window", "dead-letter-queue", "dead-letter-expired", "forward-exchange", "forward-routing-key",
+}
 
 func policyOf(vhost, name string, s object.PolicySpec) policy {
 	p := policy{VirtualHost: vhost, Name: name, Pattern: s.Pattern, ApplyTo: string(s.ApplyTo), Priority: s.Priority, Definition: Pairs{}, Own: Pairs{}}
