@@ -10,10 +10,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/test/activemq"
 	"github.com/turnstone-mq/turnstone/test/bench/peer"
 	"github.com/turnstone-mq/turnstone/test/bench/stomp"
 	"github.com/turnstone-mq/turnstone/test/bench/wire"
+	"github.com/turnstone-mq/turnstone/test/kit/activemq"
 )
 
 const (

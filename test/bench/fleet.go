@@ -17,7 +17,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/test/bench/check"
-	"github.com/turnstone-mq/turnstone/test/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
 )
 
 // fleetWorks returns the works of -fleet. They run on three nodes with the dialect aws-iot, over which the clients are spread.

@@ -11,7 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/bench/check"
 	"github.com/turnstone-mq/turnstone/test/bench/mqtt"
 	"github.com/turnstone-mq/turnstone/test/bench/peer"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // figure is one number of a result, with its unit.

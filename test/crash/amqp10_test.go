@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	client "github.com/turnstone-mq/turnstone/test/amqp10"
+	client "github.com/turnstone-mq/turnstone/test/kit/amqp10"
 )
 
 // TestAMQP10Kills kills the broker under senders and receivers of AMQP 1.0 that resume their links, and under transactions.

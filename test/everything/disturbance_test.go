@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"syscall"
 
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // A disturbance ends some nodes at the same time, and starts them again.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/test/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
 )
 
 var fleetBehaviours = []behaviour{

@@ -193,7 +193,7 @@ var (
 // TestPanicsFailTests: each package of tests that starts a broker fails for the panics that the broker recovers from.
 func TestPanicsFailTests(t *testing.T) {
 	for folder, files := range packages(sources(t)) {
-		if matches([]string{"test/bench", "test/layers", "test/loopback"}, folder) {
+		if matches([]string{"test/bench", "test/layers", "test/kit/loopback"}, folder) {
 			continue
 		}
 		var text []byte

@@ -17,7 +17,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // startTimeout is how long a broker may take to recover its data and to listen.

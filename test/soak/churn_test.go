@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/turnstone-mq/turnstone/test/churn"
+	"github.com/turnstone-mq/turnstone/test/kit/churn"
 )
 
 // churner is a client of package churn as a workload.

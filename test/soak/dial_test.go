@@ -17,8 +17,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/test/amqp10"
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/amqp10"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // certificate makes a certificate for the broker's listeners, with its key.

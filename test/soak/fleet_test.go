@@ -7,7 +7,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/test/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
 )
 
 // devices are the clients of package fleet as one workload, since they share their shadow and their ledger.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/turnstone-mq/turnstone/test/jobs"
+	"github.com/turnstone-mq/turnstone/test/kit/jobs"
 )
 
 // workers are the clients of package jobs as one workload, since they share their queues and their ledger.

@@ -7,7 +7,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // mailbox is a durable queue to which the broker publishes by itself: delayed messages, wills, dead letters. The time of their arrival is

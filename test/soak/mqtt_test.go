@@ -14,7 +14,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/eclipse/paho.golang/packets"
 
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // mqtt is a connection of MQTT 5, which belongs to one goroutine. It sends no acknowledgement by itself: the model must know when that happens.

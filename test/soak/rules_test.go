@@ -6,7 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	ruleledger "github.com/turnstone-mq/turnstone/test/rules"
+	ruleledger "github.com/turnstone-mq/turnstone/test/kit/rules"
 )
 
 // ruled is the client of package rules.

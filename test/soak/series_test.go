@@ -4,7 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 
-	"github.com/turnstone-mq/turnstone/test/series"
+	"github.com/turnstone-mq/turnstone/test/kit/series"
 )
 
 // A recorder is the client of package series.

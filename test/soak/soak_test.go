@@ -21,11 +21,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
-	"github.com/turnstone-mq/turnstone/test/churn"
-	"github.com/turnstone-mq/turnstone/test/fleet"
-	"github.com/turnstone-mq/turnstone/test/jobs"
-	ruleledger "github.com/turnstone-mq/turnstone/test/rules"
-	"github.com/turnstone-mq/turnstone/test/series"
+	"github.com/turnstone-mq/turnstone/test/kit/churn"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/jobs"
+	ruleledger "github.com/turnstone-mq/turnstone/test/kit/rules"
+	"github.com/turnstone-mq/turnstone/test/kit/series"
 )
 
 var (

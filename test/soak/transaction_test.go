@@ -9,8 +9,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	client "github.com/turnstone-mq/turnstone/test/amqp10"
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	client "github.com/turnstone-mq/turnstone/test/kit/amqp10"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // transactions moves messages among its queues, in transactions of both versions of AMQP. The last queue is small and refuses.

@@ -7,7 +7,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // turnover publishes and consumes large messages, so that the log turns over under its live entries. A few of them stay for long.

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"github.com/turnstone-mq/turnstone/test/activemq"
+	"github.com/turnstone-mq/turnstone/test/kit/activemq"
 )
 
 // STOMPPeers returns the brokers beside Turnstone that speak STOMP or OpenWire; tools is as for Peers. They are left out of the idle works:

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/turnstone-mq/turnstone/test/fleet"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // ClusterSize is the number of nodes of a cluster, and of the replicas of its queues.

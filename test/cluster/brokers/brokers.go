@@ -17,7 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
-	"github.com/turnstone-mq/turnstone/test/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
 )
 
 // WaitTimeout bounds each wait for a cluster without faults. It is far more than a slow machine needs.

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // The ports of each node. Clients reach them by the node's loopback device, on which the default user may log in.

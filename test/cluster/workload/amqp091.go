@@ -8,9 +8,9 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // maxGetPause keeps getters slower than their queues' publishers, so that the bounded queue is often full.

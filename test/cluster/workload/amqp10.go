@@ -7,9 +7,9 @@ import (
 
 	"github.com/Azure/go-amqp"
 
-	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // A conn10 is a connection of AMQP 1.0 with one session. Its calls have no deadline: they end when the socket is closed.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net"
 
-	"github.com/turnstone-mq/turnstone/test/churn"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
+	"github.com/turnstone-mq/turnstone/test/kit/churn"
 )
 
 // StartChurn spreads the clients of package churn over the members. A wrong result of their checks is an error like any other, and so

@@ -7,7 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
-	"github.com/turnstone-mq/turnstone/test/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
 )
 
 // StartFleet starts a client of package fleet on each member, and the observer. It follows Start.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
-	"github.com/turnstone-mq/turnstone/test/jobs"
+	"github.com/turnstone-mq/turnstone/test/kit/jobs"
 )
 
 // StartJobs starts a client of package jobs on each member. It follows Start.

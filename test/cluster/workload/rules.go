@@ -6,7 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
-	"github.com/turnstone-mq/turnstone/test/rules"
+	"github.com/turnstone-mq/turnstone/test/kit/rules"
 )
 
 // StartRules starts a client of package rules on each member. It follows Start.

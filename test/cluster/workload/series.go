@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
-	"github.com/turnstone-mq/turnstone/test/series"
+	"github.com/turnstone-mq/turnstone/test/kit/series"
 )
 
 // StartSeries starts a client of package series on each member. It follows StartFleet.

@@ -7,8 +7,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/test/amqp10"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
+	"github.com/turnstone-mq/turnstone/test/kit/amqp10"
 )
 
 // A transactor is a connection that publishes to all ledgers in transactions.

@@ -17,14 +17,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/test/churn"
-	"github.com/turnstone-mq/turnstone/test/churn/request"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
-	"github.com/turnstone-mq/turnstone/test/fleet"
-	"github.com/turnstone-mq/turnstone/test/jobs"
-	"github.com/turnstone-mq/turnstone/test/rules"
-	"github.com/turnstone-mq/turnstone/test/series"
+	"github.com/turnstone-mq/turnstone/test/kit/churn"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/fleet"
+	"github.com/turnstone-mq/turnstone/test/kit/jobs"
+	"github.com/turnstone-mq/turnstone/test/kit/rules"
+	"github.com/turnstone-mq/turnstone/test/kit/series"
 )
 
 const (

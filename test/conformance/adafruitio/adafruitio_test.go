@@ -24,8 +24,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // pythonFeed and pythonValue are bodies of the Python library, which sends all fields.

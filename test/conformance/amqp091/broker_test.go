@@ -6,7 +6,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // waitTimeout bounds each wait of a test.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // waitTimeout bounds each wait of a test.

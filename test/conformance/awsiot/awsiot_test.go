@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 var only = flag.String("awsiot.run", "", "run only the scenarios whose names match this regular expression")

@@ -20,8 +20,8 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }

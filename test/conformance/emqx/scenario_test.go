@@ -13,7 +13,7 @@ import (
 
 	"github.com/eclipse/paho.golang/paho"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 const users = "/authentication/password_based%3Abuilt_in_database/users"

@@ -21,8 +21,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }

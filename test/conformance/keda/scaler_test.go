@@ -15,8 +15,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/controllers/resource"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // A scaler reads the figure of a trigger, as KEDA's RabbitMQ scaler does (pkg/scalers/rabbitmq_scaler.go).

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 func TestALinkContinuesOnAnotherNode(t *testing.T) {

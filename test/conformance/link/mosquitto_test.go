@@ -15,8 +15,8 @@ import (
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/test/conformance/outage"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/outage"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // A mosquitto is a Mosquitto that ends with the test.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // trace starts a trace with some fields in JSON. Its result waits until the records include some lines, each given by its beginning, and

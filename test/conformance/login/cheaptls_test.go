@@ -20,7 +20,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // A cheapTLS is a client of TLS 1.3 (RFC 8446) for crowds that share the broker's processors, where crypto/tls would take a third of them.

@@ -11,7 +11,7 @@ import (
 	"github.com/oauth2-proxy/mockoidc"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 func TestLoginByAuthorisationCode(t *testing.T) {

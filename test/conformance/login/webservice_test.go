@@ -13,7 +13,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/eclipse/paho.golang/paho"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // A webService speaks RabbitMQ's dialect. It admits the password "right", and allows all names and keys that lack its forbidden word.

@@ -11,8 +11,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // ask sends a request of the administrator to one node.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // TestRecoveryOfTheGoClient runs the recovery tests of amqp091-go, which find and close their connections over HTTP. They

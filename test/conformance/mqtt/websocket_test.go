@@ -16,7 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 func (b *broker) webSocket(t *testing.T) *websocket.Conn {

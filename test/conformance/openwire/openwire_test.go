@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/test/activemq"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/conformance/scenario"
+	"github.com/turnstone-mq/turnstone/test/kit/activemq"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
+	"github.com/turnstone-mq/turnstone/test/kit/scenario"
 )
 
 func TestMain(m *testing.M) { os.Exit(scenario.Main(m)) }

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 func TestMain(m *testing.M) { os.Exit(broker.Main(m)) }

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // A difference is one way in which the broker's response is not RabbitMQ's.

@@ -13,8 +13,8 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/outage"
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/outage"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // A site is a broker at one end of links. Its addresses may change when it starts again.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 var (

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // password is every user's. The administrator is called "admin".

@@ -18,7 +18,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	broker "github.com/turnstone-mq/turnstone/test/conformance/process"
+	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // A recorder is a service for rabbitmq_auth_backend_http that allows everything.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m)) }

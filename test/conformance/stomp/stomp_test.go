@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/test/activemq"
-	"github.com/turnstone-mq/turnstone/test/conformance/scenario"
+	"github.com/turnstone-mq/turnstone/test/kit/activemq"
+	"github.com/turnstone-mq/turnstone/test/kit/scenario"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 const scriptTimeout = 2 * time.Minute

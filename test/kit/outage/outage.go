@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 var cutFor = flag.Duration("outage.cut", 30*time.Second, "how long the line between two brokers is cut")

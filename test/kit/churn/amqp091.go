@@ -7,7 +7,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // maxProbes is the length limit of a queue with bindings. Failures leave old probes in it.

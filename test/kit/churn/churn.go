@@ -14,7 +14,7 @@ import (
 	"time"
 
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // A Kind is what the members of a set are.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/turnstone-mq/turnstone/test/loopback"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // A balancer passes each new TCP connection to a random live node other than that of the connection before.

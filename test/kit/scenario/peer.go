@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/test/activemq"
-	"github.com/turnstone-mq/turnstone/test/conformance/process"
+	"github.com/turnstone-mq/turnstone/test/kit/activemq"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // startTimeout is how long a peer may take to start on a busy machine.

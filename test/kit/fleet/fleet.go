@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/test/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
 // A Broker is the way to one broker process.
