@@ -39,6 +39,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/test/bench/floor"
 	"github.com/turnstone-mq/turnstone/test/bench/peer"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 const allPeers = "turnstone,single,floor,disk,mosquitto,nats,mochi,rabbitmq,activemq"
@@ -394,13 +395,11 @@ func turnstone(given string) (string, func(), error) {
 		return "", nil, err
 	}
 	clean := func() { os.RemoveAll(dir) } //nolint:errcheck // a temporary directory
-	binary := filepath.Join(dir, "turnstone")
-	build := exec.Command("go", "build", "-o", binary, "github.com/turnstone-mq/turnstone/broker")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as in a release
-	build.Stderr = os.Stderr
-	if err := build.Run(); err != nil {
+	os.Setenv("CGO_ENABLED", "0")         //nolint:errcheck // as in a release; the name is valid
+	binary, err := loopback.Build(context.Background(), dir, "")
+	if err != nil {
 		clean()
-		return "", nil, fmt.Errorf("build the broker: %w", err)
+		return "", nil, err
 	}
 	return binary, clean, nil
 }

@@ -14,15 +14,14 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // roundTime is how long a round begins new faults.
@@ -63,7 +62,7 @@ func run(ctx context.Context) error {
 			return err
 		}
 		defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
-		if p.binary, err = build(ctx, dir); err != nil {
+		if p.binary, err = loopback.Build(ctx, dir, "faults"); err != nil {
 			return err
 		}
 	}
@@ -88,15 +87,6 @@ func planOfFlags() (plan, error) {
 		return p, fmt.Errorf("-nodes is %d: want 1, 3 or 5", p.size)
 	}
 	return p, nil
-}
-
-// build builds the broker with the tag faults.
-func build(ctx context.Context, dir string) (string, error) {
-	path := filepath.Join(dir, "turnstone")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-tags", "faults", "-o", path, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the broker: %w\n%s", err, out)
-	}
-	return path, nil
 }
 
 // runRandom runs rounds of random faults until the time is over or a round fails.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 )
 
@@ -54,7 +55,7 @@ func (r *round) awaitSettled(observer *brokers.Node) error {
 	before, since := "", time.Now()
 	return brokers.Await(r.ctx, "settle", func(ctx context.Context) error {
 		view, err := observer.Admin.Members(ctx)
-		if err = errors.Join(err, brokers.Sleep(ctx, time.Second)); err != nil { // each request takes from the observer's quota
+		if err = errors.Join(err, poll.Sleep(ctx, time.Second)); err != nil { // each request takes from the observer's quota
 			return err
 		}
 		log, err := observer.Log()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 	"github.com/turnstone-mq/turnstone/test/cluster/workload"
@@ -221,7 +222,7 @@ func (r *round) watchMachine() (stop func()) {
 	var watching sync.WaitGroup
 	stalls := 0
 	watching.Go(func() { // ends with stop
-		for before := r.history.Now(); brokers.Sleep(ctx, interval) == nil; {
+		for before := r.history.Now(); poll.Sleep(ctx, interval) == nil; {
 			now := r.history.Now()
 			if now-before > maxStall {
 				stalls++
@@ -249,7 +250,7 @@ func steps(all ...func() error) error {
 	return nil
 }
 
-func (r *round) sleep(d time.Duration) error { return brokers.Sleep(r.ctx, d) }
+func (r *round) sleep(d time.Duration) error { return poll.Sleep(r.ctx, d) }
 
 // startMembers starts the members that do not run.
 func (r *round) startMembers() error {

@@ -8,16 +8,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 func TestScenariosAndInjectedBugs(t *testing.T) {
 	if err := network.Check(); err != nil {
 		t.Skip(err)
 	}
-	binary, err := build(t.Context(), t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := loopback.Program(t, "faults")
 	run := func(name string, f func(*testing.T, plan) error) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

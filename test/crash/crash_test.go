@@ -2,18 +2,15 @@
 package crash
 
 import (
-	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
-	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 var (
@@ -314,20 +312,16 @@ type broker struct {
 	*testing.T
 	binary, data, url string
 	mqtt              string // address
-	cmd               *exec.Cmd
-	ended             chan error
+	process           *loopback.Process
 	digests           digests.Directory
 }
 
 func newBroker(t *testing.T) *broker {
 	t.Helper()
 	panics.Watch(t)
-	b := &broker{T: t, binary: filepath.Join(t.TempDir(), "turnstone"), data: t.TempDir()}
-	if out, err := exec.Command("go", "build", "-o", b.binary, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
-		t.Fatalf("build the broker: %v\n%s", err, out)
-	}
+	b := &broker{T: t, binary: loopback.Program(t, ""), data: t.TempDir()}
 	t.Cleanup(func() {
-		if b.cmd != nil {
+		if b.process != nil {
 			b.kill()
 		}
 	})
@@ -337,51 +331,33 @@ func newBroker(t *testing.T) *broker {
 // start starts the broker and waits until it is ready.
 func (b *broker) start() {
 	b.Helper()
-	b.cmd = exec.Command(b.binary, "serve", "--log-format", "json", "--log-level", "debug", "--data", b.data, "--listen", "amqp://127.0.0.1:0", "--listen", "mqtt://127.0.0.1:0")
-	log, err := b.cmd.StderrPipe()
+	cmd := loopback.Serve(b.binary, "--log-format", "json", "--log-level", "debug", "--data", b.data, "--listen", "amqp://127.0.0.1:0", "--listen", "mqtt://127.0.0.1:0")
+	var err error
+	b.process, err = loopback.Run(cmd, loopback.Watch{OnLine: func(line []byte) {
+		if err := b.digests.CheckLine(line); err != nil {
+			b.Error(err)
+		}
+		if bytes.Contains(line, []byte(`"level":"ERROR"`)) {
+			fmt.Fprintf(os.Stderr, "%s\n", line)
+		}
+	}})
 	if err != nil {
 		b.Fatal(err)
 	}
-	if err := b.cmd.Start(); err != nil {
+	addresses, err := b.process.AwaitAddresses(waitTimeout)
+	if err != nil {
 		b.Fatal(err)
 	}
-	ready := make(chan [2]string, 1)
-	cmd, ended := b.cmd, make(chan error, 1)
-	b.ended = ended
-	go func() { // ends with the process
-		var last string
-		for s := bufio.NewScanner(log); s.Scan(); last = s.Text() {
-			var line struct{ Msg, AMQP, MQTT, Level string }
-			if json.Unmarshal(s.Bytes(), &line) == nil && line.Msg == "ready" {
-				ready <- [2]string{line.AMQP, line.MQTT}
-			}
-			if err := b.digests.CheckLine(s.Bytes()); err != nil {
-				b.Error(err)
-			}
-			if line.Level == "ERROR" {
-				fmt.Fprintln(os.Stderr, s.Text())
-			}
-		}
-		ended <- errors.Join(cmd.Wait(), errors.New(last))
-	}()
-	select {
-	case address := <-ready:
-		b.url, b.mqtt = "amqp://guest:guest@"+address[0]+"/", address[1]
-	case err := <-b.ended:
-		b.cmd = nil
-		b.Fatalf("the broker does not start: %v", err)
-	case <-time.After(waitTimeout):
-		b.Fatalf("the broker is not ready after %v", waitTimeout)
-	}
+	b.url, b.mqtt = "amqp://guest:guest@"+addresses["amqp"]+"/", addresses["mqtt"]
 }
 
 func (b *broker) kill() {
 	b.Helper()
-	if err := b.cmd.Process.Kill(); err != nil {
+	if err := b.process.Signal(syscall.SIGKILL); err != nil {
 		b.Error(err)
 	}
-	<-b.ended //nolint:errcheck // it was killed
-	b.cmd = nil
+	<-b.process.Done()
+	b.process = nil
 }
 
 func (b *broker) declare() {

@@ -3,8 +3,6 @@ package everything
 import (
 	"flag"
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 var (
@@ -25,11 +24,7 @@ func build(t *testing.T, tags string) string {
 	if *program != "" {
 		return *program
 	}
-	path := filepath.Join(t.TempDir(), "turnstone")
-	if out, err := exec.Command("go", "build", "-tags", tags, "-o", path, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
-		t.Fatalf("build the broker: %v\n%s", err, out)
-	}
-	return path
+	return loopback.Program(t, tags)
 }
 
 func TestEverything(t *testing.T) {

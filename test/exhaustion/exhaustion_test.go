@@ -10,8 +10,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +18,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 var (
@@ -113,11 +112,8 @@ func buildProgram(t *testing.T) {
 	if *program != "" {
 		return
 	}
-	*program = filepath.Join(t.TempDir(), "turnstone")
+	*program = loopback.Program(t, "")
 	t.Cleanup(func() { *program = "" })
-	if out, err := exec.Command("go", "build", "-o", *program, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
-		t.Fatalf("build the broker: %v\n%s", err, out)
-	}
 }
 
 func TestExhaustion(t *testing.T) {

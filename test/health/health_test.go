@@ -61,9 +61,9 @@ func (b *broker) expectStuck(component, frame string) {
 // expectEnd sends SIGTERM to a stuck broker.
 func (b *broker) expectEnd() {
 	b.t.Helper()
-	b.signal(syscall.SIGTERM)
-	b.await("the end of the process", b.hasEnded)
-	if code := b.cmd.ProcessState.ExitCode(); code != 1 || len(b.logged("without a clean stop because it is stuck")) == 0 {
+	must(b.t, b.Signal(syscall.SIGTERM))
+	b.await("the end of the process", b.Ended)
+	if code := b.State().ExitCode(); code != 1 || len(b.logged("without a clean stop because it is stuck")) == 0 {
 		b.t.Errorf("exit code %d", code)
 	}
 }
@@ -71,7 +71,7 @@ func (b *broker) expectEnd() {
 // connect returns a client with a persistent session.
 func (b *broker) connect(id string) mqtt.Client {
 	b.t.Helper()
-	c := mqtt.NewClient(mqtt.NewClientOptions().AddBroker("tcp://" + b.addresses["mqtt"]).SetClientID(id).SetCleanSession(false).SetAutoReconnect(false))
+	c := mqtt.NewClient(mqtt.NewClientOptions().AddBroker("tcp://" + b.Address("mqtt")).SetClientID(id).SetCleanSession(false).SetAutoReconnect(false))
 	b.finish("connect", c.Connect())
 	b.t.Cleanup(func() { c.Disconnect(0) })
 	return c
@@ -101,7 +101,7 @@ func TestEndlessLoop(t *testing.T) {
 		{"change", "a change of the catalogue", "metadata.(*Store).Exclusively"},
 	} {
 		t.Run(c.place, func(t *testing.T) {
-			b := startSingle(t)
+			b := start(t, 1)[0]
 			subscriber := b.connect("c")
 			b.declareTransientQueue()
 			b.spin(c.place)
@@ -114,7 +114,7 @@ func TestEndlessLoop(t *testing.T) {
 
 func TestStopThatBeginsBeforeTheVerdictEnds(t *testing.T) {
 	t.Parallel()
-	b := startSingle(t)
+	b := start(t, 1)[0]
 	b.spin("shard 0")
 	b.await("a probe that waits", func() bool {
 		_, goroutines := b.request(http.MethodGet, "/v1/goroutines", "")
@@ -125,15 +125,16 @@ func TestStopThatBeginsBeforeTheVerdictEnds(t *testing.T) {
 
 func TestRecovery(t *testing.T) {
 	t.Parallel()
-	b := startSingle(t)
+	b := start(t, 1)[0]
 	b.spin("catalogue")
 	b.await("/readyz names the catalogue", func() bool { _, p := b.check("/readyz"); return strings.HasPrefix(p, "the catalogue is stuck") })
-	b.inject("unspin")
+	must(b.t, b.Inject("unspin"))
 	b.awaitReady()
 	b.await("a line in the log", func() bool { return len(b.logged("no longer stuck")) == 1 })
-	b.signal(syscall.SIGTERM)
-	if b.await("the end of the process", b.hasEnded); !b.cmd.ProcessState.Success() {
-		t.Error(b.cmd.ProcessState)
+	must(b.t, b.Signal(syscall.SIGTERM))
+	b.await("the end of the process", b.Ended)
+	if !b.State().Success() {
+		t.Error(b.State())
 	}
 }
 
@@ -142,20 +143,20 @@ const beyondRestart = (restartSeconds + 1) * time.Second
 
 func TestHungDiskAndStoppedProcessAreNotStuck(t *testing.T) {
 	t.Parallel()
-	b := startSingle(t)
+	b := start(t, 1)[0]
 	c := b.connect("c")
 	b.finish("subscribe", c.Subscribe("a", 1, nil))
-	b.inject("hang")
+	must(b.t, b.Inject("hang"))
 	var published mqtt.Token
 	b.await("a publish that waits for the disk", func() bool {
 		published = c.Publish("a", 1, false, "x")
 		return !published.WaitTimeout(200 * time.Millisecond)
 	})
 	b.await("the warning about the disk", func() bool { return len(b.logged("fsync takes long")) > 0 }) // after 3 seconds
-	b.signal(syscall.SIGSTOP)
+	must(b.t, b.Signal(syscall.SIGSTOP))
 	time.Sleep(beyondRestart)
-	b.signal(syscall.SIGCONT)
-	b.inject("resume")
+	must(b.t, b.Signal(syscall.SIGCONT))
+	must(b.t, b.Inject("resume"))
 	b.finish("publish", published)
 	b.await("the end of the warning", func() bool { return len(b.logged("the disk responds again")) > 0 })
 	if alive, problems := b.check("/healthz"); !alive || len(b.logged(stuckLine)) > 0 {
@@ -165,13 +166,13 @@ func TestHungDiskAndStoppedProcessAreNotStuck(t *testing.T) {
 
 func TestMemberNamesItsHungDisk(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := start(t, 3)
 	hung, other, queues := nodes[0], nodes[1], 0
 	declare := func() { // only a new queue is a write for every member
 		queues++
 		other.request(http.MethodPut, "/api/queues/%2F/q"+fmt.Sprint(queues), `{"durable": true}`)
 	}
-	hung.inject("hang")
+	must(hung.t, hung.Inject("hang"))
 	other.await("a member that waits for its disk", func() bool {
 		declare()
 		return strings.Contains(other.members()[0].Obstacle, "its disk")
@@ -187,7 +188,7 @@ func TestMemberNamesItsHungDisk(t *testing.T) {
 
 func TestStuckMember(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := start(t, 3)
 	stuck, other, round := nodes[0], nodes[1], 0
 	// serves uses new sessions, which spread over the shards and pass through the router of every node.
 	serves := func(b *broker) {
@@ -207,8 +208,8 @@ func TestStuckMember(t *testing.T) {
 		stuck.expectStuck(c.component, c.frame)
 		serves(other)
 		stuck.expectEnd()
-		stuck.start()
-		stuck.awaitReady()
+		must(t, stuck.Start())
+		must(t, stuck.AwaitReady(t.Context()))
 		serves(stuck)
 	}
 	for _, b := range nodes[1:] {
@@ -221,7 +222,7 @@ func TestStuckMember(t *testing.T) {
 // A loop in a change of the catalogue stops no heartbeat and ends no lease, so nothing else would move the leadership.
 func TestStuckLeaderOfTheMetadataHandsOver(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := start(t, 3)
 	leader := -1
 	nodes[0].await("a leader of the metadata", func() bool {
 		members := nodes[0].members()

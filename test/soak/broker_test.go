@@ -1,7 +1,6 @@
 package soak
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -18,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // startTimeout is how long a broker may take to recover its data and to listen.
@@ -44,9 +44,9 @@ type broker struct {
 
 // life is one process of the broker, from its start to its end, as clients see it.
 type life struct {
+	*loopback.Process
 	number    int
 	ending    ending
-	cmd       *exec.Cmd
 	addresses map[string]string // by scheme
 	admin     *client.Client
 	requests  requests
@@ -54,10 +54,8 @@ type life struct {
 	// over is set before the process gets its signal: an error of a client before that is a fault of the broker.
 	over  atomic.Bool
 	since atomic.Pointer[time.Time] // when over was set
-	ended chan struct{}             // closed when the process has ended
-	last  atomic.Value              // the last line of the log, a string
 
-	crashed bool // it ended by itself; set before ended is closed
+	crashed bool // it ended by itself; set before Done is closed
 }
 
 // configure writes the configuration file.
@@ -88,25 +86,19 @@ func (b *broker) configure(shards int) error {
 func (b *broker) file(name string) string { return filepath.Join(b.dir, name) }
 func (b *broker) data() string            { return b.file("data") }
 
-// errEnded is the error of a process that ended by itself, which is among the faults already.
-var errEnded = errors.New("the process has ended")
-
 // start starts a process and waits until it is ready. It returns an error when the data cannot be recovered in time.
+// The error is loopback.ErrEnded if the process ended by itself, which is among the faults already.
 func (b *broker) start(how ending) error {
 	if err := b.keepCopy(); err != nil {
 		return err
 	}
-	l, ready, err := b.launch(how)
+	l, err := b.launch(how)
 	if err != nil {
 		return err
 	}
 	began := time.Now()
-	select {
-	case l.addresses = <-ready:
-	case <-l.ended:
-		return errEnded
-	case <-time.After(startTimeout):
-		return fmt.Errorf("the broker is not ready after %v; its last line: %s", startTimeout, l.last.Load())
+	if l.addresses, err = l.AwaitAddresses(startTimeout); err != nil {
+		return err
 	}
 	if took := time.Since(began); took > startTimeout/3 {
 		b.faults.note("start %d took %v", l.number, took.Round(time.Millisecond))
@@ -117,61 +109,46 @@ func (b *broker) start(how ending) error {
 
 // startAndKill starts a process and kills it after so long, ready or not.
 func (b *broker) startAndKill(after time.Duration) error {
-	l, _, err := b.launch(killed)
+	l, err := b.launch(killed)
 	if err != nil {
 		return err
 	}
 	select {
-	case <-l.ended:
-		return errEnded
+	case <-l.Done():
+		return loopback.ErrEnded
 	case <-time.After(after):
 	}
 	return b.end()
 }
 
 // launch starts a process that is to end in some way.
-func (b *broker) launch(how ending) (l *life, ready <-chan map[string]string, err error) {
+func (b *broker) launch(how ending) (l *life, err error) {
+	b.lives++
+	l = &life{number: b.lives, ending: how}
+	l.track = func(name string) func() { return l.requests.begin(name, func() { b.unanswered(l) }) }
 	log, err := os.OpenFile(b.file("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	b.lives++
-	l = &life{number: b.lives, ending: how, ended: make(chan struct{})}
-	l.last.Store("")
-	l.track = func(name string) func() { return l.requests.begin(name, func() { b.unanswered(l) }) }
-	l.cmd = exec.Command(b.program, "serve", "--config", b.file("broker.yaml"))
+	defer log.Close() //nolint:errcheck // an incomplete log is no fault of the broker
+	fmt.Fprintf(log, "{\"life\":%d,\"ending\":%q}\n", l.number, how)
+	cmd := loopback.Serve(b.program, "--config", b.file("broker.yaml"))
 	if how == powerLoss {
-		l.cmd = exec.Command(os.Args[0], "-soak.power-config="+b.file("broker.yaml"), fmt.Sprint("-soak.power-seed=", b.lives))
+		cmd = exec.Command(os.Args[0], "-soak.power-config="+b.file("broker.yaml"), fmt.Sprint("-soak.power-seed=", b.lives))
 	}
-	out, err := l.cmd.StderrPipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := l.cmd.Start(); err != nil {
-		return nil, nil, err
-	}
-	b.life = l
-	addresses := make(chan map[string]string, 1)
-	go func() { // ends with the process
-		defer close(l.ended)
-		defer log.Close() //nolint:errcheck // an incomplete log is no fault of the broker
-		fmt.Fprintf(log, "{\"life\":%d,\"ending\":%q}\n", l.number, how)
-		lines := bufio.NewScanner(out)
-		for lines.Buffer(nil, 16<<20); lines.Scan(); {
-			log.Write(append(lines.Bytes(), '\n')) //nolint:errcheck // the same
-			b.read(l, lines.Bytes(), addresses)
-		}
-		l.cmd.Wait() //nolint:errcheck // end looks at it
+	l.Process, err = loopback.Run(cmd, loopback.Watch{LogFile: log.Name(), OnLine: func(line []byte) { b.read(l, line) }, OnExit: func(state *os.ProcessState, last string) {
 		if l.crashed = !l.over.Swap(true); l.crashed {
-			b.faults.add(nil, "life %d ends by itself with %v: %s", l.number, l.cmd.ProcessState, l.last.Load())
+			b.faults.add(nil, "life %d ends by itself with %v: %s", l.number, state, last)
 		}
-	}()
-	return l, addresses, nil
+	}})
+	if err == nil {
+		b.life = l
+	}
+	return l, err
 }
 
 // read looks at a line of the log.
-func (b *broker) read(l *life, text []byte, ready chan<- map[string]string) {
-	l.last.Store(string(text))
+func (b *broker) read(l *life, text []byte) {
 	var line struct{ Level, Msg, Component string }
 	if err := json.Unmarshal(text, &line); err != nil {
 		if bytes.HasPrefix(text, []byte("panic:")) || bytes.HasPrefix(text, []byte("fatal error:")) || bytes.Contains(text, []byte("DATA RACE")) {
@@ -180,16 +157,6 @@ func (b *broker) read(l *life, text []byte, ready chan<- map[string]string) {
 		return
 	}
 	switch {
-	case line.Msg == "ready":
-		var all map[string]any
-		json.Unmarshal(text, &all) //nolint:errcheck // it was read above
-		addresses := make(map[string]string)
-		for k, v := range all {
-			if s, ok := v.(string); ok {
-				addresses[k] = s
-			}
-		}
-		ready <- addresses
 	case strings.HasPrefix(line.Msg, "the broker is stuck"): // also while it stops
 		b.faults.add(nil, "life %d reports that %s is stuck; the log has the stacks. Requests that wait:%s", l.number, line.Component, l.requests.list())
 	case line.Level == "DEBUG":
@@ -211,22 +178,15 @@ func (b *broker) end() error {
 	now := time.Now()
 	l.since.CompareAndSwap(nil, &now)
 	if l.over.Swap(true) { // it ended by itself, or is being abandoned
-		<-l.ended
+		<-l.Done()
 		return nil
 	}
-	signals := map[ending]os.Signal{killed: syscall.SIGKILL, stopped: syscall.SIGTERM, powerLoss: syscall.SIGUSR1}
-	if err := l.cmd.Process.Signal(signals[l.ending]); err != nil && !errors.Is(err, os.ErrProcessDone) {
-		return err
-	}
-	select {
-	case <-l.ended:
-	case <-time.After(startTimeout):
-		l.cmd.Process.Kill() //nolint:errcheck // there is an error already
-		<-l.ended
+	signals := map[ending]syscall.Signal{killed: syscall.SIGKILL, stopped: syscall.SIGTERM, powerLoss: syscall.SIGUSR1}
+	if !l.Stop(signals[l.ending], startTimeout) {
 		return fmt.Errorf("life %d does not end within %v of %s", l.number, startTimeout, l.ending)
 	}
-	if code := l.cmd.ProcessState.ExitCode(); l.ending != killed && code != 0 {
-		return fmt.Errorf("life %d ends with code %d after %s: %s", l.number, code, l.ending, l.last.Load())
+	if code := l.State().ExitCode(); l.ending != killed && code != 0 {
+		return fmt.Errorf("life %d ends with code %d after %s: %s", l.number, code, l.ending, l.LastLine())
 	}
 	return nil
 }

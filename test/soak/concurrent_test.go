@@ -115,7 +115,7 @@ func (c *concurrent) live(l *life, stop <-chan struct{}) {
 	}
 	select {
 	case <-stop:
-	case <-l.ended:
+	case <-l.Done():
 	}
 	close(publishing)
 	publishers.Wait()

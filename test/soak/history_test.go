@@ -103,7 +103,7 @@ func (h *history) left(l *life, err error) {
 		return
 	}
 	select {
-	case <-l.ended:
+	case <-l.Done():
 		if l.crashed { // which is a fault of its own
 			return
 		}

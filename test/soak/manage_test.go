@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // A place is where the workload manage keeps messages: a queue, or the retained messages below a topic.
@@ -197,7 +198,7 @@ func (m *manage) requestMove(ctx context.Context, l *life, from, to place) (int,
 	moved, err := l.admin.Move(ctx, client.MoveRequest{From: m.nameOf(from), To: m.nameOf(to)})
 	m.all("the move ends with %+v, %v", moved, err)
 	if l.over.Load() {
-		return 0, errEnded // the stop may have cut the move short
+		return 0, loopback.ErrEnded // the stop may have cut the move short
 	}
 	return moved.Messages, ignoreRefusal(l, err)
 }

@@ -56,7 +56,7 @@ func (q *queue) live(l *life, stop <-chan struct{}) {
 	err := q.work(l, stop)
 	if q.conn != nil {
 		if l.over.Load() {
-			<-l.ended // else the client would end the connection before a broker that stops does, and its unacked messages would count as failed
+			<-l.Done() // else the client would end the connection before a broker that stops does, and its unacked messages would count as failed
 		}
 		q.conn.Close() //nolint:errcheck // the broker may be gone
 		q.conn = nil

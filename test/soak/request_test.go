@@ -100,10 +100,5 @@ func (b *broker) abandon(l *life, why string) {
 	if stacks, err := l.admin.Goroutines(ctx); err == nil {
 		os.WriteFile(b.file("goroutines"), stacks, 0o600) //nolint:errcheck // the log gets them too
 	}
-	l.cmd.Process.Signal(syscall.SIGQUIT) //nolint:errcheck // it may have ended
-	select {
-	case <-l.ended:
-	case <-time.After(dumpTimeout):
-		l.cmd.Process.Kill() //nolint:errcheck // the same
-	}
+	l.Stop(syscall.SIGQUIT, dumpTimeout)
 }

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/test/kit/churn"
 	"github.com/turnstone-mq/turnstone/test/kit/fleet"
 	"github.com/turnstone-mq/turnstone/test/kit/jobs"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	ruleledger "github.com/turnstone-mq/turnstone/test/kit/rules"
 	"github.com/turnstone-mq/turnstone/test/kit/series"
 )
@@ -84,10 +84,7 @@ func wanted(name string) bool { return (*only == "" || listed(only, name)) && !l
 
 func TestSoak(t *testing.T) {
 	if *program == "" {
-		*program = filepath.Join(t.TempDir(), "turnstone")
-		if out, err := exec.Command("go", "build", "-o", *program, "github.com/turnstone-mq/turnstone/broker").CombinedOutput(); err != nil {
-			t.Fatalf("build the broker: %v\n%s", err, out)
-		}
+		*program = loopback.Program(t, "")
 	}
 	first := *firstSeed
 	if first == 0 {
@@ -308,7 +305,7 @@ func (s *soak) definitions(l *life) string {
 
 // fail records an error of a process.
 func (s *soak) fail(err error) {
-	if !errors.Is(err, errEnded) {
+	if !errors.Is(err, loopback.ErrEnded) {
 		s.faults.add(nil, "%v", err)
 	}
 }

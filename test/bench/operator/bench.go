@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // bench is a Kubernetes without nodes, brokers, and an operator that can be started and ended.
@@ -68,7 +69,7 @@ func newBench(ctx context.Context, o options, r *report) (*bench, error) {
 
 func (b *bench) close() {
 	for _, p := range b.brokers {
-		p.end()
+		p.Kill()
 	}
 	if b.proxy != nil {
 		b.proxy.close()
@@ -86,63 +87,31 @@ func (b *bench) namespace(ctx context.Context, name string) error {
 
 // operator is a running operator.
 type operator struct {
-	cmd     *exec.Cmd
+	*loopback.Process
 	metrics string
-	ended   chan struct{}
-	log     *bytes.Buffer // not to be read before it has ended
 }
 
 // start runs the operator.
 func (b *bench) start() (*operator, error) {
-	metrics, err := freeAddress()
+	addresses, err := loopback.FreeAddresses("127.0.0.1", "metrics", "health")
 	if err != nil {
 		return nil, err
 	}
-	health, err := freeAddress()
-	if err != nil {
-		return nil, err
-	}
-	o := &operator{metrics: "http://" + metrics + "/metrics", ended: make(chan struct{}), log: &bytes.Buffer{}}
-	o.cmd = exec.Command(b.options.operator, "--broker-image=none", "--leader-election=false", "--metrics-address="+metrics, "--health-address="+health,
+	cmd := exec.Command(b.options.operator, "--broker-image=none", "--leader-election=false", "--metrics-address="+addresses["metrics"], "--health-address="+addresses["health"],
 		"--broker-proxy="+b.proxy.url(), "--kubeconfig="+filepath.Join(b.dir, "kubeconfig"))
-	o.cmd.Stderr = o.log
-	if err := o.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start the operator: %w", err)
-	}
-	go func() { // ends with the process
-		o.cmd.Wait() //nolint:errcheck // it is killed
-		close(o.ended)
-	}()
-	return o, nil
-}
-
-// freeAddress returns an address of loopback that was free a moment ago.
-func freeAddress() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return l.Addr().String(), l.Close()
-}
-
-func (o *operator) end() {
-	o.cmd.Process.Signal(os.Interrupt) //nolint:errcheck // it may have ended
-	select {
-	case <-o.ended:
-	case <-time.After(20 * time.Second):
-		o.cmd.Process.Kill() //nolint:errcheck // it may have ended
-		<-o.ended
-	}
-	for line := range strings.Lines(o.log.String()) {
-		if strings.Contains(line, `"level":"ERROR"`) {
-			fmt.Fprint(os.Stderr, "operator: ", line)
+	p, err := loopback.Run(cmd, loopback.Watch{OnLine: func(line []byte) {
+		if bytes.Contains(line, []byte(`"level":"ERROR"`)) {
+			fmt.Fprintf(os.Stderr, "operator: %s\n", line)
 		}
-	}
+	}})
+	return &operator{Process: p, metrics: "http://" + addresses["metrics"] + "/metrics"}, err
 }
+
+func (o *operator) end() { o.Stop(syscall.SIGINT, 20*time.Second) }
 
 // memory returns the current and peak memory of the process, in MB.
 func (o *operator) memory() (now, peak float64) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", o.cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", o.PID()))
 	if err != nil {
 		return 0, 0
 	}
@@ -160,7 +129,7 @@ func (o *operator) memory() (now, peak float64) {
 
 // cpu returns how many seconds of CPU the process has used.
 func (o *operator) cpu() float64 {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", o.cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", o.PID()))
 	if err != nil {
 		return 0
 	}

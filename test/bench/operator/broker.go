@@ -1,17 +1,14 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -22,18 +19,14 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // broker is a process, in place of the pod of a MessageBroker.
 type broker struct {
-	cmd    *exec.Cmd
-	ended  chan struct{}
+	*loopback.Process
 	client *admin.Client
-}
-
-func (p *broker) end() {
-	p.cmd.Process.Kill() //nolint:errcheck // it may have ended
-	<-p.ended
 }
 
 // declare makes a MessageBroker.
@@ -46,13 +39,7 @@ func (b *bench) declare(ctx context.Context, namespace string) error {
 // secret waits for a Secret of the operator.
 func (b *bench) secret(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
 	s := &corev1.Secret{}
-	for deadline := time.Now().Add(time.Minute); ; {
-		err := b.api.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, s)
-		if err == nil || time.Now().After(deadline) || ctx.Err() != nil {
-			return s, err
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	return s, poll.Within(time.Minute).Retry(ctx, func() error { return b.api.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, s) })
 }
 
 // serve runs the broker of a MessageBroker with the password and the certificate that the operator made for it.
@@ -70,41 +57,19 @@ func (b *bench) serve(ctx context.Context, namespace string) (*broker, error) {
 		return nil, err
 	}
 	user, password := string(login.Data["username"]), string(login.Data["password"])
-	p := &broker{ended: make(chan struct{})}
-	p.cmd = exec.Command(b.options.broker, "serve", "--log-format", "json", "--data", filepath.Join(b.dir, namespace),
-		"--listen", "http://127.0.0.1:0", "--user", user+":"+password)
-	log, err := p.cmd.StderrPipe()
-	if err != nil {
+	cmd := loopback.Serve(b.options.broker, "--log-format", "json", "--data", filepath.Join(b.dir, namespace), "--listen", "http://127.0.0.1:0", "--user", user+":"+password)
+	p := &broker{}
+	if p.Process, err = loopback.Run(cmd, loopback.Watch{OnLine: func([]byte) {}}); err != nil {
 		return nil, err
 	}
-	if err := p.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start the broker: %w", err)
-	}
-	address := make(chan string, 1)
-	go func() { // ends with the process
-		for lines := bufio.NewScanner(log); lines.Scan(); {
-			var line struct{ Msg, HTTP string }
-			if json.Unmarshal(lines.Bytes(), &line) == nil && line.Msg == "ready" {
-				address <- line.HTTP
-			}
-		}
-		p.cmd.Wait() //nolint:errcheck // it is killed
-		close(p.ended)
-	}()
 	b.brokers = append(b.brokers, p)
-	select {
-	case a := <-address:
-		p.client, err = admin.New(admin.Options{URL: "http://" + a, User: user, Password: password})
-		if err != nil {
-			return nil, err
-		}
-		b.proxy.lead(host(namespace), certificate, a)
-		return p, nil
-	case <-p.ended:
-		return nil, fmt.Errorf("the broker of %s ended", namespace)
-	case <-time.After(time.Minute):
-		return nil, fmt.Errorf("the broker of %s is not ready", namespace)
+	addresses, err := p.AwaitAddresses(time.Minute)
+	if err != nil {
+		return nil, fmt.Errorf("start the broker of %s: %w", namespace, err)
 	}
+	b.proxy.lead(host(namespace), certificate, addresses["http"])
+	p.client, err = admin.New(admin.Options{URL: "http://" + addresses["http"], User: user, Password: password})
+	return p, err
 }
 
 // host returns where the operator looks for the admin API of a broker.

@@ -39,7 +39,7 @@ func brokers(ctx context.Context, b *bench, o options) error {
 		return err
 	}
 	b.proxy.silence(host(lost))
-	b.brokers[len(b.brokers)-1].end() // requests in flight fail, new connections hang
+	b.brokers[len(b.brokers)-1].Kill() // requests in flight fail, new connections hang
 	ill, err := b.round(ctx, names, "ill", len(names)-1)
 	if err != nil {
 		return err

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // Peer is a broker that can be started.
@@ -37,14 +39,12 @@ type Peer struct {
 
 // Broker is a running one.
 type Broker struct {
-	Name  string
-	peer  Peer
-	dir   string
-	cmd   *exec.Cmd
-	ended chan struct{} // closed when cmd has ended
-	ports map[string]int
-	log   *os.File
-	aside *exec.Cmd // the process that before started; not counted, and ended with the broker
+	process *loopback.Process
+	Name    string
+	peer    Peer
+	dir     string
+	ports   map[string]int
+	aside   *exec.Cmd // the process that before started; not counted, and ended with the broker
 }
 
 // Peers returns the brokers beside Turnstone; tools has the paths of those that hack/ installs, by name.
@@ -80,7 +80,7 @@ func Peers(tools map[string]string) []Peer {
 // Turnstone returns a build of the broker as a peer.
 func Turnstone(name, program string) Peer {
 	return Peer{Name: name, Protocols: []string{"mqtt", "amqp", "amqp10"}, restarts: true, define: defineTurnstone, command: func(dir string, ports map[string]int) *exec.Cmd {
-		return exec.Command(program, "serve", "--data", filepath.Join(dir, "data"),
+		return loopback.Serve(program, "--data", filepath.Join(dir, "data"),
 			"--listen", fmt.Sprintf("mqtt://127.0.0.1:%d", ports["mqtt"]), "--listen", fmt.Sprintf("amqp://127.0.0.1:%d", ports["amqp"]))
 	}}
 }
@@ -165,9 +165,6 @@ func (b *Broker) begin(ctx context.Context) (err error) {
 		}
 	}
 	b.ports["amqp10"] = b.ports["amqp"]
-	if b.log, err = os.Create(filepath.Join(b.dir, "output")); err != nil {
-		return err
-	}
 	if b.peer.before != nil {
 		aside := b.peer.before(b.ports)
 		aside.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -182,21 +179,16 @@ func (b *Broker) begin(ctx context.Context) (err error) {
 // launch starts the broker's process and waits until it accepts connections.
 func (b *Broker) launch(ctx context.Context) error {
 	cmd := b.peer.command(b.dir, b.ports)
-	cmd.Stdout, cmd.Stderr = b.log, b.log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that its children can be ended with it
-	if err := cmd.Start(); err != nil {
+	p, err := loopback.Run(cmd, loopback.Watch{LogFile: filepath.Join(b.dir, "output"), Interval: 10 * time.Millisecond})
+	if err != nil {
 		return err
 	}
-	b.cmd = cmd
-	b.ended = make(chan struct{})
-	go func(ended chan<- struct{}) { // ends with the process
-		cmd.Wait() //nolint:errcheck // its exit status does not matter
-		close(ended)
-	}(b.ended)
+	b.process = p
 	for _, protocol := range b.peer.Protocols {
-		if err := b.await(ctx, protocol); err != nil {
-			output, _ := os.ReadFile(b.log.Name())
-			return fmt.Errorf("it does not answer: %w\n%s", err, bytes.TrimSpace(output))
+		if err := p.Await(ctx, protocol, func(context.Context) error { return loopback.Probe("tcp", b.Address(protocol)) }); err != nil {
+			output, _ := p.Log()
+			return fmt.Errorf("it does not answer: %w\n%s", err, strings.TrimSpace(output))
 		}
 	}
 	return nil
@@ -207,8 +199,7 @@ func (b *Broker) Restarts() bool { return b.peer.restarts }
 
 // Restart kills the broker as a crash does, and starts it again on the same data and ports.
 func (b *Broker) Restart(ctx context.Context) error {
-	b.cmd.Process.Kill() //nolint:errcheck // it may have ended
-	<-b.ended
+	b.process.Kill()
 	return b.launch(ctx)
 }
 
@@ -221,29 +212,11 @@ func freePort() (int, error) {
 	return l.Addr().(*net.TCPAddr).Port, nil
 }
 
-func (b *Broker) await(ctx context.Context, protocol string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for {
-		conn, err := net.Dial("tcp", b.Address(protocol))
-		if err == nil {
-			return conn.Close()
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-b.ended:
-			return errors.New("the process has ended")
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
-}
-
 // Address returns where the broker speaks a protocol.
 func (b *Broker) Address(protocol string) string { return local(b.ports[protocol]) }
 
 // PID returns the id of the broker's first process.
-func (b *Broker) PID() int { return b.cmd.Process.Pid }
+func (b *Broker) PID() int { return b.process.PID() }
 
 // Usage is the resource usage of the broker's processes so far.
 type Usage struct {
@@ -427,33 +400,24 @@ func profile(file string, pids ...string) (stop func() error, err error) {
 func (b *Broker) Stop() error { return b.stop(syscall.SIGTERM) }
 
 func (b *Broker) stop(signal syscall.Signal) error {
-	if b.cmd != nil {
+	if b.process != nil {
 		b.end(signal)
 	}
 	if b.aside != nil {
 		syscall.Kill(-b.aside.Process.Pid, syscall.SIGKILL) //nolint:errcheck // it may have ended
 		b.aside.Wait()                                      //nolint:errcheck // its exit status does not matter
 	}
-	var err error
-	if b.log != nil {
-		err = b.log.Close()
-	}
-	return errors.Join(err, os.RemoveAll(b.dir))
+	return os.RemoveAll(b.dir)
 }
 
 // end ends the broker's process group, and those of its descendants that left it.
 func (b *Broker) end(signal syscall.Signal) {
-	pids := descendants(b.cmd.Process.Pid)
-	b.cmd.Process.Signal(signal) //nolint:errcheck // it may have ended
-	select {
-	case <-b.ended:
-	case <-time.After(20 * time.Second):
-	}
-	syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) //nolint:errcheck // it may have ended
+	pids := descendants(b.process.PID())
+	b.process.Stop(signal, 20*time.Second)
+	syscall.Kill(-b.process.PID(), syscall.SIGKILL) //nolint:errcheck // it may have ended
 	for _, pid := range pids {
 		if stat(pid) != nil {
 			syscall.Kill(pid, syscall.SIGKILL) //nolint:errcheck // it may have ended
 		}
 	}
-	<-b.ended
 }

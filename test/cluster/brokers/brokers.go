@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 	"github.com/turnstone-mq/turnstone/test/cluster/network"
 	"github.com/turnstone-mq/turnstone/test/kit/fleet"
@@ -218,30 +219,15 @@ func (c *Cluster) checkHealth(ctx context.Context) error {
 // Await repeats a check until it succeeds, for WaitTimeout at most.
 func Await(ctx context.Context, goal string, check func(context.Context) error) error {
 	const attemptTimeout = 30 * time.Second // longer than the history lets a request wait, so that a repetition hides no hang
-	for deadline := time.Now().Add(WaitTimeout); ; {
+	err := poll.Within(WaitTimeout).Every(pollInterval).Retry(ctx, func() error {
 		attempt, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := check(attempt)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("cannot %s within %v: %w", goal, WaitTimeout, err)
-		}
-		if err := Sleep(ctx, pollInterval); err != nil {
-			return err
-		}
+		defer cancel()
+		return check(attempt)
+	})
+	if err != nil {
+		return fmt.Errorf("cannot %s: %w", goal, err)
 	}
-}
-
-// Sleep waits for a duration, or fails when ctx ends.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return nil
 }
 
 // SaveState copies the disks and the goroutines of the members into the cluster's directory, and kills their processes.

@@ -117,7 +117,7 @@ type Launch struct {
 
 // Start starts the node unless it runs. Without data it waits to be added.
 func (n *Node) Start() error {
-	if n.process != nil && !n.process.hasEnded() {
+	if n.process != nil && !n.process.Ended() {
 		return nil
 	}
 	return n.Restart(Launch{})

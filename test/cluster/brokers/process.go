@@ -1,9 +1,7 @@
 package brokers
 
 import (
-	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // An expectation says how a process may end. Any other end is a violation, and so is a panic.
@@ -28,28 +27,19 @@ const (
 
 // A process is one run of the broker.
 type process struct {
-	cmd      *exec.Cmd
+	*loopback.Process
 	commands io.Writer // for package inject
 	stranger bool
 	expected atomic.Int32
-	killed   atomic.Bool   // SIGKILL is expected too
-	ended    chan struct{} // closed when the log is complete
-	logStart int64         // the offset of its first line in the node's log
+	killed   atomic.Bool // SIGKILL is expected too
+	panicked bool        // owned by the goroutine that reads the log
+	slow     slowdown    // the same
 }
 
 func (p *process) expect(e expectation) { p.expected.Store(int32(e)) }
 
-func (p *process) hasEnded() bool {
-	select {
-	case <-p.ended:
-		return true
-	default:
-		return false
-	}
-}
-
-func (p *process) endedAsExpected() bool {
-	status, expected := p.cmd.ProcessState.Sys().(syscall.WaitStatus), expectation(p.expected.Load())
+func (p *process) endedAsExpected(state *os.ProcessState) bool {
+	status, expected := state.Sys().(syscall.WaitStatus), expectation(p.expected.Load())
 	if status.Signaled() { // SIGTERM kills a process that has not installed its handler yet
 		return p.killed.Load() && status.Signal() == syscall.SIGKILL || expected == mustStop && status.Signal() == syscall.SIGTERM
 	}
@@ -58,7 +48,7 @@ func (p *process) endedAsExpected() bool {
 
 func (n *Node) command(l Launch) *exec.Cmd {
 	c := n.cluster
-	cmd := exec.Command(cmp.Or(n.version.Binary, c.options.Binary), "serve", "--config", n.configPath(), fmt.Sprint("--join=", !l.Founder))
+	cmd := loopback.Serve(cmp.Or(n.version.Binary, c.options.Binary), "--config", n.configPath(), fmt.Sprint("--join=", !l.Founder))
 	injected := []string{"disk " + n.dataDir(), fmt.Sprint("clock ", n.clock)}
 	if n.version.Level != 0 {
 		injected = append(injected, fmt.Sprint("level ", n.version.Level))
@@ -70,114 +60,85 @@ func (n *Node) command(l Launch) *exec.Cmd {
 	return cmd
 }
 
-func (n *Node) logPath() string { return n.cluster.path(n.Name + ".log") }
-
 // Restart kills the node's process, if it has one, and starts another.
 func (n *Node) Restart(l Launch) error {
 	n.Kill()
 	if err := n.configure(); err != nil {
 		return err
 	}
-	log, err := os.OpenFile(n.logPath(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	p := &process{cmd: n.command(l), stranger: l.Stranger, ended: make(chan struct{})}
+	p, cmd := &process{stranger: l.Stranger}, n.command(l)
 	if l.MayFail {
 		p.expect(mayFail)
 	}
-	output, err := p.start(n, log)
+	var err error
+	if p.commands, err = cmd.StdinPipe(); err != nil {
+		return err
+	}
+	p.Process, err = loopback.Run(cmd, loopback.Watch{
+		Start: n.Host.Start, LogFile: n.cluster.path(n.Name + ".log"),
+		OnLine: func(line []byte) { n.judgeLine(p, string(line)) },
+		OnExit: func(state *os.ProcessState, last string) { n.judgeExit(p, state, last) },
+	})
 	if err != nil {
-		return errors.Join(fmt.Errorf("start %v: %w", n, err), log.Close())
+		return fmt.Errorf("start %v: %w", n, err)
 	}
 	n.process = p
-	go n.watch(p, output, log) // ends with the process, for which Kill waits
 	return nil
 }
 
-func (p *process) start(n *Node, log *os.File) (output io.Reader, err error) {
-	if p.logStart, err = log.Seek(0, io.SeekEnd); err != nil {
-		return nil, err
+// judgeLine checks a line in the log of a process.
+func (n *Node) judgeLine(p *process, line string) {
+	h := n.cluster.options.History
+	if !p.panicked && (strings.Contains(line, "panic") || strings.HasPrefix(line, "fatal error:")) {
+		p.panicked = true
+		h.Violate(history.Crashed, fmt.Sprintf("%v panicked at %v", n, h.Now()), fmt.Sprintf("%.2000s", line))
 	}
-	if p.commands, err = p.cmd.StdinPipe(); err != nil {
-		return nil, err
+	if strings.Contains(line, `"msg":"the broker is stuck`) {
+		h.Violate(history.Stuck, fmt.Sprintf("%v at %v: %.200s", n, h.Now(), line), h.Waiting(n.Name, history.Never)...)
 	}
-	if output, err = p.cmd.StderrPipe(); err != nil {
-		return nil, err
+	p.slow.follow(h, line)
+	if p.stranger {
+		return
 	}
-	return output, n.Host.Start(p.cmd)
+	if err := n.cluster.digests.checkLine(n.Name, line); err != nil {
+		h.Violate(history.Diverged, err.Error())
+	}
 }
 
-// watch copies and checks the log of a process, and judges its end.
-func (n *Node) watch(p *process, output io.Reader, log *os.File) {
-	defer close(p.ended)
-	defer log.Close() //nolint:errcheck // no verdict depends on the file
-	const shown = 2000
-	h, last, panicked := n.cluster.options.History, "", false
-	var slow slowdown
-	defer slow.end(h)
-	for lines := bufio.NewReader(output); ; {
-		line, err := lines.ReadString('\n')
-		if err != nil {
-			break
-		}
-		fmt.Fprint(log, line)
-		last = strings.TrimSpace(line[:min(len(line), shown)])
-		if !panicked && (strings.Contains(line, "panic") || strings.HasPrefix(line, "fatal error:")) {
-			panicked = true
-			h.Violate(history.Crashed, fmt.Sprintf("%v panicked at %v", n, h.Now()), last)
-		}
-		if strings.Contains(line, `"msg":"the broker is stuck`) {
-			h.Violate(history.Stuck, fmt.Sprintf("%v at %v: %.200s", n, h.Now(), line), h.Waiting(n.Name, history.Never)...)
-		}
-		if slow.follow(h, line); p.stranger {
-			continue
-		}
-		if err := n.cluster.digests.checkLine(n.Name, line); err != nil {
-			h.Violate(history.Diverged, err.Error())
-		}
-	}
-	p.cmd.Wait() //nolint:errcheck // the state has the exit code
-	if !p.endedAsExpected() {
-		h.Violate(history.Crashed, fmt.Sprintf("%v ended at %v: %v", n, h.Now(), p.cmd.ProcessState), last)
+// judgeExit checks how a process has ended.
+func (n *Node) judgeExit(p *process, state *os.ProcessState, lastLine string) {
+	h := n.cluster.options.History
+	defer p.slow.end(h)
+	if !p.endedAsExpected(state) {
+		h.Violate(history.Crashed, fmt.Sprintf("%v ended at %v: %v", n, h.Now(), state), fmt.Sprintf("%.2000s", lastLine))
 		n.cluster.options.OnCrash()
 	}
 }
 
 // Log returns the log of the node's latest process.
-func (n *Node) Log() (string, error) {
-	log, err := os.ReadFile(n.logPath())
-	if err != nil {
-		return "", err
-	}
-	return string(log[n.process.logStart:]), nil
-}
+func (n *Node) Log() (string, error) { return n.process.Log() }
 
-// signal and inject do nothing if the process has ended: watch has judged that.
-func (n *Node) signal(s syscall.Signal) { n.process.cmd.Process.Signal(s) } //nolint:errcheck // see above
+// signal and inject do nothing if the process has ended: judgeExit has judged that.
+func (n *Node) signal(s syscall.Signal) { n.process.Signal(s) } //nolint:errcheck // see above
 func (n *Node) inject(command ...any)   { fmt.Fprintln(n.process.commands, command...) }
 
 // Kill ends the process by SIGKILL, if there is one.
 func (n *Node) Kill() {
-	if n.process == nil || n.process.hasEnded() {
+	if n.process == nil || n.process.Ended() {
 		return
 	}
 	n.process.killed.Store(true)
-	n.signal(syscall.SIGKILL)
-	<-n.process.ended
+	n.process.Kill()
 }
 
 // quit has the process write its goroutines to the log and end, if there is one.
 func (n *Node) quit() {
-	if n.process == nil || n.process.hasEnded() {
+	if n.process == nil || n.process.Ended() {
 		return
 	}
 	n.process.expect(mayFail)
-	n.signal(syscall.SIGQUIT)
-	select {
-	case <-n.process.ended:
-	case <-time.After(dumpTimeout):
-	}
+	n.process.killed.Store(true)
+	n.process.Stop(syscall.SIGQUIT, dumpTimeout)
 }
 
 // Terminate sends SIGTERM.
@@ -195,7 +156,7 @@ func (n *Node) CutPower(seed uint64) {
 // AwaitExit waits until the process has ended.
 func (n *Node) AwaitExit() error {
 	select {
-	case <-n.process.ended:
+	case <-n.process.Done():
 		return nil
 	case <-time.After(WaitTimeout):
 		return fmt.Errorf("%v does not end within %v", n, WaitTimeout)

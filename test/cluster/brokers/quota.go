@@ -30,7 +30,7 @@ func (n *Node) Throttle(share float64) (lift func()) {
 }
 
 func (p *process) throttle(quota time.Duration, stop <-chan struct{}) {
-	signal := func(s syscall.Signal) { p.cmd.Process.Signal(s) } //nolint:errcheck // it has ended
+	signal := func(s syscall.Signal) { p.Signal(s) } //nolint:errcheck // it has ended
 	defer signal(syscall.SIGCONT)
 	tick := time.NewTicker(quotaInterval)
 	defer tick.Stop()
@@ -40,7 +40,7 @@ func (p *process) throttle(quota time.Duration, stop <-chan struct{}) {
 		case <-tick.C:
 		case <-stop:
 			return
-		case <-p.ended:
+		case <-p.Done():
 			return
 		}
 		now := max(p.cpuTime(), used)
@@ -62,7 +62,7 @@ func (p *process) throttle(quota time.Duration, stop <-chan struct{}) {
 func (p *process) cpuTime() time.Duration {
 	const schedulerClock = 2 // see clock_getcpuclockid(3)
 	var t unix.Timespec
-	if unix.ClockGettime(int32(^p.cmd.Process.Pid<<3|schedulerClock), &t) != nil {
+	if unix.ClockGettime(int32(^p.PID()<<3|schedulerClock), &t) != nil {
 		return 0
 	}
 	return time.Duration(t.Nano())

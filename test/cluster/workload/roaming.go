@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 )
 
@@ -26,7 +26,7 @@ func (w *Workload) roam(ctx context.Context, d *device, random *rand.Rand) {
 		w.running.Go(func() { // ends with the connection
 			defer leave()
 			if w.connect(ctx, mqttClient(d.id, d.visit(leave)), n, random) != nil {
-				brokers.Sleep(ctx, redialInterval) //nolint:errcheck // the loop looks at ctx
+				poll.Sleep(ctx, redialInterval) //nolint:errcheck // the loop looks at ctx
 			}
 		})
 		<-left

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
 	"github.com/turnstone-mq/turnstone/test/kit/churn"
@@ -87,7 +88,7 @@ func (s *session) upTo(limit time.Duration) time.Duration {
 
 // pause waits for a random time up to a limit, and reports whether the role should go on.
 func (s *session) pause(ctx context.Context, limit time.Duration) bool {
-	return brokers.Sleep(ctx, s.upTo(limit)) == nil
+	return poll.Sleep(ctx, s.upTo(limit)) == nil
 }
 
 // A Workload is the clients of one round.
@@ -161,7 +162,7 @@ func (w *Workload) keepConnected(ctx context.Context, c client, home int, random
 		if w.connect(lifetime, c, members[(home+turn)%len(members)], random) == nil {
 			turn++ // after an error the client insists on its node
 		} else {
-			brokers.Sleep(ctx, redialInterval) //nolint:errcheck // the loop looks at ctx
+			poll.Sleep(ctx, redialInterval) //nolint:errcheck // the loop looks at ctx
 		}
 		cancel()
 	}

@@ -10,36 +10,8 @@ import (
 	"time"
 )
 
-const (
-	awaitTimeout = time.Minute
-	pollInterval = 50 * time.Millisecond
-)
-
 // admin keeps no connections, because nodes are killed between requests.
 var admin = http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-
-// await repeats an attempt until it succeeds, the node's process ends or awaitTimeout is over.
-func (n *Node) await(ctx context.Context, what string, attempt func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, awaitTimeout)
-	defer cancel()
-	var last error // of the latest attempt that had its full time
-	for {
-		err := attempt(ctx)
-		if err == nil {
-			return nil
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		select {
-		case <-n.ended:
-			return fmt.Errorf("wait for %s: node %s has ended: %v", what, n.Name, n.cmd.ProcessState)
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %s at node %s: %w: %w", what, n.Name, ctx.Err(), last)
-		case <-time.After(pollInterval):
-		}
-	}
-}
 
 // call sends a request in JSON to the node's admin API and decodes the response. Either may be nil.
 func (n *Node) call(ctx context.Context, method, path string, request, response any) (err error) {

@@ -1,6 +1,6 @@
-// Package loopback runs a cluster of broker processes on this machine's loopback interface, as a user would: with the
-// command line and the admin API. It kills, freezes and restarts the processes, but leaves network and disks alone.
-// The conformance suites and the benchmarks use it.
+// Package loopback builds, starts, awaits and stops the broker's processes for all suites, as a user would: with the command line and the
+// admin API. Build compiles the program, and Run starts one Process. Start forms a Cluster of such processes on this machine's loopback
+// interface. The package kills, freezes and restarts processes, but leaves the network alone.
 package loopback
 
 import (
@@ -23,6 +23,8 @@ type Options struct {
 	Args    []string // further arguments of turnstone serve
 	// Standalone leaves out the peer listener, so that the only node is no member of a cluster. Size must be 1.
 	Standalone bool
+	// Inject lets the nodes and their disks take the commands of Node.Inject. Program must have the tag faults.
+	Inject bool
 	// User and Password are those of an administrator; guest if empty.
 	User, Password string
 }

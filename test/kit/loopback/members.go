@@ -30,7 +30,7 @@ func (c *Cluster) setMembers(ctx context.Context) error {
 		wanted.Members = append(wanted.Members, member{Name: n.Name, Address: n.Address("peer")})
 	}
 	founder := c.Nodes[0]
-	return founder.await(ctx, "new members", func(ctx context.Context) error {
+	return founder.Await(ctx, "new members", func(ctx context.Context) error {
 		return founder.call(ctx, http.MethodPut, "/v1/members", wanted, nil)
 	})
 }
@@ -38,7 +38,7 @@ func (c *Cluster) setMembers(ctx context.Context) error {
 // awaitMembership waits until the first node's view of the membership passes a check.
 func (c *Cluster) awaitMembership(ctx context.Context, what string, check func(membership) bool) error {
 	n := c.Nodes[0]
-	return n.await(ctx, what, func(ctx context.Context) error {
+	return n.Await(ctx, what, func(ctx context.Context) error {
 		var m membership
 		if err := n.call(ctx, http.MethodGet, "/v1/members", nil, &m); err != nil {
 			return err
@@ -85,7 +85,7 @@ func (c *Cluster) AwaitLeading(ctx context.Context, n *Node) error {
 // QueueLeader returns the index in Nodes of the leader of a queue in the virtual host "/".
 func (c *Cluster) QueueLeader(ctx context.Context, queue string) (leader int, err error) {
 	n := c.Nodes[0]
-	err = n.await(ctx, "the leader of queue "+queue, func(ctx context.Context) error {
+	err = n.Await(ctx, "the leader of queue "+queue, func(ctx context.Context) error {
 		var q client.QueueDetails
 		if err := n.call(ctx, http.MethodGet, "/v1/queue?"+url.Values{"vhost": {"/"}, "name": {queue}}.Encode(), nil, &q); err != nil {
 			return err

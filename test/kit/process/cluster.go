@@ -127,7 +127,8 @@ func (c *Cluster) serving() []*loopback.Node {
 	return c.Nodes
 }
 
-func (c *Cluster) pid() int { return c.serving()[0].PID() }
+// PID returns the id of a process that serves clients.
+func (c *Cluster) PID() int { return c.serving()[0].PID() }
 
 func (c *Cluster) begin() {
 	c.t.Helper()

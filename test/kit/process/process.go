@@ -7,13 +7,18 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // WaitTimeout bounds each wait of a test.
 const WaitTimeout = 20 * time.Second
+
+// Patience polls for a state that the broker does not announce.
+var Patience = poll.Within(WaitTimeout)
 
 var binary string
 
@@ -25,10 +30,8 @@ func Main(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
-	binary = filepath.Join(dir, "turnstone")
-	build := exec.Command("go", "build", "-o", binary, "github.com/turnstone-mq/turnstone/broker")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build the broker: %v\n%s", err, out)
+	if binary, err = loopback.Build(context.Background(), dir, ""); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return m.Run()
@@ -49,7 +52,7 @@ type Process struct {
 // A broker is a single node or a Cluster. Its methods end the test if they fail.
 type broker interface {
 	Address(scheme string) string
-	pid() int
+	PID() int
 	begin()
 	kill()
 	stop(context.Context) (exitCode int)
@@ -100,7 +103,7 @@ func (p *Process) NodeAddresses(scheme string) (addresses []string) {
 }
 
 // PID returns the id of a process that serves clients.
-func (p *Process) PID() int { return p.broker.pid() }
+func (p *Process) PID() int { return p.broker.PID() }
 
 // Begin starts the broker after Stop, and waits until it is ready.
 func (p *Process) Begin() {
