@@ -3,15 +3,10 @@ package plugin
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"io"
-	"math/big"
 	"os"
 	"path/filepath"
 	"sync"
@@ -35,6 +30,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
@@ -100,7 +96,9 @@ func newObjects(ctx context.Context) (b *broker, dir, ca string) {
 	mb.Namespace, mb.Name = b.namespace, brokerName
 	Expect(api.Create(ctx, mb)).To(Succeed())
 	dir = GinkgoT().TempDir()
-	ca = certificate(dir, brokerName+"."+b.namespace+".svc")
+	own := certs.SelfSigned("", brokerName+"."+b.namespace+".svc")
+	certs.Write(GinkgoTB(), own, dir, "tls")
+	ca = string(certs.PEM(own))
 	b.secret(ctx, connection.AdminSecret(brokerName), map[string]string{"username": "admin", "password": "admin-secret-value"})
 	b.secret(ctx, resource.DefaultUserSecret(brokerName), map[string]string{"username": "default", "password": "default-secret-value"})
 	b.secret(ctx, connection.AuthoritySecret(brokerName), map[string]string{"ca.crt": ca})
@@ -133,25 +131,6 @@ func (b *broker) secret(ctx context.Context, name string, data map[string]string
 	s.Namespace, s.Name = b.namespace, name
 	s.Labels = resource.Labels(brokerName)
 	Expect(api.Create(ctx, s)).To(Succeed())
-}
-
-// certificate writes one for a host, and its key, into a folder, and returns the authority to trust.
-func certificate(dir, host string) string {
-	GinkgoHelper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	Expect(err).NotTo(HaveOccurred())
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, DNSNames: []string{host},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	Expect(err).NotTo(HaveOccurred())
-	raw, err := x509.MarshalPKCS8PrivateKey(key)
-	Expect(err).NotTo(HaveOccurred())
-	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	Expect(os.WriteFile(filepath.Join(dir, "tls.crt"), cert, 0o600)).To(Succeed())
-	Expect(os.WriteFile(filepath.Join(dir, "tls.key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw}), 0o600)).To(Succeed())
-	return string(cert)
 }
 
 // settings returns those of a broker whose certificate is in a folder.

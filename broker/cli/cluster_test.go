@@ -20,6 +20,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 const waitsToJoin = "waiting to join a cluster"
@@ -113,25 +114,11 @@ func (m *member) expect(code int, part string, args ...string) string {
 	return expect(m.t, code, part, append([]string{args[0], "--url", "http://" + m.http, "--timeout", waitTimeout.String()}, args[1:]...)...)
 }
 
-// poll repeats a check of other processes until it succeeds.
-func poll(t *testing.T, check func() error) {
-	t.Helper()
-	tick, limit := time.NewTicker(20*time.Millisecond), time.After(waitTimeout)
-	defer tick.Stop()
-	for err := check(); err != nil; err = check() {
-		select {
-		case <-tick.C:
-		case <-limit:
-			t.Fatal(err)
-		}
-	}
-}
-
 // awaitReadiness waits until the node is ready, or is not for a reason.
 func (m *member) awaitReadiness(reason string) {
 	m.t.Helper()
 	api := m.api("", "")
-	poll(m.t, func() error {
+	poll.Within(waitTimeout).Succeeds(m.t, func() error {
 		_, err := api.Ready(m.t.Context())
 		if reason == "" && err == nil || reason != "" && err != nil && strings.Contains(err.Error(), reason) {
 			return nil
@@ -144,7 +131,7 @@ func (m *member) awaitReadiness(reason string) {
 func (m *member) awaitMembers(part string) (members client.Members) {
 	m.t.Helper()
 	api := m.api("guest", "guest")
-	poll(m.t, func() (err error) {
+	poll.Within(waitTimeout).Succeeds(m.t, func() (err error) {
 		members, err = api.Members(m.t.Context())
 		if text, _ := json.Marshal(members); err == nil && !strings.Contains(string(text), part) {
 			err = fmt.Errorf("the members lack %s: %s", part, text)
@@ -292,7 +279,7 @@ func TestLostMajority(t *testing.T) {
 	if _, err := ch.Consume("orders", "", false, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	poll(t, func() error { // the member has the message, even if the other two have confirmed it
+	poll.Within(waitTimeout).Succeeds(t, func() error { // the member has the message, even if the other two have confirmed it
 		if out := b.expect(0, "", "queues", "-o", "json"); !strings.Contains(out, `"messages":1`) {
 			return errors.New(out)
 		}
@@ -422,7 +409,7 @@ func TestPasswordFileOfAMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.launch()
-	poll(t, func() error { _, err := os.Stat(filepath.Join(b.data, "passwords.json")); return err })
+	poll.Within(waitTimeout).Succeeds(t, func() error { _, err := os.Stat(filepath.Join(b.data, "passwords.json")); return err })
 	for _, m := range []*member{a, b, c} {
 		m.stop()
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // request returns the body of a response of the node's HTTP APIs.
@@ -51,7 +53,7 @@ func sumSeries(nodes ...*member) map[string]float64 {
 // awaitSums waits until the series of some nodes add up to the wanted values.
 func awaitSums(t *testing.T, want map[string]float64, nodes ...*member) {
 	t.Helper()
-	poll(t, func() error {
+	poll.Within(waitTimeout).Succeeds(t, func() error {
 		sums := sumSeries(nodes...)
 		var wrong []string
 		for series, value := range want {
@@ -94,7 +96,7 @@ func TestMonitoringOfACluster(t *testing.T) {
 	}
 	// A young cluster still balances its leaderships, and a new leader counts again what its predecessor had not committed. So the
 	// round is repeated until it has counted exactly one discard and one acknowledgement.
-	poll(t, func() error {
+	poll.Within(waitTimeout).Succeeds(t, func() error {
 		before := sumSeries(a, b, c)
 		publishTwo()
 		if d, ok, err := ch.Get("orders", false); !ok || d.Ack(false) != nil {
@@ -145,7 +147,7 @@ func TestCloseConnectionsOfAllNodes(t *testing.T) {
 			if e := <-closed; e == nil || e.Code != amqp.ConnectionForced {
 				t.Errorf("connection %s has ended with %v", name, e)
 			}
-			poll(t, func() error {
+			poll.Within(waitTimeout).Succeeds(t, func() error {
 				if list := m.request("GET", "/v1/list/connections?name="+name); strings.Contains(list, name) {
 					return errors.New(list)
 				}
@@ -171,7 +173,7 @@ func TestCloseConnectionsOfAllNodes(t *testing.T) {
 
 	last := connect(b, "fifth")
 	c.kill()
-	poll(t, func() error { // the node may only have paused, and keeps its clients for that long
+	poll.Within(waitTimeout).Succeeds(t, func() error { // the node may only have paused, and keeps its clients for that long
 		answer := a.request("DELETE", "/api/connections/username/guest")
 		if answer == "" {
 			return nil
@@ -197,7 +199,7 @@ func TestEndSessionOfAnotherNode(t *testing.T) {
 	if _, err := device.Connect(t.Context(), &paho.Connect{ClientID: "pump", CleanStart: true}); err != nil {
 		t.Fatal(err)
 	}
-	poll(t, func() error {
+	poll.Within(waitTimeout).Succeeds(t, func() error {
 		if session := a.request("GET", "/v1/session?clientID=pump"); !strings.Contains(session, `"connection":`) {
 			return errors.New(session)
 		}
@@ -229,7 +231,7 @@ func TestTakeoverAtTheConnectionLimit(t *testing.T) {
 	awaitSums(t, map[string]float64{"turnstone_sessions": 1, "turnstone_consumers": 1, "rabbitmq_connections": 1}, a, b, c)
 	a.awaitMembers(`"clients":1`)
 	id := strings.TrimSpace(c.expect(0, "", "connections", "-o", "name"))
-	poll(t, func() error {
+	poll.Within(waitTimeout).Succeeds(t, func() error {
 		if session := a.request("GET", "/v1/session?clientID=pump"); !strings.Contains(session, `"connection":`+id) {
 			return fmt.Errorf("the session lacks connection %s: %s", id, session)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // connectDevice logs a device in with its token.
@@ -28,7 +29,7 @@ func connectDevice(t *testing.T, address, name, token string) (mqtt.Client, erro
 // awaitState waits until a device has a state.
 func awaitState(t *testing.T, api *client.Client, name string, want client.DeviceState) (d client.Device) {
 	t.Helper()
-	poll(t, func() (err error) {
+	poll.Within(waitTimeout).Succeeds(t, func() (err error) {
 		if d, err = api.Device(t.Context(), "", name); err == nil && d.State != want {
 			return fmt.Errorf("device %q is %s, and not %s", name, d.State, want)
 		}
@@ -60,7 +61,7 @@ func TestAddedDeviceWorksAndLeavesNoSecret(t *testing.T) {
 		t.Errorf("connections: %+v", d.Connections)
 	}
 	device.Publish("$devices/pump-1/document/merge", 1, false, `{"body": {"serial": 18446744073709551617}}`).Wait()
-	poll(t, func() error {
+	poll.Within(waitTimeout).Succeeds(t, func() error {
 		_, err := api.Document(t.Context(), client.DocumentKey{Device: "pump-1"})
 		return err
 	})
@@ -114,7 +115,7 @@ func TestDeviceStateInACluster(t *testing.T) {
 	}
 	a.expect(0, "pump   connected", "devices")
 	c.kill()
-	poll(t, func() error { // the state is unknown for as long as the others wait for the member
+	poll.Within(waitTimeout).Succeeds(t, func() error { // the state is unknown for as long as the others wait for the member
 		d, err := a.api("guest", "guest").Device(t.Context(), "", "pump")
 		if d.State == client.DeviceConnected {
 			return errors.New("the device is still connected")

@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // variables returns the settings of a node as a pod has them, and then some more.
@@ -53,7 +54,7 @@ func (m *member) fill() {
 	m.t.Helper()
 	m.expect(0, "created", "queues", "declare", "orders")
 	m.expect(0, "published", "pub", "--queue", "orders", "kept")
-	poll(m.t, func() error {
+	poll.Within(waitTimeout).Succeeds(m.t, func() error {
 		if out := m.expect(0, "", "queues", "-o", "json"); !strings.Contains(out, `"messages":1`) {
 			return errors.New(out)
 		}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 func TestQuorumCriticalCheckFailsForANeededMember(t *testing.T) {
@@ -17,7 +19,7 @@ func TestQuorumCriticalCheckFailsForANeededMember(t *testing.T) {
 	a, b, _ := newCluster(t)
 	awaitCheck := func(want int) {
 		t.Helper()
-		poll(t, func() error {
+		poll.Within(waitTimeout).Succeeds(t, func() error {
 			r, err := http.Get("http://guest:guest@" + b.http + "/api/health/checks/node-is-quorum-critical") //nolint:noctx // the test's timeout ends it
 			if err != nil {
 				return err
@@ -38,7 +40,7 @@ func TestStatusNamesAMissingMember(t *testing.T) {
 	a, b, _ := newCluster(t)
 	a.kill()
 	b.awaitMembers(`"responds":false`)
-	poll(t, func() error { // the election may make the node unready for a moment
+	poll.Within(waitTimeout).Succeeds(t, func() error { // the election may make the node unready for a moment
 		var out bytes.Buffer
 		if turnstone("", &out, &out, "status", "--url", "http://"+b.http) != 0 || !strings.Contains(out.String(), "a (does not respond), b, c") {
 			return errors.New(out.String())

@@ -27,6 +27,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // The fields of links and rules that can hold text, by their types. A field with a secret also needs a place in plantNative.
@@ -234,7 +235,7 @@ func (g *garden) publish() {
 // awaitUse waits until the web service has got the secrets with some names, and forgets its requests.
 func (g *garden) awaitUse(names ...string) {
 	g.t.Helper()
-	poll(g.t, func() error {
+	poll.Within(waitTimeout).Succeeds(g.t, func() error {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for _, name := range names {
@@ -360,7 +361,7 @@ func TestPlantedSecretsAreFoundNowhere(t *testing.T) {
 	g.awaitUse(append(strings.Fields(`token-as-user socket-path socket-query rule-path rule-query rule-password rule-header rule-named error-path error-header
 		connector-path connector-header action-path action-header action-mixed aws-path aws-query aws-header`), usedByHook...)...)
 	for _, name := range strings.Fields("hook closed amqp091 amqp10 mqtt socket nowhere shovel imported") {
-		poll(t, func() error {
+		poll.Within(waitTimeout).Succeeds(t, func() error {
 			if shown := g.run(0, "", "links", "show", name); !strings.Contains(shown, "retrying") {
 				return fmt.Errorf("the link has not failed: %s", shown)
 			}
@@ -425,7 +426,7 @@ func TestOnlyAnEncryptedBackupHasTheKeys(t *testing.T) {
 
 	expect(t, 0, "without encryption.key", "restore", "--data", path("keyless"), path("plain"))
 	g.serve(t, path("keyless"))
-	poll(t, func() error {
+	poll.Within(waitTimeout).Succeeds(t, func() error {
 		if shown := g.run(0, "", "links", "show", "hook"); !strings.Contains(shown, "the encryption key is missing") {
 			return fmt.Errorf("the link does not say what it lacks: %s", shown)
 		}
@@ -460,7 +461,7 @@ func TestMembersShareTheirEncryptionKey(t *testing.T) {
 		t.Fatal("a secret is stored before the members have its key")
 	}
 	c.launch("--join").awaitReadiness("")
-	poll(t, func() error {
+	poll.Within(waitTimeout).Succeeds(t, func() error {
 		if shown := c.expect(0, "", "links", "show", "l"); key(c) != key(a) || !strings.Contains(shown, "running") {
 			return fmt.Errorf("the member that was away lacks the key, or the link does not run: %s", shown)
 		}

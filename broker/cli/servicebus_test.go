@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 func TestServiceBusDialect(t *testing.T) {
@@ -46,7 +47,7 @@ func TestServiceBusDialect(t *testing.T) {
 		return string(body)
 	}
 	for _, scheme := range []string{"http://", "https://"} {
-		poll(t, func() error {
+		poll.Within(waitTimeout).Succeeds(t, func() error {
 			if got := get(scheme + p.address("sb") + "/health"); !strings.Contains(got, `"healthy"`) {
 				return fmt.Errorf("health: %s", got)
 			}

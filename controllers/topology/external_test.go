@@ -17,6 +17,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 )
 
@@ -24,7 +25,7 @@ import (
 func (b *broker) connection(ctx context.Context, namespace, name string) *corev1.Secret {
 	GinkgoHelper()
 	s := &corev1.Secret{ObjectMeta: in(namespace, name), StringData: map[string]string{
-		"url": b.url(), "username": "admin", "password": "secret", "ca.crt": string(b.authority.pem),
+		"url": b.url(), "username": "admin", "password": "secret", "ca.crt": string(certs.PEM(b.authority)),
 	}}
 	Expect(api.Create(ctx, s)).To(Succeed())
 	return s

@@ -2,14 +2,8 @@ package topology_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
-	"math/big"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -38,6 +32,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/controllers/undecodable"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -72,31 +67,10 @@ var _ = BeforeSuite(func() {
 	Expect(err).NotTo(HaveOccurred())
 })
 
-// authority is a certificate authority with a certificate for one broker.
-type authority struct {
-	pem  []byte
-	leaf tls.Certificate
-}
-
-func newAuthority(name string) authority {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	Expect(err).NotTo(HaveOccurred())
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, DNSNames: []string{name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	Expect(err).NotTo(HaveOccurred())
-	return authority{
-		pem:  pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		leaf: tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key},
-	}
-}
-
 // broker is a real broker behind its real admin API, with the Kubernetes objects that the operator makes for a broker.
 type broker struct {
 	namespace, name string
-	authority       authority
+	authority       tls.Certificate
 	disk            *vfs.Memory
 	incarnations    map[*vfs.Memory]string
 
@@ -163,12 +137,12 @@ func makeBroker(ctx context.Context) *broker {
 	ns.GenerateName = "topology-"
 	Expect(api.Create(ctx, ns)).To(Succeed())
 	b := &broker{namespace: ns.Name, name: "broker", disk: vfs.NewMemory(), incarnations: map[*vfs.Memory]string{}}
-	b.authority = newAuthority(b.name + "." + b.namespace + ".svc")
+	b.authority = certs.SelfSigned("", b.name+"."+b.namespace+".svc", "127.0.0.1")
 	mb := &v1.MessageBroker{}
 	mb.Namespace, mb.Name = b.namespace, b.name
 	Expect(api.Create(ctx, mb)).To(Succeed())
 	b.secret(ctx, connection.AdminSecret(b.name), map[string]string{"username": brokertest.User, "password": brokertest.Password})
-	b.secret(ctx, connection.AuthoritySecret(b.name), map[string]string{"ca.crt": string(b.authority.pem)})
+	b.secret(ctx, connection.AuthoritySecret(b.name), map[string]string{"ca.crt": string(certs.PEM(b.authority))})
 	b.start()
 	running.Store(b.namespace, b)
 	return b
@@ -192,7 +166,7 @@ func (b *broker) start() {
 	b.serves = b.node
 	b.traffic.Unlock()
 	b.server = httptest.NewUnstartedServer(b)
-	b.server.TLS = &tls.Config{Certificates: []tls.Certificate{b.authority.leaf}}
+	b.server.TLS = &tls.Config{Certificates: []tls.Certificate{b.authority}}
 	b.server.StartTLS()
 }
 

@@ -13,15 +13,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // serve runs a proxy until stop is called or the test ends, and returns its URL.
 func serve(t *testing.T, dial func(context.Context) (net.Conn, error)) (url string, stop func()) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := sockets.Listen(t)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- Proxy{Dial: dial, Log: log.New(t.Output(), "", 0)}.Serve(ctx, l) }() // ends with the test

@@ -104,10 +104,7 @@ func (f *deviceFleet) register(count int) error {
 		if n > 0 && n%progressEvery == 0 {
 			f.progress("%d of %d devices", n, count)
 		}
-		certificate, err := f.issuer.Issue(thingName(n))
-		if err != nil {
-			return err
-		}
+		certificate := f.issuer.Issue(thingName(n))
 		if f.certificates != nil {
 			f.certificates[n] = certificate
 		}

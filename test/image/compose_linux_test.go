@@ -2,13 +2,7 @@ package image_test
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -18,11 +12,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"sigs.k8s.io/yaml"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 )
 
 // A service is the part of a Compose service that concerns its container.
@@ -226,7 +221,11 @@ ssl_options.verify = verify_peer
 ssl_options.fail_if_no_peer_cert = true
 ssl_options.depth = 1
 `})
-	both, trusted := selfSigned(t, filepath.Join(dir, "both.pem"))
+	both := certs.SelfSigned("test", host)
+	trusted := certs.Pool(both)
+	if err := os.WriteFile(filepath.Join(dir, "both.pem"), append(certs.PEM(both), certs.KeyPEM(both)...), 0o644); err != nil {
+		t.Fatal(err)
+	}
 	if c = i.up(t, dir); !c.logged("started TLS (SSL) listener on [::]:5671") {
 		t.Errorf("the log lacks the line of the listener: %v", c.log)
 	}
@@ -240,24 +239,6 @@ ssl_options.depth = 1
 			t.Errorf("port %s, which has no TLS, is open", port)
 		}
 	}
-}
-
-// selfSigned writes a certificate with its key, which serves as server, client and authority.
-func selfSigned(t *testing.T, file string) (tls.Certificate, *x509.CertPool) {
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
-	template := &x509.Certificate{
-		IsCA: true, BasicConstraintsValid: true, IPAddresses: []net.IP{net.ParseIP(host)}, NotAfter: time.Now().Add(time.Hour),
-		Subject: pkix.Name{CommonName: "test"},
-	}
-	text := append(
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))(t)}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))(t)})...)
-	if err := os.WriteFile(file, text, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(text)
-	return must(tls.X509KeyPair(text, text))(t), pool
 }
 
 // The default image has no shell, and reads the files of both brokers.

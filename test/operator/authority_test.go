@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 )
 
 var _ = Describe("The authority of a MessageBroker", func() {
@@ -138,13 +139,9 @@ func authorityWithRSA() certificate.Pair {
 	GinkgoHelper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	Expect(err).NotTo(HaveOccurred())
-	own := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "git"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, own, own, &key.PublicKey, key)
-	Expect(err).NotTo(HaveOccurred())
+	own := certs.IssueForKey(nil, &x509.Certificate{Subject: pkix.Name{CommonName: "git"}, IsCA: true, BasicConstraintsValid: true}, key)
 	return certificate.Pair{
-		Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		Certificate: certs.PEM(own),
 		Key:         pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}),
 	}
 }

@@ -3,14 +3,10 @@ package operator_test
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
+	"crypto/x509/pkix"
 	"fmt"
-	"math/big"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -28,6 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 )
 
 // serial is the serial number of the certificate that a listener shows.
@@ -359,27 +356,20 @@ func installKind(ctx context.Context, group, kind, plural string) {
 }
 
 // devices is an authority of clients.
-type devices struct {
-	ca  *x509.Certificate
-	key any
-}
+type devices struct{ ca tls.Certificate }
 
 func newDevices(ca certificate.Pair) devices {
 	GinkgoHelper()
-	leaf, err := ca.Leaf()
+	pair, err := tls.X509KeyPair(ca.Certificate, ca.Key)
 	Expect(err).NotTo(HaveOccurred())
-	block, _ := pem.Decode(ca.Key)
-	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	Expect(err).NotTo(HaveOccurred())
-	return devices{leaf, key}
+	return devices{pair}
 }
 
 // login connects by MQTT with a certificate for a name and returns the return code; 255 if the connection was refused.
 func (d devices) login(address, name string) byte {
 	GinkgoHelper()
 	const refused = 255
-	pair, err := d.client(name)
-	Expect(err).NotTo(HaveOccurred())
+	pair := certs.Issue(&d.ca, &x509.Certificate{Subject: pkix.Name{CommonName: name}, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair}})
 	if err != nil {
 		return refused
@@ -394,18 +384,4 @@ func (d devices) login(address, name string) byte {
 		return refused
 	}
 	return answer[3]
-}
-
-func (d devices) client(name string) (tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}
-	template.Subject.CommonName = name
-	der, err := x509.CreateCertificate(rand.Reader, template, d.ca, &key.PublicKey, d.key)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
@@ -60,10 +61,7 @@ type life struct {
 
 // configure writes the configuration file.
 func (b *broker) configure(shards int) error {
-	cert, key, err := certificate(b.dir)
-	if err != nil {
-		return err
-	}
+	c, cert, key := certs.SelfSigned("localhost", "127.0.0.1"), b.file("cert.pem"), b.file("key.pem")
 	config := map[string]any{
 		"dataDir":    b.data(),
 		"listeners":  []string{"mqtt://127.0.0.1:0", "mqtts://127.0.0.1:0", "ws://127.0.0.1:0", "wss://127.0.0.1:0", "amqp://127.0.0.1:0", "amqps://127.0.0.1:0", "sb://127.0.0.1:0", "iot://127.0.0.1:0", "http://127.0.0.1:0"},
@@ -80,7 +78,7 @@ func (b *broker) configure(shards int) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(b.file("broker.yaml"), text, 0o600)
+	return errors.Join(os.WriteFile(cert, certs.PEM(c), 0o600), os.WriteFile(key, certs.KeyPEM(c), 0o600), os.WriteFile(b.file("broker.yaml"), text, 0o600))
 }
 
 func (b *broker) file(name string) string { return filepath.Join(b.dir, name) }

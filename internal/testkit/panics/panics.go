@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // Conn is a connection without a socket of its own, like one over TLS.
@@ -34,18 +36,6 @@ func (c *Conn) Write(b []byte) (int, error) {
 // Pair returns both ends of a connection on loopback.
 func Pair(t testing.TB) (client net.Conn, server *Conn) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close() //nolint:errcheck // it has accepted
-	if client, err = net.Dial("tcp", l.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { client.Close() }) //nolint:errcheck // it may be closed
-	accepted, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	client, accepted := sockets.Pair(t)
 	return client, &Conn{Conn: accepted}
 }

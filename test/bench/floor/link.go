@@ -1,14 +1,11 @@
 package floor
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"math/big"
 	"net"
 	"sync"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/test/bench/mqtt"
 	"github.com/turnstone-mq/turnstone/test/bench/wire"
 )
@@ -64,14 +61,5 @@ func (l *link) close() {
 
 // listenForLinks listens with a certificate of its own making.
 func listenForLinks(address string) (net.Listener, error) {
-	public, private, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		return nil, err
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	if err != nil {
-		return nil, err
-	}
-	return tls.Listen("tcp", address, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: private}}})
+	return tls.Listen("tcp", address, &tls.Config{Certificates: []tls.Certificate{certs.SelfSigned("floor")}})
 }

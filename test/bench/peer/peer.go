@@ -186,7 +186,7 @@ func (b *Broker) launch(ctx context.Context) error {
 	}
 	b.process = p
 	for _, protocol := range b.peer.Protocols {
-		if err := p.Await(ctx, protocol, func(context.Context) error { return loopback.Probe("tcp", b.Address(protocol)) }); err != nil {
+		if err := p.Await(ctx, protocol, func(context.Context) error { return loopback.Probe(b.Address(protocol)) }); err != nil {
 			output, _ := p.Log()
 			return fmt.Errorf("it does not answer: %w\n%s", err, strings.TrimSpace(output))
 		}

@@ -17,7 +17,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
@@ -149,16 +148,6 @@ func (s *site) apply(changes ...object.Change) {
 	for _, r := range process.Must(s.admin().Apply(s.Context(), client.ApplyRequest{Changes: changes})).Results {
 		if r.Reason != "" {
 			s.Fatalf("%s: %s", r.Key, r.Message)
-		}
-	}
-}
-
-// await polls for a state that the broker does not announce, such as a rule's counts or a new leader.
-func (s *site) await(what string, holds func() bool) {
-	s.Helper()
-	for deadline := time.Now().Add(process.WaitTimeout); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.Fatalf("it is still not true that %s", what)
 		}
 	}
 }

@@ -225,7 +225,7 @@ func rules(s *site) {
 
 	b.publish("~/f/loop", "0")
 	admin := s.admin()
-	s.await("the loop has ended", func() bool {
+	process.Patience.Until(s, "the loop has ended", func() bool {
 		all := process.Must(admin.Rules(s.Context(), client.Query{Name: "loop"}))
 		return len(all) == 1 && all[0].Looped == 1
 	})
@@ -255,7 +255,7 @@ func failover(s *site) {
 	for i := range feeds {
 		var page client.FleetPage[client.Point]
 		name := fmt.Sprintf("%s/feeds/f%d", s.user, i)
-		s.await("the cluster serves again", func() bool {
+		process.Patience.Until(s, "the cluster serves again", func() bool {
 			var err error
 			page, err = s.admin().Points(s.Context(), client.SeriesKey{Name: name}, client.PointQuery{})
 			return err == nil

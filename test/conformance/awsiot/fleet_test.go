@@ -3,13 +3,7 @@ package awsiot_test
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/json"
-	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
@@ -18,9 +12,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -41,14 +35,8 @@ type fleet struct {
 
 func newFleet(t *testing.T) *fleet {
 	f := &fleet{t, t.TempDir()}
-	key := process.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	c := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "localhost"}, DNSNames: []string{"localhost"}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
-	}
+	certs.Write(t, certs.SelfSigned("localhost", "localhost"), f.dir, "tls")
 	for name, content := range map[string][]byte{
-		"tls.crt":        pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: process.Must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))}),
-		"tls.key":        pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: process.Must(x509.MarshalPKCS8PrivateKey(key))}),
 		"secret":         []byte(object.NewAccessKey()),
 		"turnstone.yaml": []byte(strings.ReplaceAll(configuration, "DIR", f.dir)),
 	} {

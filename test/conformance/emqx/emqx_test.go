@@ -4,6 +4,7 @@ package emqx_test
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -14,7 +15,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
@@ -113,13 +113,12 @@ func (b broker) call(request, body string, status int, part string) string {
 // await repeats a request until its response has a part.
 func (b broker) await(request, part string) {
 	b.Helper()
-	for deadline, tick := time.Now().Add(process.WaitTimeout), time.Tick(20*time.Millisecond); ; <-tick {
-		if _, response := b.send(request, ""); has(response, part) {
-			return
-		} else if time.Now().After(deadline) {
-			b.Fatalf("%s: %s\nwant %s", request, response, part)
+	process.Patience.Succeeds(b, func() error {
+		if _, response := b.send(request, ""); !has(response, part) {
+			return fmt.Errorf("%s: %s\nwant %s", request, response, part)
 		}
-	}
+		return nil
+	})
 }
 
 // has reports whether a text has a part. A part in JSON may leave out the members of objects, and any other part is a substring.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -84,7 +85,7 @@ func TestBridgesCarryTopicsBothWays(t *testing.T) {
 		here.device().subscribe(p + "a.b")(p + "a.b=2")
 		here.awaitLink(c.protocol, "has moved each message once", func(l client.Link) bool { return l.Moved == 5 && l.Errors == 0 })
 		here.delete(object.KindLink, c.protocol)
-		there.await(func() error {
+		poll.Within(there.patience).Succeeds(there, func() error {
 			page, err := there.admin.ListSessions(t.Context(), client.Query{Name: "^ts", Regex: true})
 			if err == nil && slices.ContainsFunc(page.Items, func(s client.Session) bool { return len(s.Subscriptions) > 0 || s.Connection != 0 }) {
 				err = fmt.Errorf("the link's session still collects messages: %+v", page.Items)

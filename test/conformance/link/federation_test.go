@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -22,7 +23,7 @@ func (b *broker) federate(upstream *broker, fields string) {
 // awaitKeys waits until an exchange has bindings to other exchanges with exactly some keys.
 func (b *broker) awaitKeys(exchange string, want ...string) {
 	b.Helper()
-	b.await(func() error {
+	poll.Within(b.patience).Succeeds(b, func() error {
 		page, err := b.admin.ListBindings(b.Context(), client.Query{Source: exchange})
 		var keys []string
 		for _, binding := range page.Items {

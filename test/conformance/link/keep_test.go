@@ -16,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -161,7 +162,7 @@ func backlogsNeedAWord(here, there *broker) {
 		here.discard(c.key.Kind, c.key.Name)
 	}
 	here.awaitQueue("link:b-link", -1)
-	there.await(func() error {
+	poll.Within(there.patience).Succeeds(there, func() error {
 		if left := process.Must(there.admin.ListQueues(there.Context(), client.Query{Name: ":b-remote"})).Items; len(left) > 0 {
 			return fmt.Errorf("the discarded queue %q is still there", left[0].Name)
 		}
@@ -194,7 +195,7 @@ func deletionsLoseNothing(here, there *broker) {
 		for range c.rounds {
 			start()
 			published := c.peer.publishWhileRouted(name)
-			here.await(func() error {
+			poll.Within(here.patience).Succeeds(here, func() error {
 				if r := here.try(c.key, ""); r.Outcome != object.Deleted {
 					return errors.New(r.Message)
 				}
@@ -203,7 +204,7 @@ func deletionsLoseNothing(here, there *broker) {
 			routed += process.Receive(here, "the end of the route", published)
 		}
 		start()
-		here.await(func() error {
+		poll.Within(here.patience).Succeeds(here, func() error {
 			if q := process.Must(here.admin.Queue(here.Context(), "/", name)).Queue; q.Ready < routed {
 				return fmt.Errorf("%s has moved %d of %d confirmed messages", c.key, q.Ready, routed)
 			}
@@ -328,7 +329,7 @@ func (b *broker) giveBack(queue string, want int) {
 
 func (b *broker) awaitFates(queue string, want client.Fates) {
 	b.Helper()
-	b.await(func() error {
+	poll.Within(b.patience).Succeeds(b, func() error {
 		if got := process.Must(b.admin.Queue(b.Context(), "/", queue)).Queue.Fates; got != want {
 			return fmt.Errorf("queue %q has the fates %+v, want %+v", queue, got, want)
 		}
@@ -352,7 +353,7 @@ func standbysRepeatNothing(here, there *broker) {
 	here.link("standby", client.LinkPaused, `%s, "paused": true, "standbyFor": {"urls": [%q]}`, spec, old.URL)
 	here.awaitLink("standby", "has stopped its former revision", func(l client.Link) bool { return l.Node != "" })
 	there.publish("standby", "", 0, 30)
-	here.await(func() error {
+	poll.Within(here.patience).Succeeds(here, func() error {
 		queues := process.Must(there.admin.ListQueues(here.Context(), client.Query{Name: ":standby"})).Items
 		if q := queues[0]; q.Ready+q.Unacked > 0 {
 			return fmt.Errorf("queue %q has %d messages", q.Name, q.Ready+q.Unacked)

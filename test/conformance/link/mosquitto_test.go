@@ -15,6 +15,7 @@ import (
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/outage"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
@@ -23,41 +24,29 @@ import (
 type mosquitto struct {
 	*broker
 	address, dir, configuration string
-	cmd                         *exec.Cmd
+	server                      *loopback.Process
 }
 
 func (b *broker) newMosquitto() *mosquitto {
 	if _, err := os.Stat(mosquittoProgram); err != nil {
 		b.Skipf("this test needs the package mosquitto: %v", err)
 	}
-	dir, free := b.TempDir(), process.Must(net.Listen("tcp", "127.0.0.1:0"))
-	check(b, free.Close())
-	return &mosquitto{broker: b, address: free.Addr().String(), dir: dir, configuration: filepath.Join(dir, "mosquitto.conf")}
+	dir := b.TempDir()
+	return &mosquitto{broker: b, address: process.FreeAddresses(b.T, "mqtt")["mqtt"], dir: dir, configuration: filepath.Join(dir, "mosquitto.conf")}
 }
 
 const mosquittoProgram = "/usr/sbin/mosquitto"
 
 // start runs the Mosquitto with further lines of configuration, and waits for its listener.
 func (m *mosquitto) start(settings string) {
-	if m.cmd == nil {
-		m.Cleanup(func() { m.stop(syscall.SIGKILL) })
-	}
 	_, port, _ := net.SplitHostPort(m.address)
 	check(m, os.WriteFile(m.configuration, fmt.Appendf(nil, "user root\nlistener %s 127.0.0.1\n%s", port, settings), 0o600))
-	m.cmd = exec.Command(mosquittoProgram, "-c", m.configuration)
-	check(m, m.cmd.Start())
-	m.await(func() error {
-		conn, err := net.Dial("tcp", m.address)
-		if err == nil {
-			err = conn.Close()
-		}
-		return err
-	})
+	m.server = process.Serve(m.T, exec.Command(mosquittoProgram, "-c", m.configuration), m.address)
 }
 
 func (m *mosquitto) stop(signal syscall.Signal) {
-	check(m, m.cmd.Process.Signal(signal))
-	m.cmd.Wait() //nolint:errcheck // it has got a signal
+	check(m, m.server.Signal(signal))
+	<-m.server.Done()
 }
 
 // withClient calls a function with a client that has a persistent session, if the broker is there.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
@@ -32,7 +33,7 @@ func (b *broker) rule(name, sql, format string, args ...any) {
 
 func (b *broker) awaitRule(name, what string, holds func(client.Rule) bool) (r client.Rule) {
 	b.Helper()
-	b.await(func() error {
+	poll.Within(b.patience).Succeeds(b, func() error {
 		rules, err := b.admin.Rules(b.Context(), client.Query{Name: "^" + name + "$", Regex: true})
 		if r = (client.Rule{}); len(rules) > 0 {
 			r = rules[0]
@@ -395,7 +396,7 @@ func TestRulesWaitForMemory(t *testing.T) {
 		b.rule(fmt.Sprint(n), `SELECT payload FROM "in"`, `"actions": [{"queue": {"name": "out", "payload": %q}}]`, strings.Repeat("${payload}", 48))
 	}
 	b.device().publish("in", strings.Repeat("x", 64<<10), false)
-	b.await(func() error {
+	poll.Within(b.patience).Succeeds(b, func() error {
 		all, err := b.admin.Rules(b.Context(), client.Query{})
 		if !slices.ContainsFunc(all, func(r client.Rule) bool { return strings.Contains(r.Error, "no memory for the outputs of a rule") }) {
 			return cmp.Or(err, errors.New("no rule waits for memory"))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -99,7 +100,7 @@ func TestExchangesGatherWhileALinkIsPaused(t *testing.T) {
 	const spec = `"source": {"exchange": "amq.topic", "routingKey": "a.*"}, "target": %s, "selector": "JMSMessageID <> 'ID:1' AND JMSMessageID <> '1'", "paused": %v`
 	here.link("l", client.LinkPaused, spec, there.end("amqp", `"queue": "q"`), true)
 	here.awaitQueue("link:l", 0)
-	here.await(func() error {
+	poll.Within(here.patience).Succeeds(here, func() error {
 		route, err := here.admin.Route(t.Context(), client.RouteRequest{Exchange: "amq.topic", RoutingKey: "a.b"})
 		if err == nil && len(route.Queues) == 0 {
 			err = fmt.Errorf("no route yet")
@@ -222,7 +223,7 @@ func TestAChangedLinkLosesItsFormerBinding(t *testing.T) {
 
 	here.put(object.KindLink, "l", fmt.Sprintf(`{"user": %q, "source": %s, "paused": true}`, user, there.end("amqp", `"exchange": "amq.direct"`)))
 	here.delete(object.KindLink, "l") // before the change has started it again
-	there.await(func() error {
+	poll.Within(there.patience).Succeeds(there, func() error {
 		page, err := there.admin.ListQueues(t.Context(), client.Query{})
 		if err == nil && len(page.Items) > 0 {
 			err = fmt.Errorf("queue %q is left", page.Items[0].Name)

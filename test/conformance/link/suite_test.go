@@ -2,7 +2,6 @@
 package link_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -94,7 +94,7 @@ func (b *broker) link(name string, state client.LinkState, format string, args .
 // awaitLink waits until a link meets a condition. A link that does not exist is the zero one.
 func (b *broker) awaitLink(name, what string, holds func(client.Link) bool) (l client.Link) {
 	b.Helper()
-	b.await(func() error {
+	poll.Within(b.patience).Succeeds(b, func() error {
 		links, err := b.admin.Links(b.Context(), client.Query{Name: "^" + name + "$", Regex: true})
 		if l = (client.Link{}); len(links) > 0 {
 			l = links[0]
@@ -110,29 +110,13 @@ func (b *broker) awaitLink(name, what string, holds func(client.Link) bool) (l c
 // awaitQueue waits until a queue has a number of messages; -1 is a queue that does not exist.
 func (b *broker) awaitQueue(name string, messages int) {
 	b.Helper()
-	b.await(func() error {
+	poll.Within(b.patience).Succeeds(b, func() error {
 		q, err := b.admin.Queue(b.Context(), "/", name)
 		if has := q.Queue.Ready + q.Queue.Unacked; (err != nil) != (messages < 0) || err == nil && has != messages {
 			return fmt.Errorf("queue %q has %d messages and not %d (%v)", name, has, messages, fmt.Sprint(err))
 		}
 		return nil
 	})
-}
-
-// await calls a function until it succeeds.
-func (b *broker) await(try func() error) {
-	b.Helper()
-	ctx, cancel := context.WithTimeout(b.Context(), b.patience)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for err := try(); err != nil; err = try() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			b.Fatal(err)
-		}
-	}
 }
 
 // channel returns a channel in confirm mode, on a connection of its own.

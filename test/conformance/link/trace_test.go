@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -23,7 +24,7 @@ func (b *broker) trace(name, fields string) (expect func(...string) []string) {
 	var after string
 	return func(wanted ...string) []string {
 		b.Helper()
-		b.await(func() error {
+		poll.Within(b.patience).Succeeds(b, func() error {
 			page, err := b.admin.Trace(b.Context(), "/", name, after)
 			if err != nil {
 				return err
@@ -68,7 +69,7 @@ func TestTracesExplainWhatBecomesOfMessages(t *testing.T) {
 	pump.publish("t/open/a", "seen", false)
 	seen("t/open/a=seen")
 	screen.client.Disconnect(1000)
-	b.await(func() error {
+	poll.Within(b.patience).Succeeds(b, func() error {
 		if s, err := b.admin.Session(b.Context(), "/", "screen"); err != nil || s.Connection != 0 {
 			return fmt.Errorf("the subscriber is still there (%v)", fmt.Sprint(err))
 		}

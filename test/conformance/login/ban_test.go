@@ -73,7 +73,7 @@ func TestBanInEveryProtocol(t *testing.T) {
 	if err := process.Receive(t, "connection.close", closed); err.Code != amqp091.ConnectionForced || !strings.Contains(err.Reason, "banned") {
 		t.Errorf("AMQP 0-9-1 ends with %v", err)
 	}
-	eventually(t, "AMQP 1.0 ends", func() bool { return link.Err() != nil })
+	process.Patience.Until(t, "AMQP 1.0 ends", func() bool { return link.Err() != nil })
 	if err, ok := errors.AsType[*amqp.ConnError](link.Err()); !ok || err.RemoteErr == nil || err.RemoteErr.Condition != amqp.ErrCondUnauthorizedAccess {
 		t.Errorf("AMQP 1.0 ends with %v", link.Err())
 	}
@@ -97,14 +97,14 @@ func TestFlappingBansOnlyItsClient(t *testing.T) {
 	for range 4 * b.Nodes() { // each connection is taken over
 		b.connect(&paho.Connect{CleanStart: true, ClientID: "victim"})
 	}
-	eventually(t, "the client is banned", func() bool {
+	process.Patience.Until(t, "the client is banned", func() bool {
 		d, code := b.connect(&paho.Connect{CleanStart: true, ClientID: "pump"})
 		if code == success {
 			d.Disconnect(&paho.Disconnect{}) //nolint:errcheck // the ban may have come first
 		}
 		return code == banned
 	})
-	eventually(t, "the ban is listed", func() bool { return len(bans()) > 0 }) // one node may refuse the client before another has the ban
+	process.Patience.Until(t, "the ban is listed", func() bool { return len(bans()) > 0 }) // one node may refuse the client before another has the ban
 	all := bans()
 	if len(all) != 1 || all[0].Name() != "client=pump,user=anonymous,network=127.0.0.1/32" || !all[0].Automatic {
 		t.Fatalf("the bans are %+v", all)
@@ -112,11 +112,11 @@ func TestFlappingBansOnlyItsClient(t *testing.T) {
 	if _, code := b.connect(&paho.Connect{CleanStart: true, ClientID: "pump", Username: "root", Password: []byte("secret")}); code != success {
 		t.Errorf("another user with that client id gets %#x", code)
 	}
-	eventually(t, "the ban is shortened", func() bool { // a slow request would bring an expiry in the past
+	process.Patience.Until(t, "the ban is shortened", func() bool { // a slow request would bring an expiry in the past
 		all[0].Expires = time.Now().Add(3 * time.Second) // it outlasts the requests of other nodes for this ban
 		return root.Ban(b.Soon(), all[0]) == nil
 	})
-	eventually(t, "the ban is deleted", func() bool { return len(bans()) == 0 })
+	process.Patience.Until(t, "the ban is deleted", func() bool { return len(bans()) == 0 })
 }
 
 func TestOnlyManualBansCloseConnections(t *testing.T) {

@@ -12,13 +12,14 @@ import (
 
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // startWithCertificates runs a broker that gives the role staff to the workloads of the namespace shop, and admits anonymous clients
 // without TLS.
 func startWithCertificates(t *testing.T, a *authority, args ...string) broker {
-	certFile, keyFile := writePair(t, a.forLoopback())
+	certFile, keyFile := certs.Write(t, a.forLoopback(), t.TempDir(), "tls")
 	return start(t, `
   - name: mesh
     certificate: {name: uri}
@@ -54,7 +55,7 @@ func TestCertificatesAndListeners(t *testing.T) {
 // Only the node of a client knows its certificate. The messages that other nodes route must obey the certificate's placeholders too.
 func TestCertificatePlaceholdersHoldForMessagesOfAllNodes(t *testing.T) {
 	a := newAuthority(t)
-	certFile, keyFile := writePair(t, a.forLoopback())
+	certFile, keyFile := certs.Write(t, a.forLoopback(), t.TempDir(), "tls")
 	b := start(t, `
   - {name: devices, certificate: {name: common-name}, grants: [{match: {common-name: "*"}, roles: [unit]}]}
   - {name: users, internal: {}}

@@ -2,7 +2,6 @@ package login_test
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os/exec"
 	"strings"
@@ -10,7 +9,9 @@ import (
 
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -28,15 +29,16 @@ type directory struct {
 	authority     *authority
 	config        string
 	plain, secure string // URLs
-	cmd           *exec.Cmd
+	*loopback.Process
 }
 
 func startDirectory(t *testing.T, users int) *directory {
 	if _, err := exec.LookPath(slapd); err != nil {
 		t.Skip("needs Debian's package slapd")
 	}
-	d := &directory{t: t, authority: newAuthority(t), plain: "ldap://" + freeAddress(t), secure: "ldaps://" + freeAddress(t)}
-	certFile, keyFile := writePair(t, d.authority.forLoopback())
+	free := process.FreeAddresses(t, "ldap", "ldaps")
+	d := &directory{t: t, authority: newAuthority(t), plain: "ldap://" + free["ldap"], secure: "ldaps://" + free["ldaps"]}
+	certFile, keyFile := certs.Write(t, d.authority.forLoopback(), t.TempDir(), "tls")
 	memberOf := "overlay dynlist\ndynlist-attrset groupOfURLs memberURL member+memberOf@groupOfNames"
 	if users > 0 { // the overlay reads all members of all groups for each search
 		memberOf = ""
@@ -85,29 +87,11 @@ access to * by users read
 		t.Fatalf("load the directory: %v: %s", err, out)
 	}
 	d.begin()
-	t.Cleanup(d.kill)
 	return d
 }
 
-func freeAddress(t *testing.T) string {
-	l := process.Must(net.Listen("tcp", "127.0.0.1:0"))
-	check(t, l.Close())
-	return l.Addr().String()
-}
-
 func (d *directory) begin() {
-	d.cmd = exec.Command(slapd, "-d", "0", "-f", d.config, "-h", d.plain+" "+d.secure)
-	d.cmd.Stderr = d.t.Output()
-	check(d.t, d.cmd.Start())
-	eventually(d.t, "the directory listens", func() bool {
-		c, err := net.Dial("tcp", strings.TrimPrefix(d.secure, "ldaps://"))
-		return err == nil && c.Close() == nil
-	})
-}
-
-func (d *directory) kill() {
-	d.cmd.Process.Kill() //nolint:errcheck // it may have ended
-	d.cmd.Wait()         //nolint:errcheck // it was killed
+	d.Process = process.Serve(d.t, exec.Command(slapd, "-d", "0", "-f", d.config, "-h", d.plain+" "+d.secure), strings.TrimPrefix(d.secure, "ldaps://"))
 }
 
 // source returns an entry of auth.sources that searches with the broker's account, over StartTLS, and whose first server is down.
@@ -138,7 +122,7 @@ func TestDirectoryWithSearch(t *testing.T) {
 	b.expectLogin("ann", "right", unavailable)
 	replaceFile(t, passwordFile, "\ufeffbroker's\r\n")
 	for _, address := range b.NodeAddresses("http") {
-		eventually(t, "the new password is in force", func() bool {
+		process.Patience.Until(t, "the new password is in force", func() bool {
 			status, body := b.requestAt(address, http.MethodGet, "/api/whoami", basic("Ann@Example.org", "right"), "")
 			return status == http.StatusOK && strings.Contains(body, `"ann"`)
 		})
@@ -157,7 +141,7 @@ func TestDirectoryWithSearch(t *testing.T) {
 
 	b.OnOneNode("each node has its own cache")
 	b.expectLogin("ann", "right", success)
-	d.kill()
+	d.Kill()
 	b.expectLogin("ann", "right", success)
 	if status, body := b.request(http.MethodDelete, "/v1/login-cache", asRoot, ""); status != http.StatusOK {
 		t.Fatalf("drop the cache: %d %s", status, body)
@@ -165,7 +149,7 @@ func TestDirectoryWithSearch(t *testing.T) {
 	b.expectLogin("ann", "right", unavailable)
 	d.begin()
 	b.expectLogin("ANN", "right", success)
-	d.kill()
+	d.Kill()
 	d.begin()
 	b.expectLogin("aNN", "right", success) // although the idle connection is gone
 }

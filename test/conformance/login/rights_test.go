@@ -104,7 +104,7 @@ func (b broker) stomp(user, destination string) <-chan string {
 
 func (b broker) awaitSuspended(n int) {
 	b.Helper()
-	eventually(b.T, fmt.Sprint(n, " bindings are suspended"), func() bool { return b.total("turnstone_bindings_suspended") == n })
+	process.Patience.Until(b.T, fmt.Sprint(n, " bindings are suspended"), func() bool { return b.total("turnstone_bindings_suspended") == n })
 }
 
 func TestConsumersEndWithTheirPermission(t *testing.T) {

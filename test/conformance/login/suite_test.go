@@ -3,13 +3,8 @@ package login_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -20,11 +15,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/eclipse/paho.golang/paho"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -105,18 +100,6 @@ func (b broker) total(name string) (sum int) {
 		}
 	}
 	return sum
-}
-
-// eventually waits for a change that the broker does not announce.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for end := time.Now().Add(process.WaitTimeout); !holds(); <-tick.C {
-		if time.Now().After(end) {
-			t.Fatal("timed out until ", what)
-		}
-	}
 }
 
 // A device is a client of MQTT 5.
@@ -209,23 +192,15 @@ type authority struct {
 }
 
 func newAuthority(t *testing.T) *authority {
-	a := &authority{}
-	a.Certificate = a.issue(&x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign})
-	a.file, _ = writePair(t, a.Certificate)
+	a := &authority{Certificate: certs.SelfSigned("authority")}
+	a.file, _ = certs.Write(t, a.Certificate, t.TempDir(), "ca")
 	return a
 }
 
-// issue signs a template; before the authority has a certificate, with the new key itself.
+// issue signs a template.
 func (a *authority) issue(template *x509.Certificate) tls.Certificate {
-	key := process.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	template.Subject.Organization = []string{fmt.Sprint("tests, authority: ", template.IsCA)}
-	parent, signer := a.Leaf, a.PrivateKey
-	if parent == nil {
-		parent, signer = template, key
-	}
-	encoded := process.Must(x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer))
-	return tls.Certificate{Certificate: [][]byte{encoded}, PrivateKey: key, Leaf: process.Must(x509.ParseCertificate(encoded))}
+	template.Subject.Organization = []string{"tests"}
+	return certs.Issue(&a.Certificate, template)
 }
 
 func (a *authority) forLoopback() tls.Certificate {
@@ -233,15 +208,5 @@ func (a *authority) forLoopback() tls.Certificate {
 }
 
 func (a *authority) trust() *tls.Config {
-	c := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
-	c.RootCAs.AddCert(a.Leaf)
-	return c
-}
-
-func writePair(t *testing.T, c tls.Certificate) (certFile, keyFile string) {
-	inPEM := func(kind string, content []byte) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: content}))
-	}
-	return writeFile(t, "tls.crt", inPEM("CERTIFICATE", c.Certificate[0])),
-		writeFile(t, "tls.key", inPEM("PRIVATE KEY", process.Must(x509.MarshalPKCS8PrivateKey(c.PrivateKey))))
+	return &tls.Config{RootCAs: certs.Pool(a.Certificate), ServerName: "127.0.0.1"}
 }

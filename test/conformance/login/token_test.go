@@ -22,6 +22,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 	"github.com/rabbitmq/rabbitmq-amqp-go-client/pkg/rabbitmqamqp"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -202,7 +203,7 @@ func TestTokensExpireUnlessRenewed(t *testing.T) {
 	if renewing.RefreshToken(b.Soon(), p.token("ann", time.Hour)) == nil {
 		t.Error("AMQP 1.0 takes a token without rights")
 	}
-	eventually(t, "only the MQTT clients are connected", func() bool { return b.total("turnstone_connections") == 2 })
+	process.Patience.Until(t, "only the MQTT clients are connected", func() bool { return b.total("turnstone_connections") == 2 })
 }
 
 // A session that has been without a connection notices the expiry itself, and suspends its subscriptions.
@@ -214,7 +215,7 @@ func TestResumedSessionEndsAsExpired(t *testing.T) {
 	d, _ := b.connect(connect)
 	check(t, b.subscribe(d, "t"))
 	check(t, d.Disconnect(&paho.Disconnect{}))
-	eventually(t, "the client is away", func() bool { return b.total("turnstone_connections") == 0 })
+	process.Patience.Until(t, "the client is away", func() bool { return b.total("turnstone_connections") == 0 })
 	d, _ = b.connect(connect)
 	if code := process.Receive(t, "DISCONNECT", d.disconnects); code != maximumConnectTime {
 		t.Errorf("DISCONNECT has %#x", code)
@@ -250,12 +251,12 @@ func TestSecretFileRotates(t *testing.T) {
 		t.Error("another client id or secret is admitted")
 	}
 	replaceFile(t, file, "cut off")
-	eventually(t, "the file is refused", func() bool { return b.total("turnstone_reload_failures_total") == b.Nodes() })
+	process.Patience.Until(t, "the file is refused", func() bool { return b.total("turnstone_reload_failures_total") == b.Nodes() })
 	if !admits(secrets[0], "d1") {
 		t.Error("a broken file ends the former secret")
 	}
 	replaceFile(t, file, secrets[1])
-	eventually(t, "the new secret replaces the old one", func() bool { return admits(secrets[1], "d1") && !admits(secrets[0], "d1") })
+	process.Patience.Until(t, "the new secret replaces the old one", func() bool { return admits(secrets[1], "d1") && !admits(secrets[0], "d1") })
 }
 
 func TestAdministratorNeedsNoSource(t *testing.T) {
@@ -281,7 +282,7 @@ func TestIssuerWithClientCertificates(t *testing.T) {
 	keys.TLS = &tls.Config{Certificates: []tls.Certificate{a.forLoopback()}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: a.trust().RootCAs}
 	keys.StartTLS()
 	t.Cleanup(keys.Close)
-	certFile, keyFile := writePair(t, a.forLoopback())
+	certFile, keyFile := certs.Write(t, a.forLoopback(), t.TempDir(), "tls")
 	b := start(t, fmt.Sprintf(`
   - {name: without, listeners: [amqp], token: {issuer: %q, keysURL: %q, audiences: [broker], tls: {caFile: %q}}}
   - {name: with, listeners: [mqtt], token: {issuer: %[1]q, keysURL: %q, audiences: [broker], tls: {caFile: %q, certFile: %q, keyFile: %q}}}`,

@@ -13,6 +13,7 @@ import (
 	"github.com/Azure/go-amqp"
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -133,7 +134,7 @@ func TestPublisherFollowsItsWebService(t *testing.T) {
 		t.Fatal("the client has other rights than the service gives")
 	}
 	s.forbidden.Store("open")
-	eventually(t, "the new rights apply", func() bool { return !b.publish(d, "open") && b.publish(d, "secret") })
+	process.Patience.Until(t, "the new rights apply", func() bool { return !b.publish(d, "open") && b.publish(d, "secret") })
 }
 
 func TestSubscriptionsAreAskedAboutWhenTheirClientReturns(t *testing.T) {
@@ -163,9 +164,9 @@ func TestSubscriptionsAreAskedAboutWhenTheirClientReturns(t *testing.T) {
 	s.forbidden.Store("lost")
 	s.broken.Store("")
 	var link *amqp.Receiver
-	eventually(t, "the link is attached", func() bool { link, _ = attach(); return link != nil })
+	process.Patience.Until(t, "the link is attached", func() bool { link, _ = attach(); return link != nil })
 	process.Must(link.Receive(b.Soon(), nil))
-	eventually(t, "the client is admitted", func() bool {
+	process.Patience.Until(t, "the client is admitted", func() bool {
 		var code byte
 		d, code = b.connectWithSession()
 		return code == success
@@ -192,7 +193,7 @@ func TestEMQXServiceWithClientCertificates(t *testing.T) {
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{a.forLoopback()}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: a.trust().RootCAs}
 	server.StartTLS()
 	t.Cleanup(server.Close)
-	certFile, keyFile := writePair(t, a.forLoopback())
+	certFile, keyFile := certs.Write(t, a.forLoopback(), t.TempDir(), "tls")
 	b := start(t, fmt.Sprintf(`
   - name: fleet
     grants: [{match: {client_attrs.team: a}, roles: [staff]}]
@@ -228,7 +229,7 @@ func TestMessagesAfterTheEndOfALoginNeedTheNextLogin(t *testing.T) {
 
 	s.forbidden.Store("lost")
 	s.broken.Store("")
-	eventually(t, "the client is admitted", func() bool {
+	process.Patience.Until(t, "the client is admitted", func() bool {
 		var code byte
 		d, code = b.connectWithSession()
 		return code == success
@@ -263,7 +264,7 @@ func TestRenewalAsksTheWebServiceAgain(t *testing.T) {
 			t.Errorf("client %d gets %#x", i, code)
 		}
 	}
-	eventually(t, "a later login has expired", func() bool { return !renews(renewing) || len(lapsing.disconnects) > 0 })
+	process.Patience.Until(t, "a later login has expired", func() bool { return !renews(renewing) || len(lapsing.disconnects) > 0 })
 	b.publish(b.connectAsRoot(), "kept")
 	b.expectMessage(renewing, "kept")
 }

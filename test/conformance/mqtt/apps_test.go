@@ -1,21 +1,19 @@
 package mqtt
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
+	"cmp"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // needNode skips a test without the packages of mqttjs.
@@ -46,9 +44,7 @@ func TestApplications(t *testing.T) {
 type issuer struct {
 	t      *testing.T
 	folder string
-	cert   *x509.Certificate
-	key    *ecdsa.PrivateKey
-	serial int64
+	ca     *tls.Certificate
 }
 
 func newIssuer(t *testing.T) *issuer {
@@ -60,29 +56,11 @@ func newIssuer(t *testing.T) *issuer {
 // issue writes NAME.pem and NAME.key. The first certificate signs itself and all others.
 func (i *issuer) issue(name string, template *x509.Certificate) {
 	i.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		i.t.Fatal(err)
-	}
-	i.serial++
-	template.SerialNumber, template.Subject = big.NewInt(i.serial), pkix.Name{CommonName: name, OrganizationalUnit: []string{"things"}}
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	if i.cert == nil {
-		i.cert, i.key = template, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, i.cert, key.Public(), i.key)
-	if err != nil {
-		i.t.Fatal(err)
-	}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		i.t.Fatal(err)
-	}
-	for file, block := range map[string]*pem.Block{name + ".pem": {Type: "CERTIFICATE", Bytes: der}, name + ".key": {Type: "PRIVATE KEY", Bytes: secret}} {
-		if err := os.WriteFile(filepath.Join(i.folder, file), pem.EncodeToMemory(block), 0o600); err != nil {
-			i.t.Fatal(err)
-		}
-	}
+	template.Subject = pkix.Name{CommonName: name, OrganizationalUnit: []string{"things"}}
+	c := certs.Issue(i.ca, template)
+	i.ca = cmp.Or(i.ca, &c)
+	certFile, _ := certs.Write(i.t, c, i.folder, name)
+	process.Check(i.t, os.Rename(certFile, filepath.Join(i.folder, name+".pem")))
 }
 
 // TestDeviceSDKOfAWS: a device with a certificate, whose SDK sends a user name that names no user, has the access that a role allows by the

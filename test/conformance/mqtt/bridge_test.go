@@ -7,17 +7,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // mosquitto is a Mosquitto that clients reach through a socket in its directory.
 type mosquitto struct {
-	command *exec.Cmd
-	socket  string
+	*loopback.Process
+	socket string
 }
 
 func mosquittoProgram(t *testing.T) string {
@@ -47,36 +47,17 @@ func startMosquitto(t *testing.T, b *broker, settings ...string) *mosquitto {
 	if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil { //nolint:gosec // Mosquitto reads it as another user
 		t.Fatal(err)
 	}
-	m.command = exec.Command(path, "-v", "-c", file)
-	m.command.Stdout, m.command.Stderr = t.Output(), t.Output()
-	if err := m.command.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(m.kill)
+	m.Process = process.Serve(t, exec.Command(path, "-v", "-c", file))
 	return m
-}
-
-func (m *mosquitto) kill() {
-	if m.command.ProcessState == nil {
-		m.command.Process.Kill() //nolint:errcheck // it may have ended
-		m.command.Wait()         //nolint:errcheck // it was killed
-	}
 }
 
 // connect connects a client to Mosquitto as soon as that listens.
 func (m *mosquitto) connect(t *testing.T, id string) *client {
 	t.Helper()
-	end := time.Now().Add(waitTimeout)
-	for {
-		if probe, err := net.Dial("unix", m.socket); err == nil { // the file is there before the socket listens
-			process.Check(t, probe.Close())
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("mosquitto does not listen")
-		}
-		time.Sleep(10 * time.Millisecond) // there is nothing to wait for
-	}
+	process.Patience.Until(t, "Mosquitto listens", func() bool {
+		probe, err := net.Dial("unix", m.socket) // the file is there before the socket listens
+		return err == nil && probe.Close() == nil
+	})
 	c, _ := connect(t, paho.NewClientOptions().AddBroker("unix://"+m.socket).SetClientID(id).SetAutoReconnect(false).SetConnectTimeout(waitTimeout))
 	return c
 }
@@ -131,7 +112,7 @@ func TestMosquittoBridge(t *testing.T) {
 				t.Error("in front of the bridge the message is not retained")
 			}
 
-			m.kill()
+			m.Kill()
 			far.expect(state.Topic(), "0")
 		})
 	}

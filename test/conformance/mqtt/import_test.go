@@ -1,11 +1,10 @@
 package mqtt
 
 import (
-	"bufio"
+	"context"
 	"crypto/sha512"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -200,16 +200,13 @@ func (e effect) write(t *testing.T) (file, socket string) {
 
 // runMosquitto starts a Mosquitto for the rest of the test, and waits until it listens.
 func runMosquitto(t *testing.T, file string) {
-	m := &mosquitto{command: exec.Command(mosquittoProgram(t), "-c", file)}
-	log := process.Must(m.command.StderrPipe())
-	process.Check(t, m.command.Start())
-	t.Cleanup(m.kill)
-	var lines []string
-	for s := bufio.NewScanner(log); s.Scan(); {
-		if lines = append(lines, s.Text()); strings.HasSuffix(s.Text(), " running") {
-			go io.Copy(io.Discard, log) //nolint:errcheck // ends with the process
-			return
+	p, err := loopback.Run(exec.Command(mosquittoProgram(t), "-c", file), loopback.Watch{LogFile: filepath.Join(t.TempDir(), "log")})
+	process.Check(t, err)
+	t.Cleanup(p.Kill)
+	process.Check(t, p.Await(t.Context(), "Mosquitto", func(context.Context) error {
+		if log := process.Must(p.Log()); !strings.Contains(log, " running\n") {
+			return fmt.Errorf("its log is %q", log)
 		}
-	}
-	t.Fatalf("Mosquitto does not start: %q", lines)
+		return nil
+	}))
 }

@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -148,7 +150,7 @@ func (s *server) call(r request) response {
 // await repeats a request until the response has a text: RabbitMQ collects its figures in the background.
 func (s *server) await(r request) {
 	s.t.Helper()
-	if !eventually(s.t, broker.WaitTimeout, func() bool { return strings.Contains(s.call(r).body, r.awaited) }) {
+	if !poll.Within(broker.WaitTimeout).Every(100 * time.Millisecond).Holds(func() bool { return strings.Contains(s.call(r).body, r.awaited) }) {
 		s.t.Errorf("%s: the response is %s", r.line, s.call(r).body)
 	}
 }

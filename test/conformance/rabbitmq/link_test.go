@@ -13,6 +13,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/outage"
 	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
@@ -172,7 +173,7 @@ func TestLinksLoseNothing(t *testing.T) {
 func (at *site) awaitBinding(exchange, key string) {
 	s := at.Load()
 	s.t.Helper()
-	if !eventually(s.t, broker.WaitTimeout, func() bool {
+	if !poll.Within(broker.WaitTimeout).Every(100 * time.Millisecond).Holds(func() bool {
 		var bindings []struct {
 			Key string `json:"routing_key"`
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -112,7 +113,7 @@ func (c *command) kill() {
 // await waits until the command has printed a text.
 func (c *command) await(text string) *command {
 	c.Helper()
-	if !eventually(c.T, c.patience, func() bool { return strings.Contains(c.text(), text) }) {
+	if !poll.Within(c.patience).Every(100 * time.Millisecond).Holds(func() bool { return strings.Contains(c.text(), text) }) {
 		c.Fatalf("%v has not printed %q:\n%s", c.cmd.Args[10:], text, c.text())
 	}
 	return c
@@ -234,7 +235,7 @@ func (m *migration) awaitAll(apps ...*application) {
 	m.Helper()
 	var messages, duplicates int64
 	for _, a := range apps {
-		if !eventually(m.T, m.patience, func() bool { return a.distinct.Load() == int64(a.confirmed) }) {
+		if !poll.Within(m.patience).Every(100 * time.Millisecond).Holds(func() bool { return a.distinct.Load() == int64(a.confirmed) }) {
 			m.Fatalf("%s has got %d of %d confirmed messages", a.queue, a.distinct.Load(), a.confirmed)
 		}
 		messages, duplicates = messages+a.distinct.Load(), duplicates+a.duplicates.Load()

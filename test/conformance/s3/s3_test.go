@@ -3,15 +3,8 @@ package s3_test
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,10 +12,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
@@ -46,43 +39,13 @@ func serve(t *testing.T) *bucket {
 	dir := t.TempDir()
 	b := &bucket{T: t, folder: filepath.Join(dir, "objects", "bucket")}
 	process.Check(t, os.MkdirAll(b.folder, 0o700))
-	certificate, key := filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")
-	certify(t, certificate, key)
+	certificate, key := certs.Write(t, certs.SelfSigned("S3", "127.0.0.1"), dir, "tls")
 	address := closedport.Reserve(t)
 	cmd := exec.Command(strings.TrimSpace(string(program)), "--quiet", "--access", "key", "--secret", "secret", "--port", address, //nolint:gosec // a pinned tool
 		"--cert", certificate, "--key", key, "posix", filepath.Dir(b.folder))
-	process.Check(t, cmd.Start())
-	t.Cleanup(func() {
-		cmd.Process.Kill() //nolint:errcheck // it may have ended
-		cmd.Wait()         //nolint:errcheck // it was killed
-	})
+	process.Serve(t, cmd, address)
 	b.env = append(os.Environ(), "AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret", "AWS_ENDPOINT_URL=https://"+address, "AWS_CA_BUNDLE="+certificate)
-	for limit := time.Now().Add(process.WaitTimeout); ; time.Sleep(10 * time.Millisecond) {
-		conn, err := net.Dial("tcp", address)
-		if err == nil {
-			conn.Close() //nolint:errcheck // it only had to be there
-			return b
-		}
-		if time.Now().After(limit) {
-			t.Fatalf("the S3 server does not listen: %v", err)
-		}
-	}
-}
-
-// certify writes a certificate of 127.0.0.1 that is its own authority.
-func certify(t *testing.T, certificate, key string) {
-	t.Helper()
-	private := process.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "S3"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-	}
-	for file, block := range map[string]*pem.Block{
-		certificate: {Type: "CERTIFICATE", Bytes: process.Must(x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private))},
-		key:         {Type: "PRIVATE KEY", Bytes: process.Must(x509.MarshalPKCS8PrivateKey(private))},
-	} {
-		process.Check(t, os.WriteFile(file, pem.EncodeToMemory(block), 0o600))
-	}
+	return b
 }
 
 // run runs a command of the broker's program; more are further variables.

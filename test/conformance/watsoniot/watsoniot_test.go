@@ -3,11 +3,6 @@ package watsoniot_test
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
@@ -65,19 +61,12 @@ func TestJavaScriptSDKOnThreeNodes(t *testing.T) {
 // writeConfiguration writes the files of a fleet as in production. The nodes have the domains node0.localhost and so on.
 func writeConfiguration(t *testing.T, dir string) {
 	const configuration = "fleets: [{dialect: watson-iot, organization: abc123}]\ntls: {certFile: %[1]s/tls.crt, keyFile: %[1]s/tls.key}\nstorage: {shards: 3}\n"
-	key := process.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	c := &x509.Certificate{IsCA: true, BasicConstraintsValid: true, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
-	c.Subject.CommonName = "test"
+	var hosts []string
 	for i := range 3 {
-		c.DNSNames = append(c.DNSNames, fmt.Sprintf("abc123.node%d.localhost", i), fmt.Sprintf("abc123.messaging.node%d.localhost", i))
+		hosts = append(hosts, fmt.Sprintf("abc123.node%d.localhost", i), fmt.Sprintf("abc123.messaging.node%d.localhost", i))
 	}
-	for name, content := range map[string][]byte{
-		"tls.crt":        pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: process.Must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))}),
-		"tls.key":        pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: process.Must(x509.MarshalPKCS8PrivateKey(key))}),
-		"turnstone.yaml": fmt.Appendf(nil, configuration, dir),
-	} {
-		process.Check(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
-	}
+	certs.Write(t, certs.SelfSigned("test", hosts...), dir, "tls")
+	process.Check(t, os.WriteFile(filepath.Join(dir, "turnstone.yaml"), fmt.Appendf(nil, configuration, dir), 0o600))
 }
 
 func needSDK(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 )
 
 // The access key of the back end, and the defaults of a fleet.
@@ -155,7 +156,7 @@ func (a *API) CreatePolicy(ctx context.Context, name, action, resource string) e
 
 // AddCertificate registers an active certificate with a policy.
 func (a *API) AddCertificate(ctx context.Context, c tls.Certificate, policy string) error {
-	if err := a.create(ctx, http.MethodPost, "/certificate/register-no-ca", fields{"certificatePem": pemOf(c), "status": "ACTIVE"}); err != nil {
+	if err := a.create(ctx, http.MethodPost, "/certificate/register-no-ca", fields{"certificatePem": string(certs.PEM(c)), "status": "ACTIVE"}); err != nil {
 		return err
 	}
 	return a.create(ctx, http.MethodPut, "/target-policies/"+policy, fields{"target": arnOf(c)})

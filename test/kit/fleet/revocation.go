@@ -21,10 +21,7 @@ func (w *worker) revokeCertificates() error {
 func (w *worker) revoke() error {
 	l := w.ledger
 	w.certificates++
-	certificate, err := l.issuer.Issue(fmt.Sprint(w.Name, "-", w.certificates))
-	if err != nil {
-		return err
-	}
+	certificate := l.issuer.Issue(fmt.Sprint(w.Name, "-", w.certificates))
 	if err := w.api.AddCertificate(w.ctx, certificate, policy); err != nil {
 		return err
 	}

@@ -222,9 +222,9 @@ func FreeAddresses(host string, names ...string) (map[string]string, error) {
 	return addresses, nil
 }
 
-// Probe returns an error unless a server accepts connections at an address.
-func Probe(network, address string) error {
-	conn, err := net.Dial(network, address)
+// Probe returns an error unless a server accepts TCP connections at an address.
+func Probe(address string) error {
+	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -157,17 +158,6 @@ func (l *Ledger) isComplete() bool {
 // recoveryTimeout bounds the wait for links that come back, and move what has gathered.
 const recoveryTimeout = 5 * time.Minute
 
-func await(deadline time.Time, holds func() bool) bool {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for !holds() {
-		if (<-tick.C).After(deadline) {
-			return false
-		}
-	}
-	return true
-}
-
 // AwaitFlow waits until each ledger has received a message that is published from now on.
 func AwaitFlow(t *testing.T, when string, ledgers []*Ledger) {
 	t.Helper()
@@ -195,7 +185,7 @@ func Verify(t *testing.T, ledgers []*Ledger) {
 	t.Helper()
 	deadline := time.Now().Add(recoveryTimeout)
 	for _, l := range ledgers {
-		await(deadline, l.isComplete)
+		poll.Within(time.Until(deadline)).Every(50 * time.Millisecond).Holds(l.isComplete)
 		l.mu.Lock()
 		report := t.Logf
 		if len(l.missing) > 0 || l.confirmed == 0 {

@@ -21,6 +21,7 @@ import (
 
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/churn/request"
 )
 
@@ -239,14 +240,11 @@ type notYet struct{ error }
 
 // await repeats a function while it returns a notYet, for at most drainTimeout.
 func await(ctx context.Context, try func() error) error {
-	for deadline := time.Now().Add(drainTimeout); ; {
-		if err := try(); !errors.As(err, new(notYet)) || time.Now().After(deadline) {
+	return poll.Within(drainTimeout).Every(pause).Retry(ctx, func() error {
+		err := try()
+		if errors.As(err, new(notYet)) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pause):
-		}
-	}
+		return poll.Final(err)
+	})
 }

@@ -2,7 +2,6 @@ package scenario
 
 import (
 	"flag"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -69,7 +68,7 @@ func StartForFailover(t *testing.T, d Dialect) *Broker {
 		c := process.StartCluster(t, schemes, d.args...)
 		return &Broker{addressesOf(c.Address), func(round int) { crashLeader(t, c, round) }}
 	}
-	addresses, args := freeAddresses(t, schemes...), d.args
+	addresses, args := process.FreeAddresses(t, schemes...), d.args
 	for _, scheme := range schemes {
 		args = append([]string{"--listen", scheme + "://" + addresses[scheme]}, args...)
 	}
@@ -91,18 +90,6 @@ func addressesOf(address func(scheme string) string) map[string]string {
 	addresses := make(map[string]string)
 	for _, scheme := range schemes {
 		addresses[scheme] = address(scheme)
-	}
-	return addresses
-}
-
-// freeAddresses returns an unused address on loopback for each name.
-func freeAddresses(t *testing.T, names ...string) map[string]string {
-	addresses := make(map[string]string)
-	for _, name := range names {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		process.Check(t, err)
-		defer l.Close() //nolint:errcheck // open until all ports are chosen, so that they differ
-		addresses[name] = l.Addr().String()
 	}
 	return addresses
 }

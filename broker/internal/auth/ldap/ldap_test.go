@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -16,16 +15,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // These tests have servers that misbehave. test/conformance/login has the tests with a real one.
 
 // serve runs a server that answers each request by its message id, and returns its URL.
 func serve(t *testing.T, answer func(id byte) []byte) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := sockets.Listen(t)
 	var running sync.WaitGroup
 	t.Cleanup(func() {
 		l.Close() //nolint:errcheck // the test is over

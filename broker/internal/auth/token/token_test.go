@@ -24,6 +24,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 )
 
 const (
@@ -138,8 +139,7 @@ func TestKeyFiles(t *testing.T) {
 	_, edwards, _ := ed25519.GenerateKey(nil)
 	elliptical, shared := newKey("k"), jose.JSONWebKey{Key: []byte(secret), Algorithm: "HS256"}
 	asRSA := jose.JSONWebKey{Key: rsaKey(), Algorithm: "PS256"}
-	template := &x509.Certificate{}
-	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, template, template, &rsaKey().PublicKey, rsaKey()))})
+	certificate := certs.PEM(certs.IssueForKey(nil, &x509.Certificate{}, rsaKey()))
 	fromWindows := append([]byte("\ufeff"), bytes.ReplaceAll(certificate, []byte("\n"), []byte("\r\n"))...)
 	public, private := config.TokenKey{File: "f"}, config.TokenKey{SecretFile: "f"}
 	for what, c := range map[string]struct {

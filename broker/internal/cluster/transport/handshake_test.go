@@ -39,7 +39,7 @@ func reissue(t *testing.T, from string, change func(*x509.Certificate)) string {
 
 func expectLog(t *testing.T, n *testNode, text string) {
 	t.Helper()
-	eventually(t, "the log has "+text, func() bool { return n.log.count(text) > 0 })
+	patience.Until(t, "the log has "+text, func() bool { return n.log.count(text) > 0 })
 }
 
 func TestRejections(t *testing.T) {

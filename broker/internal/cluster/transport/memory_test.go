@@ -26,7 +26,7 @@ func TestLargeMessagesOfAllClassesArrive(t *testing.T) {
 	for range 3 * rounds {
 		next(t, b.inbox)
 	}
-	eventually(t, "the memory is free", func() bool { return memory.Used() == 0 })
+	patience.Until(t, "the memory is free", func() bool { return memory.Used() == 0 })
 }
 
 func TestUnsentMessagesCountUntilTheirConnectionEnds(t *testing.T) {

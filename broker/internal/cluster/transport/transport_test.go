@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 const testTimeout = 20 * time.Second
@@ -31,17 +32,8 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// eventually polls: real sockets do not work with synctest.
-func eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	poll := time.NewTicker(time.Millisecond)
-	defer poll.Stop()
-	for start := time.Now(); !holds(); <-poll.C {
-		if time.Since(start) > testTimeout {
-			t.Fatal("timeout: ", what)
-		}
-	}
-}
+// patience polls: real sockets do not work with synctest.
+var patience = poll.Within(testTimeout).Every(time.Millisecond)
 
 func next[T any](t testing.TB, c <-chan T) (v T) {
 	t.Helper()
@@ -127,7 +119,7 @@ func startResolving(t testing.TB, o Options, dial dialer, lookup lookup) *testNo
 func connect(t testing.TB, a, b *testNode) {
 	t.Helper()
 	a.open(b.address, nil)
-	eventually(t, "both ends are connected", func() bool { return a.State(b.address).Connected && b.State(a.address).Connected })
+	patience.Until(t, "both ends are connected", func() bool { return a.State(b.address).Connected && b.State(a.address).Connected })
 }
 
 func pair(t testing.TB) (a, b *testNode) {

@@ -4,15 +4,13 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // The kernel takes megabytes for a connection whose receiver has stopped reading, unless the buffers on both sides are limited.
 func TestLimitBuffers(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close() //nolint:errcheck // the test has ended
+	l := sockets.Listen(t)
 	sender, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)

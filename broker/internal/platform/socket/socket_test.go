@@ -7,24 +7,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/socket"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // ends are both ends of a connection over loopback, as descriptors to call with.
 func ends(t *testing.T) (near, far *end) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close() //nolint:errcheck // it has served its purpose
-	a, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	a, b := sockets.Pair(t)
 	return newEnd(t, a), newEnd(t, b)
 }
 

@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // waitTimeout is how long a test waits for an expected event.
@@ -54,21 +54,9 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := sockets.Listen(t)
 	b := &broker{TB: t, hub: h, endpoint: amqp091.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: l.Addr().String()}
-	var serving sync.WaitGroup
-	serving.Go(func() { // ends when the listener is closed
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			serving.Go(func() { b.endpoint.Serve(conn, "", func() {}) }) // ends with Shutdown
-		}
-	})
+	wait := sockets.Serve(l, func(conn net.Conn) { b.endpoint.Serve(conn, "", func() {}) }) // ends with Shutdown
 	b.stop = func() {
 		l.Close() //nolint:errcheck // wakes the loop
 		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
@@ -76,7 +64,7 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 		if err := b.endpoint.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
 		}
-		serving.Wait()
+		wait()
 		if err := h.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)
 		}
@@ -94,15 +82,7 @@ type peer struct {
 
 func (b *broker) dial() *peer {
 	b.Helper()
-	conn, err := net.Dial("tcp", b.address)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { conn.Close() }) //nolint:errcheck // at the end
-	if err := conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
-		b.Fatal(err)
-	}
-	return &peer{TB: b.TB, conn: conn}
+	return &peer{TB: b.TB, conn: sockets.Dial(b, b.address, waitTimeout)}
 }
 
 func (p *peer) write(raw []byte) {

@@ -25,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // waitTimeout is how long a test waits for an expected event.
@@ -70,22 +71,10 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := sockets.Listen(t)
 	b := &broker{TB: t, hub: h, endpoint: amqp10.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: l.Addr().String(), left: make(chan struct{})}
 	b.connect = func() (net.Conn, error) { return net.Dial("tcp", b.address) }
-	var serving sync.WaitGroup
-	serving.Go(func() { // ends when the listener is closed
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			serving.Go(func() { b.serve(conn) }) // ends with Shutdown
-		}
-	})
+	wait := sockets.Serve(l, b.serve) // ends with Shutdown
 	t.Cleanup(func() {
 		l.Close() //nolint:errcheck // wakes the loop
 		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
@@ -93,7 +82,7 @@ func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 		if err := b.endpoint.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
 		}
-		serving.Wait()
+		wait()
 		if err := h.Close(ctx); err != nil {
 			t.Errorf("close: %v", err)
 		}

@@ -1,62 +1,29 @@
 package amqp10_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"math/big"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/Azure/go-amqp"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
-
-// certificate makes a key and a certificate that signs itself.
-func certificate(t *testing.T, name string) tls.Certificate {
-	t.Helper()
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IsCA: true, BasicConstraintsValid: true, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
-	}
-	raw := must(x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key))
-	return tls.Certificate{Certificate: [][]byte{raw}, PrivateKey: key, Leaf: must(x509.ParseCertificate(raw))}
-}
 
 // TestExternal: a client certificate identifies the client, and a large message passes through TLS. 5 §5.2, 5 §5.3.3
 func TestExternal(t *testing.T) {
 	b := start(t, defaults())
 	b.apply(object.KindUser, "", "sensor", object.UserSpec{Password: "x"})
 	b.apply(object.KindPermission, "/", "sensor", everything)
-	server, sensor, stranger := certificate(t, "broker"), certificate(t, "sensor"), certificate(t, "stranger")
-	clients, servers := x509.NewCertPool(), x509.NewCertPool()
-	clients.AddCert(sensor.Leaf)
-	clients.AddCert(stranger.Leaf)
-	servers.AddCert(server.Leaf)
-	l := must(tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{server}, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: clients, MinVersion: tls.VersionTLS12}))
-	served := make(chan struct{})
-	go func() { // ends when the listener is closed
-		defer close(served)
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			if conn.(*tls.Conn).Handshake() == nil {
-				go b.serve(conn) // ends with Shutdown
-			}
+	server, sensor, stranger := certs.SelfSigned("broker", "127.0.0.1"), certs.SelfSigned("sensor"), certs.SelfSigned("stranger")
+	clients, servers := certs.Pool(sensor, stranger), certs.Pool(server)
+	l := tls.NewListener(sockets.Listen(t), &tls.Config{Certificates: []tls.Certificate{server}, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: clients, MinVersion: tls.VersionTLS12})
+	sockets.Serve(l, func(conn net.Conn) {
+		if conn.(*tls.Conn).Handshake() == nil {
+			b.serve(conn) // ends with Shutdown
 		}
-	}()
-	t.Cleanup(func() {
-		l.Close() //nolint:errcheck // wakes the loop
-		<-served
 	})
 	dial := func(c tls.Certificate, sasl amqp.SASLType) (*amqp.Conn, error) {
 		return amqp.Dial(soon(t), "amqps://"+l.Addr().String(), &amqp.ConnOptions{

@@ -9,12 +9,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // arrive has a buffer without memory read once, after a peer has written so many bytes. Previous is the size of the read before.
 func arrive(t *testing.T, account *budget.Account, previous int32, size int) (in *Buffer, sent []byte) {
 	t.Helper()
-	near, far := pair(t)
+	near, far := sockets.Pair(t)
 	for i := range size {
 		sent = append(sent, byte(i%251))
 	}
@@ -55,7 +56,7 @@ func TestABurstIsReadInPartsWhileMemoryIsShort(t *testing.T) {
 
 func TestAReadThatFindsNothingKeepsNoMemory(t *testing.T) {
 	account := budget.New(func() int64 { return 1 << 30 }).Open(budget.Connections, "user")
-	near, far := pair(t)
+	near, far := sockets.Pair(t)
 	in := &Buffer{conn: near, account: account}
 	if !in.canWait() {
 		t.Fatal("a TCP connection cannot wait without a buffer")

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // TestPacer runs a pacer for five minutes against models of clients.
@@ -60,11 +62,7 @@ func TestPacerLeavesSeveralBusyLinksAlone(t *testing.T) {
 
 // A parked connection is woken by its poller alone, so no way out of a pause may leave the socket muted.
 func TestInterruptedPauseRestoresTheLowWaterMark(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close() //nolint:errcheck // the test is over
+	l := sockets.Listen(t)
 	conn, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)

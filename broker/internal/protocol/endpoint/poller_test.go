@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 const waitTimeout = 20 * time.Second
@@ -44,26 +46,6 @@ func watch(t *testing.T) *poller {
 	return w
 }
 
-// pair is both ends of a connection.
-func pair(t *testing.T) (near, far *net.TCPConn) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close() //nolint:errcheck // it has served its purpose
-	a, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { a.Close(); b.Close() }) //nolint:errcheck // they may be closed
-	return a.(*net.TCPConn), b.(*net.TCPConn)
-}
-
 func control(t *testing.T, c *net.TCPConn, do func(fd uintptr) error) {
 	t.Helper()
 	raw, err := c.SyscallConn()
@@ -79,7 +61,7 @@ func control(t *testing.T, c *net.TCPConn, do func(fd uintptr) error) {
 // TestWake: input, before or after Add, wakes once; so does the end. Go's own poller still works for the socket.
 func TestWake(t *testing.T) {
 	w := watch(t)
-	near, far := pair(t)
+	near, far := sockets.Pair(t)
 	s := make(sleeper, 10)
 	for _, before := range []bool{true, false, true, false} {
 		if before {
@@ -114,13 +96,13 @@ func TestWake(t *testing.T) {
 // TestRemove: a removed connection is not woken, and a descriptor that is used again wakes its new owner.
 func TestRemove(t *testing.T) {
 	w := watch(t)
-	near, far := pair(t)
+	near, far := sockets.Pair(t)
 	gone, next := make(sleeper, 1), make(sleeper, 1)
 	control(t, near, func(fd uintptr) error { return w.Add(fd, gone) })
 	control(t, near, func(fd uintptr) error { w.Remove(fd); return nil })
 	far.Write([]byte("x")) //nolint:errcheck // it is not read
 	near.Close()           //nolint:errcheck // that is the test
-	again, other := pair(t)
+	again, other := sockets.Pair(t)
 	control(t, again, func(fd uintptr) error { return w.Add(fd, next) })
 	other.Write([]byte("x")) //nolint:errcheck // a failure shows as a missing wake
 	next.await(t)
@@ -134,12 +116,12 @@ func TestMany(t *testing.T) {
 	const count = 500
 	w := watch(t)
 	first, s := make(sleeper), make(sleeper, count)
-	a, b := pair(t)
+	a, b := sockets.Pair(t)
 	control(t, a, func(fd uintptr) error { return w.Add(fd, first) })
 	b.Write([]byte("x")) //nolint:errcheck // it holds up the poller until first is awaited
 	var far []*net.TCPConn
 	for range count {
-		a, b := pair(t)
+		a, b := sockets.Pair(t)
 		control(t, a, func(fd uintptr) error { return w.Add(fd, s) })
 		far = append(far, b)
 	}
@@ -158,7 +140,7 @@ func TestClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	near, _ := pair(t)
+	near, _ := sockets.Pair(t)
 	if err := w.Add(1<<20, make(sleeper)); !errors.Is(err, syscall.EBADF) {
 		t.Errorf("got %v for no descriptor", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"math/big"
 	"net"
 	"net/netip"
 	"runtime"
@@ -14,16 +13,14 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // serveTLS starts a listener of a secure scheme, and returns its address.
 func (s *site) serveTLS(t *testing.T, scheme string) string {
-	leaf, key := newAuthority(t).issue(&x509.Certificate{SerialNumber: big.NewInt(2)})
-	s.Certificates.current.Store(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw}, PrivateKey: key}}})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.Certificates.current.Store(&tls.Config{Certificates: []tls.Certificate{certs.SelfSigned("broker")}})
+	l := sockets.Listen(t)
 	s.serve(t.Context(), scheme, l)
 	t.Cleanup(func() {
 		if err := s.stop(); err != nil {
@@ -55,7 +52,7 @@ func TestHandshakesTakeTurns(t *testing.T) {
 		shake := func(timeout time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
-			return tls.Client(&mute{Conn: dial(t, address)}, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx)
+			return tls.Client(&mute{Conn: sockets.Dial(t, address, testTimeout)}, &tls.Config{InsecureSkipVerify: true}).HandshakeContext(ctx)
 		}
 		turn, err := s.hub.Authority().Processors().Enter(t.Context(), netip.Addr{})
 		if err != nil {
@@ -112,7 +109,7 @@ func TestClientCertificateIsVerifiedInATurn(t *testing.T) {
 	}
 	s.Certificates.current.Store(settings)
 
-	if err := tls.Client(dial(t, address), &tls.Config{InsecureSkipVerify: true, Certificates: settings.Certificates}).Handshake(); err != nil {
+	if err := tls.Client(sockets.Dial(t, address, testTimeout), &tls.Config{InsecureSkipVerify: true, Certificates: settings.Certificates}).Handshake(); err != nil {
 		t.Fatal(err)
 	}
 	if <-login.served; !isFree() {

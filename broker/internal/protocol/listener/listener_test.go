@@ -25,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 const testTimeout = 20 * time.Second
@@ -85,19 +86,6 @@ func (s *site) stop() (err error) {
 	return err
 }
 
-func dial(t *testing.T, address string) net.Conn {
-	t.Helper()
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() }) //nolint:errcheck // it may be closed
-	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
-		t.Fatal(err)
-	}
-	return conn
-}
-
 func pings(conn io.ReadWriter) error {
 	if _, err := conn.Write([]byte("ping")); err != nil {
 		return err
@@ -128,17 +116,14 @@ func TestListenerPausesBeforeItAccepts(t *testing.T) {
 // TestConnectionsAreLimited: one more is closed at once, and one that ends makes room.
 func TestConnectionsAreLimited(t *testing.T) {
 	s, e := withHub(t, 1)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := sockets.Listen(t)
 	s.serve(t.Context(), "mqtt", l)
-	first := dial(t, l.Addr().String())
+	first := sockets.Dial(t, l.Addr().String(), testTimeout)
 	if err := pings(first); err != nil {
 		t.Fatal(err)
 	}
 	<-e.served
-	if _, err := dial(t, l.Addr().String()).Read(make([]byte, 1)); err == nil {
+	if _, err := sockets.Dial(t, l.Addr().String(), testTimeout).Read(make([]byte, 1)); err == nil {
 		t.Error("a connection over the limit is served")
 	}
 	if n := s.Refused.Load(); n != 1 {
@@ -147,7 +132,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 	first.Close() //nolint:errcheck // to make room
 	var served bool
 	for limit := time.Now().Add(testTimeout); !served && time.Now().Before(limit); {
-		served = pings(dial(t, l.Addr().String())) == nil // the place becomes free soon after the close
+		served = pings(sockets.Dial(t, l.Addr().String(), testTimeout)) == nil // the place becomes free soon after the close
 	}
 	if !served {
 		t.Error("the place of a connection that ended is not given again")

@@ -3,10 +3,8 @@ package listener
 import (
 	"bufio"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
 	"strings"
@@ -16,16 +14,14 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // serveServiceBus starts a listener whose API describes its requests, and returns its address.
 func (s *site) serveServiceBus(t *testing.T, scheme string, o ServiceBus) string {
-	leaf, key := newAuthority(t).issue(&x509.Certificate{SerialNumber: big.NewInt(2)})
-	s.Certificates.current.Store(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw}, PrivateKey: key}}})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.Certificates.current.Store(&tls.Config{Certificates: []tls.Certificate{certs.SelfSigned("broker")}})
+	l := sockets.Listen(t)
 	o.API = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := Credentials(r)
 		fmt.Fprintf(w, "api %s peer=%v tls=%v", c.Listener, c.Peer, r.TLS != nil)
@@ -65,7 +61,7 @@ func TestServiceBusPortServesEverything(t *testing.T) {
 	s, e := withHub(t, 100)
 	address := s.serveServiceBus(t, "sb", ServiceBus{Certificates: s.Certificates})
 	for _, first := range []string{"AMQP\x03\x01\x00\x00", "AMQP\x00\x00\x09\x01", "\x10\x00"} {
-		for i, conn := range []net.Conn{dial(t, address), secured(dial(t, address)), secured(dial(t, address), "amqp")} {
+		for i, conn := range []net.Conn{sockets.Dial(t, address, testTimeout), secured(sockets.Dial(t, address, testTimeout)), secured(sockets.Dial(t, address, testTimeout), "amqp")} {
 			fmt.Fprint(conn, first)
 			got := make([]byte, len(first))
 			if _, err := io.ReadFull(conn, got); string(got) != first || (endpoint.TLSState(<-e.served) != nil) != (i > 0) {
@@ -73,7 +69,7 @@ func TestServiceBusPortServesEverything(t *testing.T) {
 			}
 		}
 	}
-	for i, conn := range []net.Conn{dial(t, address), secured(dial(t, address)), secured(dial(t, address), "h2", "http/1.1")} {
+	for i, conn := range []net.Conn{sockets.Dial(t, address, testTimeout), secured(sockets.Dial(t, address, testTimeout)), secured(sockets.Dial(t, address, testTimeout), "h2", "http/1.1")} {
 		for range 2 {
 			if got, want := answerTo(conn, "PUT /orders"), fmt.Sprint("200 api sb://test peer=127.0.0.1 tls=", i > 0); got != want {
 				t.Errorf("connection %d: got %s", i, got)
@@ -99,11 +95,11 @@ func TestServiceBusPortServesEverything(t *testing.T) {
 func TestSecureServiceBusPortInsistsOnTLS(t *testing.T) {
 	s, _ := withHub(t, 100)
 	address := s.serveServiceBus(t, "sbs", ServiceBus{Certificates: s.Certificates})
-	if got := answerTo(secured(dial(t, address)), "GET /a"); got != "200 api sbs://test peer=127.0.0.1 tls=true" {
+	if got := answerTo(secured(sockets.Dial(t, address, testTimeout)), "GET /a"); got != "200 api sbs://test peer=127.0.0.1 tls=true" {
 		t.Errorf("with TLS: got %s", got)
 	}
 	for _, first := range []string{"GET /a HTTP/1.0\r\n\r\n", "AMQP\x03\x01\x00\x00"} {
-		conn := dial(t, address)
+		conn := sockets.Dial(t, address, testTimeout)
 		fmt.Fprint(conn, first)
 		if n, _ := conn.Read(make([]byte, 1)); n > 0 {
 			t.Errorf("%q without TLS gets an answer", first)
@@ -129,14 +125,14 @@ func TestServiceBusRequests(t *testing.T) {
 		{"400", "NO REQUEST AT ALL"},
 		{"", "\x00"},
 	} {
-		if got := answerTo(dial(t, address), c[1], c[2:]...); !strings.Contains(got, c[0]) {
+		if got := answerTo(sockets.Dial(t, address, testTimeout), c[1], c[2:]...); !strings.Contains(got, c[0]) {
 			t.Errorf("%.80q: got %s", c, got)
 		}
 	}
-	if down.Store(true); !strings.HasPrefix(answerTo(dial(t, address), "GET /health"), `503 {"status":"unhealthy"`) {
+	if down.Store(true); !strings.HasPrefix(answerTo(sockets.Dial(t, address, testTimeout), "GET /health"), `503 {"status":"unhealthy"`) {
 		t.Error("a broker with problems is healthy")
 	}
-	if err := pings(secured(dial(t, address))); err == nil {
+	if err := pings(secured(sockets.Dial(t, address, testTimeout))); err == nil {
 		t.Error("a listener without certificates serves TLS")
 	}
 }
@@ -144,10 +140,10 @@ func TestServiceBusRequests(t *testing.T) {
 func TestServiceBusRequestsCountAsConnections(t *testing.T) {
 	s, _ := withHub(t, 1)
 	address := s.serveServiceBus(t, "sb", ServiceBus{})
-	if got := answerTo(dial(t, address), "GET /a"); !strings.HasPrefix(got, "200") {
+	if got := answerTo(sockets.Dial(t, address, testTimeout), "GET /a"); !strings.HasPrefix(got, "200") {
 		t.Fatal(got)
 	}
-	if got := answerTo(dial(t, address), "GET /a"); strings.HasPrefix(got, "200") || s.Refused.Load() != 1 {
+	if got := answerTo(sockets.Dial(t, address, testTimeout), "GET /a"); strings.HasPrefix(got, "200") || s.Refused.Load() != 1 {
 		t.Errorf("beyond the limit: %s", got)
 	}
 }

@@ -2,13 +2,10 @@ package listener
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"crypto"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"io"
 	"math/big"
@@ -24,6 +21,8 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // TestProxyProtocol: a trusted balancer's word counts, with both versions, and its connections without a header are its
@@ -43,12 +42,9 @@ func TestProxyProtocol(t *testing.T) {
 	} {
 		s, e := withHub(t, 10)
 		s.trusted = newTrusted([]string{c.network})
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := sockets.Listen(t)
 		s.serve(t.Context(), "mqtt", l)
-		conn := dial(t, l.Addr().String())
+		conn := sockets.Dial(t, l.Addr().String(), testTimeout)
 		if _, err := conn.Write([]byte(c.header + "ping")); err != nil {
 			t.Fatal(err)
 		}
@@ -76,16 +72,13 @@ func TestFirstBytes(t *testing.T) {
 	s, mqtt := withHub(t, 10)
 	amqp, amqp10 := newEcho(), newEcho()
 	s.routes[2].FrontEnd, s.routes[1].FrontEnd = amqp, amqp10
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := sockets.Listen(t)
 	s.serve(t.Context(), "tcp", l)
 	for first, e := range map[string]*echo{
 		"\x10abc": mqtt, "AMQP\x00\x00\x09\x01": amqp, "AMQP\x01\x01\x08\x00": amqp, "Any other": amqp,
 		"AMQP\x00\x01\x00\x00": amqp10, "AMQP\x03\x01\x00\x00": amqp10, "AMQP\x02\x01\x00\x00": amqp10, "AMQP\x00\x02\x00\x00": amqp10,
 	} {
-		conn := dial(t, l.Addr().String())
+		conn := sockets.Dial(t, l.Addr().String(), testTimeout)
 		for _, part := range []string{first[:3], first[3:]} { // a header may come in parts
 			if _, err := conn.Write([]byte(part)); err != nil {
 				t.Fatal(err)
@@ -103,7 +96,7 @@ func TestFirstBytes(t *testing.T) {
 		}
 	}
 	for _, first := range []string{"GET / HTTP/1.1\r\n", "\x16\x03\x01\x02\x00\x01\x00\x01"} { // the second is of TLS
-		other := dial(t, l.Addr().String())
+		other := sockets.Dial(t, l.Addr().String(), testTimeout)
 		if _, err := other.Write([]byte(first)); err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +104,7 @@ func TestFirstBytes(t *testing.T) {
 			t.Errorf("%q: got %q, %v", first, got, err)
 		}
 	}
-	silent := dial(t, l.Addr().String())
+	silent := sockets.Dial(t, l.Addr().String(), testTimeout)
 	if err := s.stop(); err != nil {
 		t.Error(err)
 	}
@@ -165,10 +158,7 @@ func TestForwardedAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, e := withHub(t, 10)
 			s.trusted = newTrusted(strings.Split(c.network, ","))
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
+			l := sockets.Listen(t)
 			s.serve(t.Context(), "ws", l)
 			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
@@ -231,101 +221,46 @@ func TestWebSocketPathAndOrigin(t *testing.T) {
 	}
 }
 
-// authority issues certificates, and takes them back.
-type authority struct {
-	t    *testing.T
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-}
-
-func newAuthority(t *testing.T) *authority {
-	a := &authority{t: t}
-	a.cert, a.key = a.issue(&x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign})
-	return a
-}
-
-func (a *authority) issue(c *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	parent, signer := a.cert, a.key
-	if parent == nil {
-		parent, signer = c, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, parent, key.Public(), signer)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	parsed, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return parsed, key
-}
-
-func (a *authority) revoke(serials ...int64) []byte {
-	a.t.Helper()
+// revoke returns an authority's list of revoked certificates.
+func revoke(t *testing.T, a tls.Certificate, serials ...int64) []byte {
+	t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour)}
 	for _, n := range serials {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: big.NewInt(n), RevocationTime: time.Now()})
 	}
-	der, err := x509.CreateRevocationList(rand.Reader, list, a.cert, a.key)
+	der, err := x509.CreateRevocationList(rand.Reader, list, a.Leaf, a.PrivateKey.(crypto.Signer))
 	if err != nil {
-		a.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return der
 }
 
 // TestAdminWithoutCert: where clients must show a certificate, probes of https need not.
 func TestAdminWithoutCert(t *testing.T) {
-	a := newAuthority(t)
-	leaf, key := a.issue(&x509.Certificate{SerialNumber: big.NewInt(2), DNSNames: []string{"broker"}})
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	for name, block := range map[string]*pem.Block{"crt": {Type: "CERTIFICATE", Bytes: leaf.Raw}, "key": {Type: "PRIVATE KEY", Bytes: der}, "ca": {Type: "CERTIFICATE", Bytes: a.cert.Raw}} {
-		if err := os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	a, dir := certs.SelfSigned("authority"), t.TempDir()
+	caFile, _ := certs.Write(t, a, dir, "ca")
+	certFile, keyFile := certs.Write(t, certs.Issue(&a, &x509.Certificate{DNSNames: []string{"broker"}}), dir, "tls")
 	for _, c := range []struct {
 		scheme          string
 		excepted, taken bool
 	}{{"https", true, true}, {"https", false, false}, {"mqtts", true, false}, {"wss", true, false}} {
-		files := config.TLS{
-			CertFile: filepath.Join(dir, "crt"), KeyFile: filepath.Join(dir, "key"), ClientCAFile: filepath.Join(dir, "ca"),
-			RequireClientCert: true, AdminWithoutCert: c.excepted,
-		}
+		files := config.TLS{CertFile: certFile, KeyFile: keyFile, ClientCAFile: caFile, RequireClientCert: true, AdminWithoutCert: c.excepted}
 		certs := &Certificates{files: files}
 		if _, err := certs.Load(); err != nil {
 			t.Fatal(err)
 		}
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		near := dial(t, l.Addr().String())
-		far, err := l.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		near, far := sockets.Pair(t)
 		shaken := make(chan struct{})
 		go func() { // ends with the handshake, or with near
 			defer close(shaken)
 			tls.Client(near, &tls.Config{InsecureSkipVerify: true}).Handshake() //nolint:errcheck // the server's is looked at
 		}()
-		err = tls.Server(far, certs.server(c.scheme)).HandshakeContext(t.Context())
+		err := tls.Server(far, certs.server(c.scheme)).HandshakeContext(t.Context())
 		if (err == nil) != c.taken {
 			t.Errorf("%s, excepted %v: %v", c.scheme, c.excepted, err)
 		}
 		far.Close() //nolint:errcheck // a test's
 		<-shaken
-		l.Close() //nolint:errcheck // a test's
 	}
 }
 
@@ -333,18 +268,7 @@ func TestAdminWithoutCert(t *testing.T) {
 func TestCertificateOfAListener(t *testing.T) {
 	dir := t.TempDir()
 	issue := func(name string) (certFile, keyFile string) {
-		leaf, key := newAuthority(t).issue(&x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name}})
-		der, err := x509.MarshalPKCS8PrivateKey(key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		certFile, keyFile = filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")
-		for file, block := range map[string]*pem.Block{certFile: {Type: "CERTIFICATE", Bytes: leaf.Raw}, keyFile: {Type: "PRIVATE KEY", Bytes: der}} {
-			if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-		return certFile, keyFile
+		return certs.Write(t, certs.SelfSigned(name), dir, name)
 	}
 	c := config.Default()
 	c.TLS.CertFile, c.TLS.KeyFile = issue("common")

@@ -26,6 +26,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // waitTimeout is how long a test waits for an expected event.
@@ -78,10 +79,7 @@ func (b *broker) listen() {
 	if b.listener != nil {
 		return
 	}
-	var err error
-	if b.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-		b.Fatal(err)
-	}
+	b.listener = sockets.Listen(b)
 	l, e := b.listener, b.endpoint
 	b.accepted.Go(func() { // ends when the listener is closed
 		for {
@@ -162,12 +160,7 @@ type peer struct {
 func (b *broker) dial(name string) *peer {
 	b.Helper()
 	b.listen()
-	conn, err := net.Dial("tcp", b.listener.Addr().String())
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { conn.Close() }) //nolint:errcheck // mostly closed already
-	return &peer{TB: b, Conn: conn, name: name, version: packet.V311}
+	return &peer{TB: b, Conn: sockets.Dial(b, b.listener.Addr().String(), 0), name: name, version: packet.V311}
 }
 
 // read waits for a packet; io.EOF when the broker closed the connection.

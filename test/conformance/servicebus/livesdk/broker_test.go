@@ -3,11 +3,9 @@ package livesdk_test
 import (
 	"bytes"
 	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
@@ -21,6 +19,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -52,35 +51,30 @@ func startBroker(t *testing.T) *broker {
 		process.Check(t, os.Rename(name+".new", name))
 		return name
 	}
-	public, private, err := ed25519.GenerateKey(nil)
+	_, private, err := ed25519.GenerateKey(nil)
 	process.Check(t, err)
-	certify := func(names ...string) *x509.CertPool {
-		c := &x509.Certificate{DNSNames: names, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0)}
-		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: process.Must(x509.CreateCertificate(rand.Reader, c, c, public, private))})
-		write("tls.crt", text)
-		trusted := x509.NewCertPool()
-		trusted.AppendCertsFromPEM(text)
-		return trusted
+	certify := func(names ...string) tls.Certificate {
+		c := certs.IssueForKey(nil, &x509.Certificate{DNSNames: names}, private)
+		write("tls.crt", certs.PEM(c))
+		return c
 	}
 	write("secret", []byte(b.secret))
-	write("tls.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: process.Must(x509.MarshalPKCS8PrivateKey(private))}))
-	certify("localhost")
+	write("tls.key", certs.KeyPEM(certify("localhost")))
 	file := write("turnstone.yaml", []byte(strings.ReplaceAll(configuration, "DIR", b.dir)))
 	b.Process = process.Start(t, []string{"sb", "http"}, "--config", file, "--user", administrator+":"+password)
 
 	// The SDK verifies the name with its port, which is known only now. The nodes notice the new certificate.
 	_, port, _ := net.SplitHostPort(b.Address("sb"))
 	b.endpoint = "localhost:" + port
-	dialer := tls.Dialer{Config: &tls.Config{RootCAs: certify("localhost", b.endpoint), ServerName: b.endpoint}}
+	dialer := tls.Dialer{Config: &tls.Config{RootCAs: certs.Pool(certify("localhost", b.endpoint)), ServerName: b.endpoint}}
 	for _, address := range b.NodeAddresses("sb") {
-		for ctx := b.Soon(); ; time.Sleep(100 * time.Millisecond) {
-			conn, err := dialer.DialContext(ctx, "tcp", address)
-			if err == nil {
-				process.Check(t, conn.Close())
-				break
+		process.Patience.Succeeds(t, func() error {
+			conn, err := dialer.DialContext(b.Soon(), "tcp", address)
+			if err != nil {
+				return err
 			}
-			process.Check(t, ctx.Err())
-		}
+			return conn.Close()
+		})
 	}
 	return b
 }

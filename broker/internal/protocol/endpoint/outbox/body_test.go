@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // drain closes a box and returns all that its peer gets.
@@ -29,7 +30,7 @@ func drain(t *testing.T, box *Outbox, there net.Conn) []byte {
 }
 
 func TestBodiesKeepTheirPlaces(t *testing.T) {
-	here, there := connected(t)
+	there, here := sockets.Pair(t)
 	box, random := New(here, Options{Limit: 1 << 20, WriteTimeout: time.Minute}), rand.New(rand.NewPCG(1, 2))
 	source, want := make([]byte, 3*maxChunk), []byte{}
 	for i := range source {
@@ -51,7 +52,7 @@ func TestBodiesKeepTheirPlaces(t *testing.T) {
 }
 
 func TestBodiesAreCountedWithoutACopy(t *testing.T) {
-	here, there := connected(t)
+	there, here := sockets.Pair(t)
 	var failure error
 	box := New(here, Options{Limit: 2 << 20, OnError: func(err error) { failure = err }})
 	account := budget.New(func() int64 { return 8 << 20 }).Open(budget.Connections, "ann")
@@ -74,7 +75,7 @@ func TestBodiesAreCountedWithoutACopy(t *testing.T) {
 }
 
 func TestAPanicLeavesNoBody(t *testing.T) {
-	here, there := connected(t)
+	there, here := sockets.Pair(t)
 	box := New(here, Options{Limit: 1 << 20})
 	func() {
 		defer func() { _ = recover() }()

@@ -11,24 +11,6 @@ import (
 	"time"
 )
 
-// connected returns both ends of a connection over loopback.
-func connected(t *testing.T) (near, far net.Conn) {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close() //nolint:errcheck // it has served its purpose
-	if far, err = net.Dial("tcp", l.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	if near, err = l.Accept(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { far.Close() }) //nolint:errcheck // it may be closed
-	return near, far
-}
-
 // encrypted returns both ends of a connection with TLS.
 func encrypted(t *testing.T) (near, far net.Conn) {
 	t.Helper()

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // frames are those that producer p appends: each carries its producer, its number, and its own length.
@@ -165,7 +167,7 @@ func TestCloseCutsALingeringWrite(t *testing.T) {
 }
 
 func TestAWriteToAQuietSocketAllocatesNothing(t *testing.T) {
-	near, _ := connected(t)
+	_, near := sockets.Pair(t)
 	box := New(near, Options{Limit: 1 << 20})
 	defer box.Close(0)
 	ping := frame(0, 0)

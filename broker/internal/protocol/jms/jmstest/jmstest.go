@@ -16,8 +16,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/crash"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
 // WaitTimeout bounds each wait of a test.
@@ -47,21 +47,15 @@ func Start(t testing.TB, p endpoint.Protocol, c config.Config) *Broker {
 		Fatal: func(err error) { t.Errorf("journal: %v", err) },
 	})
 	Check(t, err)
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	Check(t, err)
+	l := sockets.Listen(t)
 	front := p.New(endpoint.Options{Hub: h, Logger: logger, Version: "test"})
-	var serving crash.Group
-	serving.Go(func() { // ends when the listener is closed
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			serving.Go(func() { front.Serve(conn, "", func() {}) }) // ends with Shutdown
-		}
-	})
+	wait := sockets.Serve(l, func(conn net.Conn) { front.Serve(conn, "", func() {}) }) // ends with Shutdown
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
 		defer cancel()
 		Check(t, l.Close())
 		Check(t, front.Shutdown(ctx))
-		serving.Wait()
+		wait()
 		Check(t, h.Close(ctx))
 	})
 	b := &Broker{Hub: h, address: l.Addr().String()}
