@@ -151,7 +151,7 @@ var rules = []rule{{
 }}
 
 // fixtures are the packages that exist for tests. No release contains them, and no rule applies to them.
-var fixtures = append(inside("engine/shard/check", "cluster/inject", "cluster/memnet", "cluster/sim", "protocol/jms/jmstest"), "internal/testkit", "broker/brokertest",
+var fixtures = append(inside("engine/shard/check", "cluster/inject", "cluster/memnet", "cluster/sim", "hub/hubtest", "protocol/jms/jmstest"), "internal/testkit", "broker/brokertest",
 	"broker/journal/vfs/vfstest")
 
 func TestImportsFollowTheRules(t *testing.T) {

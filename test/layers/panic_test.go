@@ -186,8 +186,8 @@ func last(e ast.Expr) string {
 
 // startsBroker matches code that starts a broker, in its process or as a program, and watches matches code that notices its panics.
 var (
-	startsBroker = regexp.MustCompile(`\b(hub\.Open|server\.Run|loopback\.Start)\(|exec\.Command\(.*"serve"|\[\]string\{"serve", "--`)
-	watches      = regexp.MustCompile(`\b(panics\.(Watch|Begin|Environment)|digests\.Logger)\(`)
+	startsBroker = regexp.MustCompile(`\b(hub\.Open|server\.Run|loopback\.(Start|Serve))\(|\[\]string\{"serve", "--`)
+	watches      = regexp.MustCompile(`\b(panics\.(Watch|Begin|Environment)|digests\.Logger|hubtest\.Open)\(`)
 )
 
 // TestPanicsFailTests: each package of tests that starts a broker fails for the panics that the broker recovers from.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -43,11 +44,11 @@ func TestCleanSessionsEndWithTheLease(t *testing.T) {
 			}
 			return n
 		}
-		f.loses.Store(new(func(m replication.Message) bool {
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases
 		}))
-		eventually(f.T, "a lease is fenced", func() bool { return held() < 24 })
-		f.loses.Store(nil)
+		hubtest.Patience.Until(f.T, "a lease is fenced", func() bool { return held() < 24 })
+		f.network.Loses.Store(nil)
 		time.Sleep(5 * time.Second)
 		f.expectSessions(held())
 	})
@@ -64,7 +65,7 @@ func TestFullDisksLetAClientLeave(t *testing.T) {
 			defer n.faults.Clear()
 		}
 		p := n.publisher(message.AMQP091)
-		eventually(f.T, "the disks are full", func() bool {
+		hubtest.Patience.Until(f.T, "the disks are full", func() bool {
 			p.send("", "ballast", durable(strings.Repeat(".", 30<<10)))
 			p.Submit()
 			return n.hub.Storage().Alarm() != ""
@@ -122,7 +123,7 @@ func TestLateSessionOfAnOlderShard(t *testing.T) {
 		f.awaitLeases()
 
 		id := names[slices.IndexFunc(names, func(name string) bool { return n.hub.GroupFor("/", name) != 1 })]
-		f.starved.Store(&replica{address(f.nodes[2].number), 1})
+		f.starved.Store(&replica{hubtest.Address(f.nodes[2].number), 1})
 		old := n.visit(id, 0, nil)
 		old.end()
 		n.visit(id, 60, nil)

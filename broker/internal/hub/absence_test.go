@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/visibility"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -146,7 +147,7 @@ func TestDeposedLeaderExpiresNoQueue(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		newTraffic(f).declare("q", false, object.Arguments{"x-expires": 1000})
 		group := uint32(f.nodes[0].hub.GroupFor("/", "q"))
-		f.starved.Store(&replica{address(0), group}) // its leadership lasts for one or two seconds
+		f.starved.Store(&replica{hubtest.Address(0), group}) // its leadership lasts for one or two seconds
 		time.Sleep(1100 * time.Millisecond)
 		f.nodes[1].holding("q")
 		f.heal()

@@ -432,13 +432,7 @@ func (c *lineCounter) Write(line []byte) (int, error) {
 func TestBacklogThatIsFullAgainAndAgainIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &lineCounter{text: "has used up its share"}
-		h, err := hub.Open(hub.Options{Config: limited(), FS: vfs.NewMemory(), Dir: "data", Incarnation: "test", Logger: slog.New(slog.NewTextHandler(log, nil))})
-		check(t, err)
-		defer func() { check(t, h.Close(t.Context())) }()
-		b := &bench{T: t, hub: h}
-		b.host, err = h.VirtualHost("/")
-		check(t, err)
-		b.access = b.login("guest", "", "/")
+		b := openWith(t, hub.Options{Config: limited(), Logger: slog.New(slog.NewTextHandler(log, nil))})
 		b.queue("q", object.QueueSpec{Durable: true})
 		b.sendAll("q", bulk(110)...)
 		for _, limit := range []int64{1_000_000, 1_500_000, 1_000_000, 1_500_000, 1_000_000} {

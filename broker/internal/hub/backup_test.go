@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 )
@@ -83,7 +84,7 @@ func TestBackupOfFollowerIsCurrentOrSaysSo(t *testing.T) {
 func TestJoiningNodeRefusesBackup(t *testing.T) {
 	withSeeds(t, func(f *failover) {
 		f.found()
-		f.starved.Store(&replica{address(1), 1})
+		f.starved.Store(&replica{hubtest.Address(1), 1})
 		joined := make(chan *failoverNode, 2)
 		for _, number := range []int{1, 2} {
 			f.clients.Go(func() { joined <- f.open(number, vfstest.NewCrash()) })
@@ -100,9 +101,9 @@ func TestJoiningNodeRefusesBackup(t *testing.T) {
 				f.Errorf("a node that lacks a shard answers %d", w.Code)
 			}
 			f.heal()
-			eventually(f.T, "the node has joined", func() bool { return n.hub.Node().CheckReplicas() == nil })
+			hubtest.Patience.Until(f.T, "the node has joined", func() bool { return n.hub.Node().CheckReplicas() == nil })
 		}
-		eventually(f.T, "the members are settled", func() bool { return f.isSettled(3) })
+		hubtest.Patience.Until(f.T, "the members are settled", func() bool { return f.isSettled(3) })
 		for _, n := range f.nodes[1:] {
 			n.enter()
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	platformcounters "github.com/turnstone-mq/turnstone/broker/internal/platform/counters"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -61,7 +62,7 @@ func (f *failover) comeBack(old *failoverNode, disk *vfstest.Crash, how ...start
 		}
 		came <- n
 	})
-	eventually(f.T, "the node is a new member", func() bool {
+	hubtest.Patience.Until(f.T, "the node is a new member", func() bool {
 		f.work()
 		return len(came) > 0 && f.isSettled(3) && f.nodes[0].hub.Node().Members().Roster.Next > next
 	})
@@ -193,7 +194,7 @@ func TestFlippedBodiesAreRepaired(t *testing.T) {
 		n.enter()
 		f.lead(n)
 		reader, _ := n.session("reader", true, newSink())
-		eventually(f.T, "the retained message is read", func() bool { return len(finds(reader, "kept")) == 1 })
+		hubtest.Patience.Until(f.T, "the retained message is read", func() bool { return len(finds(reader, "kept")) == 1 })
 		check(f.T, leave(reader))
 		f.finish()
 	})
@@ -242,7 +243,7 @@ func TestHungDiskHandsOver(t *testing.T) {
 func (f *failover) expectConfirmations() {
 	f.Helper()
 	for _, name := range failoverQueues {
-		eventually(f.T, "a confirmation", func() bool { return f.submit(name) })
+		hubtest.Patience.Until(f.T, "a confirmation", func() bool { return f.submit(name) })
 	}
 }
 
@@ -269,7 +270,7 @@ func TestFullDisks(t *testing.T) {
 		f.clients.Wait()
 		fill := func(n *failoverNode) {
 			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
-			eventually(f.T, "the disk is full", func() bool {
+			hubtest.Patience.Until(f.T, "the disk is full", func() bool {
 				if f.submit(f.one(failoverQueues)); n.hub.Storage().Alarm() == "" {
 					return false
 				}

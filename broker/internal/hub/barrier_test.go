@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -53,7 +54,7 @@ func (n *failoverNode) awaitVisible(topic string) {
 
 // starveOf has a node get no messages of the shard of a topic.
 func (f *failover) starveOf(n *failoverNode, topic string) {
-	f.starved.Store(&replica{address(n.number), uint32(n.hub.GroupFor("/", topic))})
+	f.starved.Store(&replica{hubtest.Address(n.number), uint32(n.hub.GroupFor("/", topic))})
 }
 
 // TestBarrierWaitsForNoTick: the shard is so busy that its leader does not announce each commit.
@@ -91,7 +92,7 @@ func TestCallersShareReadsAndRounds(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		f.network.SetLatency(time.Millisecond)
 		var sent atomic.Int64
-		f.loses.Store(new(func(m replication.Message) bool {
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			if m.Group.Raft.GetType() == raftpb.MsgReadIndex || m.PeerMessage != nil && m.PeerMessage.Service == replication.Barriers {
 				sent.Add(1)
 			}
@@ -192,7 +193,7 @@ func TestNodeThatCannotApplyLosesItsLease(t *testing.T) {
 func TestNewLeaseWaitsForTheShards(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		leader, n := f.nodes[0], f.nodes[2]
-		f.loses.Store(new(func(m replication.Message) bool {
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			const request = 2
 			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases && m.PeerMessage.From == n.hub.Node().Member() && m.PeerMessage.Data[0] == request
 		}))
@@ -200,7 +201,7 @@ func TestNewLeaseWaitsForTheShards(t *testing.T) {
 		f.starveOf(n, "t")
 		leader.retain("t", "v")
 		leader.awaitVisible("t")
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		if time.Sleep(2 * time.Second); n.serves() || len(leader.hub.Node().LeaseHolders()) != 3 {
 			f.Fatalf("serves: %t; leases of %v", n.serves(), leader.hub.Node().LeaseHolders())
 		}
@@ -229,7 +230,7 @@ func TestBarrierWaitsForARetainedMessage(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		from, reader := f.nodes[1], f.nodes[2]
 		from.retain("t", "old")
-		f.loseFor(replication.Requests)
+		f.network.LoseFor(500*time.Millisecond, replication.Requests)
 		p := from.publisher(message.MQTT)
 		p.send("amq.topic", "t", retained(0, "new"))
 		p.Submit()

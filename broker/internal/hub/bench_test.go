@@ -2,16 +2,16 @@ package hub_test
 
 import (
 	"context"
-	"net/netip"
+	"log/slog"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // counting is a sink that encodes as an endpoint would, and counts.
@@ -44,20 +44,8 @@ func benchHub(b *testing.B) (*hub.VirtualHost, *auth.Access) {
 }
 
 func benchHubOn(b *testing.B, fs vfs.FS, dir string) (*hub.Hub, *hub.VirtualHost, *auth.Access) {
-	panics.Watch(b)
-	h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: dir, Formats: bodyFormats{}})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { h.Close(context.Background()) }) //nolint:errcheck // nothing is kept
-	a, err := h.Authority().Authenticate(context.Background(), auth.Credentials{User: "guest", Password: "guest", Peer: netip.MustParseAddr("127.0.0.1"), VirtualHost: "/"})
-	if err != nil {
-		b.Fatal(err)
-	}
-	v, err := h.VirtualHost("/")
-	if err != nil {
-		b.Fatal(err)
-	}
+	h := hubtest.Open(b, hub.Options{Config: small(), FS: fs, Dir: dir, Formats: bodyFormats{}, Logger: slog.New(slog.DiscardHandler)})
+	v, a := hubtest.Guest(b, h)
 	return h, v, a
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -49,7 +50,7 @@ func withSlowDisks(t *testing.T, segmentBytes int64, test func(f *failover, slow
 		defer time.Sleep(time.Minute) // ends the calls of a test that fails
 		f, delays := newCluster(t, 1, func(text string) { t.Error(text) }), make(map[string]*atomic.Int64)
 		for i := range 3 {
-			delays[address(i)] = new(atomic.Int64)
+			delays[hubtest.Address(i)] = new(atomic.Int64)
 		}
 		f.config.Storage.SegmentBytes, f.config.Limits.MessageBytes = segmentBytes, segmentBytes/3
 		f.startups = []startup{func(o *hub.Options) { o.FS, o.Peers.MaxLagBytes = slowDisk{o.FS, delays[o.Peers.Name]}, 0 }}
@@ -57,7 +58,7 @@ func withSlowDisks(t *testing.T, segmentBytes int64, test func(f *failover, slow
 		f.nodes[0].enter()
 		slow := func(d time.Duration, nodes ...int) {
 			for _, i := range nodes {
-				delays[address(i)].Store(int64(d))
+				delays[hubtest.Address(i)].Store(int64(d))
 			}
 		}
 		defer slow(0, 0, 1, 2)
@@ -87,7 +88,7 @@ func TestBusyShardKeepsItsNodeInService(t *testing.T) {
 		}
 		began := time.Now()
 		for _, p := range all {
-			eventually(f.T, "the messages are confirmed", func() bool {
+			hubtest.Patience.Until(f.T, "the messages are confirmed", func() bool {
 				for _, n := range f.nodes {
 					if lasts, err := n.hub.Node().Outage(); lasts > 3*time.Second {
 						f.Fatalf("node %d after %v: %v", n.number, time.Since(began), err)
@@ -158,12 +159,12 @@ func TestVerdictOnADiskDoesNotFlap(t *testing.T) {
 		}
 		slow(240*time.Millisecond, 0)
 		f.nodes[1].queue("noticed", object.QueueSpec{Durable: true})
-		eventually(f.T, "the disk counts as slow", isSlow)
+		hubtest.Patience.Until(f.T, "the disk counts as slow", isSlow)
 		staysSlow(80*time.Millisecond, 20*time.Second)
 		staysSlow(240*time.Millisecond, 5*time.Second)
 		staysSlow(0, 15*time.Second)
 		slow(240*time.Millisecond, 1, 2) // no client writes, so only probes can show that
-		eventually(f.T, "the member serves again", func() bool { return !isSlow() })
+		hubtest.Patience.Until(f.T, "the member serves again", func() bool { return !isSlow() })
 	})
 }
 

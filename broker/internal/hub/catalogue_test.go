@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -97,10 +98,7 @@ func TestOlderCommandsOpen(t *testing.T) {
 		var log bytes.Buffer
 		for start := range 2 {
 			log.Reset()
-			h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data", Incarnation: "test", Logger: slog.New(slog.NewTextHandler(&log, nil))})
-			if err != nil {
-				t.Fatal(err)
-			}
+			h := hubtest.Open(t, hub.Options{Config: small(), FS: fs, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			for _, command := range []string{
 				fmt.Sprintf(put, object.KindQueue, "poison", deepSpec(9996)), fmt.Sprintf(put, object.KindQueue, "deep", deepSpec(200)),
 				fmt.Sprintf(put, object.KindPolicy, "large", `{"pattern":"^deep$|(?:`+strings.Repeat("a", 30)+`){1000}","applyTo":"all","definition":{"max-length":1}}`),

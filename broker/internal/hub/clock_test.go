@@ -11,7 +11,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // TestTimeOfDayIsSet sets the clock back and forth by hours, while the broker runs and between two runs: only messages that
@@ -20,17 +19,7 @@ func TestTimeOfDayIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs, off := vfs.NewMemory(), new(atomic.Int64)
 		begin := func() *bench {
-			h, err := hub.Open(hub.Options{Config: small(), FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), Now: func() int64 { return time.Now().UnixMilli() + off.Load() }})
-			if err != nil {
-				t.Fatal(err)
-			}
-			v, err := h.VirtualHost("/")
-			if err != nil {
-				t.Fatal(err)
-			}
-			b := &bench{T: t, hub: h, host: v}
-			b.access = b.login("guest", "", "/")
-			return b
+			return openWith(t, hub.Options{Config: small(), FS: fs, Now: func() int64 { return time.Now().UnixMilli() + off.Load() }})
 		}
 		b := begin()
 		b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-expires": int64(3600_000)}})

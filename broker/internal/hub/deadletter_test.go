@@ -12,7 +12,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // letters is a queue whose dead letters go to an exchange, at least once.
@@ -293,18 +292,9 @@ func TestDeadLettersWaitForEachFullQueue(t *testing.T) {
 func TestDeadLettersWaitInACycle(t *testing.T) {
 	for strategy, want := range map[string]int{"at-least-once": 1, "at-most-once": 0} {
 		synctest.Test(t, func(t *testing.T) {
-			h, err := hub.Open(hub.Options{Config: small(), FS: vfs.NewMemory(), Dir: "data", Logger: digests.Logger(t, t, nil), Formats: deadLetterFormats{convert: func(m *message.Message, d hub.Death) hub.Dead {
+			b := openWith(t, hub.Options{Config: small(), Formats: deadLetterFormats{convert: func(m *message.Message, d hub.Death) hub.Dead {
 				return hub.Dead{Message: m, Cycle: func(queue string) bool { return queue == d.Queue }}
 			}}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			b := &bench{T: t, hub: h}
-			defer b.close()
-			if b.host, err = h.VirtualHost("/"); err != nil {
-				t.Fatal(err)
-			}
-			b.access = b.login("guest", "", "/")
 			b.queue("q", letters("amq.fanout", "x-dead-letter-strategy", strategy, "x-message-ttl", 1000))
 			b.bind("amq.fanout", "q", "")
 			p := b.publisher(message.AMQP091)

@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // maxDeadInHand is how many dead messages a queue may keep in memory: 4096, and the two for which the newest publish makes room.
@@ -21,25 +19,13 @@ const maxDeadInHand = 4098
 // openLettered opens a hub that calls onDeadLetter for each dead letter, also before openLettered returns.
 func openLettered(t *testing.T, fs vfs.FS, onDeadLetter func()) *bench {
 	t.Helper()
-	h, err := hub.Open(hub.Options{
-		Config: small(), FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil),
-		Fatal: func(err error) { t.Errorf("journal: %v", err) },
+	return openWith(t, hub.Options{
+		Config: small(), FS: fs,
 		Formats: deadLetterFormats{convert: func(m *message.Message, _ hub.Death) hub.Dead {
 			onDeadLetter()
 			return hub.Dead{Message: m}
 		}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = h.Close(context.Background()) })
-	v, err := h.VirtualHost("/")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := &bench{T: t, hub: h, host: v}
-	b.access = b.login("guest", "", "/")
-	return b
 }
 
 // openCounting opens a hub in which peak returns the highest number of dead items that a queue kept, as seen with every hundredth dead

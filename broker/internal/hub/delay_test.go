@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -297,10 +298,8 @@ func TestDelayedMessagesGoWithTheirVirtualHost(t *testing.T) {
 	backlog := func() int64 { return b.hub.Budget().Kinds()[budget.Backlog].Bytes }
 	used := backlog()
 	host(object.DeleteAlways)
-	for deadline := time.Now().Add(settleInterval); backlog() == used; {
-		if time.Now().After(deadline) {
-			t.Fatal("the memory is still taken")
-		}
+	if !poll.Within(settleInterval).Every(time.Millisecond).Holds(func() bool { return !(backlog() == used) }) {
+		t.Fatal("the memory is still taken")
 	}
 	host("")
 	b.close()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -127,8 +128,8 @@ func TestTapSeesEveryNode(t *testing.T) {
 		var want []string
 		for _, from := range f.nodes {
 			p := from.publisher(message.MQTT)
-			want = append(want, address(from.number))
-			p.send("amq.topic", "t/1", durable(address(from.number)))
+			want = append(want, hubtest.Address(from.number))
+			p.send("amq.topic", "t/1", durable(hubtest.Address(from.number)))
 			p.settle()
 			s.expect(f.T, want...)
 			subscriptions, _ := from.hub.SubscriptionCount()
@@ -157,14 +158,14 @@ func TestAnnouncementsComeOnce(t *testing.T) {
 		for _, leader := range f.nodes[:2] {
 			f.lead(leader)
 			for i, a := range announcers {
-				a.Retain("$SYS/t", address(i))
+				a.Retain("$SYS/t", hubtest.Address(i))
 			}
 			time.Sleep(time.Second)
 		}
 		for i, v := range own {
-			v.expect(f.T, address(i), address(i))
+			v.expect(f.T, hubtest.Address(i), hubtest.Address(i))
 		}
-		want := []string{address(0), address(1)}
+		want := []string{hubtest.Address(0), hubtest.Address(1)}
 		if queued, shared := first.bodies("q"), member.all(); !slices.Equal(queued, want) || !slices.Equal(shared, want) {
 			f.Errorf("the queue got %q, and the group %q", queued, shared)
 		}
@@ -178,7 +179,7 @@ func withClocks(t *testing.T, behind time.Duration, test func(*failover)) {
 		f := newCluster(t, 1, func(text string) { t.Error(text) })
 		f.config.Storage.SegmentBytes = 128 << 10
 		f.startups = append(f.startups, func(o *hub.Options) {
-			offset := time.Duration(slices.Index([]string{address(0), address(1), address(2)}, o.Peers.Name)) * behind
+			offset := time.Duration(slices.Index([]string{hubtest.Address(0), hubtest.Address(1), hubtest.Address(2)}, o.Peers.Name)) * behind
 			o.Now = func() int64 { return time.Now().Add(-offset).UnixMilli() }
 		})
 		f.nodes = []*failoverNode{f.open(0, vfstest.NewCrash(), founds)}
@@ -191,7 +192,7 @@ func withClocks(t *testing.T, behind time.Duration, test func(*failover)) {
 }
 
 func (v *visitor) emit(n *failoverNode, kind object.EventKind) {
-	n.host.PublishSessionEvent(v.Session, events.Event{Kind: kind, ClientID: "c", Address: address(n.number)})
+	n.host.PublishSessionEvent(v.Session, events.Event{Kind: kind, ClientID: "c", Address: hubtest.Address(n.number)})
 }
 
 // byVersion describes events in the order of their versions.
@@ -222,7 +223,7 @@ func TestEventVersionsFollowAClient(t *testing.T) {
 			v := n.visit("c", 60, nil)
 			for _, kind := range []object.EventKind{object.EventConnected, object.EventDisconnected} {
 				v.emit(n, kind)
-				want = append(want, string(kind)+" "+address(n.number))
+				want = append(want, string(kind)+" "+hubtest.Address(n.number))
 			}
 			v.end()
 		}

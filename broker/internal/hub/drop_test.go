@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -312,8 +313,7 @@ func TestSessionsOfADeletedVirtualHostEndWithTheBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &closedLog{T: t}
 		logger := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-		h, err := hub.Open(hub.Options{Config: small(), FS: vfs.NewMemory(), Dir: "data", Incarnation: "test", Formats: bodyFormats{}, Logger: logger})
-		check(t, err)
+		h := hubtest.Open(t, hub.Options{Config: small(), Formats: bodyFormats{}, Logger: logger})
 		b := &bench{T: t, hub: h}
 		b.tenant("")
 		v, err := h.VirtualHost("tenant")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -29,7 +30,7 @@ func (n *failoverNode) subscriber(client, filter string, qos uint8) *visitor {
 func (f *failover) loseOf(s replication.Service, percent int) {
 	var mu sync.Mutex
 	random := rand.New(rand.NewPCG(f.rng.Uint64(), 0)) // the nodes' goroutines must not use the test's generator
-	f.loses.Store(new(func(m replication.Message) bool {
+	f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return m.PeerMessage != nil && m.PeerMessage.Service == s && random.IntN(100) < percent
@@ -176,7 +177,7 @@ func TestCleanSessionGetsARepetitionOnce(t *testing.T) {
 			p.Flush()
 			time.Sleep(50 * time.Millisecond)
 			f.kill(f.nodes[2])
-			f.loses.Store(nil)
+			f.network.Loses.Store(nil)
 
 			second := f.nodes[1].visit("c", hub.NeverExpires, nil)
 			p = second.publisher(f.nodes[1])
@@ -200,12 +201,12 @@ func TestCleanSessionGetsADelayedMessageOnce(t *testing.T) {
 		p.later(time.Second, "amq.topic", "t", durable("due"))
 		p.settle()
 		time.Sleep(900 * time.Millisecond)
-		f.loses.Store(new(func(m replication.Message) bool { return len(m.Group.Raft.GetEntries()) > 0 }))
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool { return len(m.Group.Raft.GetEntries()) > 0 }))
 		sessions[0].expect(f.T, "due")
 		sessions[1].expect(f.T, "due")
 		f.kill(f.nodes[0])
-		f.loses.Store(nil)
-		eventually(f.T, "the next leader has moved the message", func() bool { return f.nodes[1].hub.DelayedCount() == 0 })
+		f.network.Loses.Store(nil)
+		hubtest.Patience.Until(f.T, "the next leader has moved the message", func() bool { return f.nodes[1].hub.DelayedCount() == 0 })
 		synctest.Wait()
 		for _, v := range sessions {
 			v.expect(f.T, "due")
@@ -246,19 +247,19 @@ func TestHomeTakesMessagesOnlyUnderAValidLease(t *testing.T) {
 		home, p := f.nodes[2], f.nodes[1].publisher(message.MQTT)
 		v := home.subscriber("c", "t", 1)
 		var process atomic.Uint64 // of the home, which gets no grants while the leader goes on renewing its lease
-		f.loses.Store(new(func(m replication.Message) bool {
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			if m.PeerMessage != nil && m.PeerMessage.From == home.hub.Node().Member() {
 				process.Store(m.Process)
 			}
 			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases && m.To == process.Load()
 		}))
-		eventually(f.T, "the lease runs out", func() bool { return !home.hub.Node().HasLease() })
+		hubtest.Patience.Until(f.T, "the lease runs out", func() bool { return !home.hub.Node().HasLease() })
 		p.send("amq.topic", "t", durable("m"))
 		p.Flush()
 		if time.Sleep(300 * time.Millisecond); p.AllConfirmed() {
 			f.Error("a node without a valid lease has taken the message")
 		}
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		if refused := p.await(); len(refused) > 0 || len(v.bodies) != 1 {
 			f.Errorf("after the renewal the session has %q: %v", v.bodies, refused)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -73,7 +74,7 @@ func TestNewerExclusiveQueueHasTheName(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		old, next, third := f.nodes[2], f.nodes[1], f.nodes[0]
 		old.exclusiveQueue("q", nil, "t")
-		f.network.Cut(address(old.number), address(third.number))
+		f.network.Cut(hubtest.Address(old.number), hubtest.Address(third.number))
 		go old.host.Queues.RemoveExclusive(1)
 		time.Sleep(10 * time.Millisecond)
 		_, s := next.listener("q", nil, "t")
@@ -140,7 +141,7 @@ func TestTransactionsOfOtherNodesKeepToTheLimitOfAnExclusiveQueue(t *testing.T) 
 		time.Sleep(time.Second)
 		f.kill(f.nodes[1])
 		<-outcomes //nolint:errcheck // only the end matters
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		if time.Sleep(10 * time.Second); commit(f.nodes[0]) != nil || q.Stats().Ready != 1 {
 			f.Errorf("after the transaction of a lost node the queue has %d messages", q.Stats().Ready)
 		}
@@ -161,13 +162,13 @@ func TestDeadLetterReachesAnExclusiveQueueOnce(t *testing.T) {
 			c := n.consume("source", taken, hub.ConsumerOptions{})
 			taken.expect(f.T, "m")
 			silent := f.nodes[losesFrom].hub.Node().Member()
-			f.loses.Store(new(func(m replication.Message) bool {
+			f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 				return m.PeerMessage != nil && m.PeerMessage.Service == replication.Parcels && m.PeerMessage.From == silent
 			}))
 			c.Settle(queue.Reject, hub.Range{From: 1, To: 1})
 			time.Sleep(time.Second)
 			f.kill(f.nodes[0])
-			f.loses.Store(nil)
+			f.network.Loses.Store(nil)
 			if time.Sleep(10 * time.Second); len(s.all()) != 1 || len(taken.all()) != 1 {
 				f.Errorf("the exclusive queue has %q, and the source's consumer %q", s.all(), taken.all())
 			}
@@ -213,7 +214,7 @@ func TestExclusiveQueueBindsToATransientExchange(t *testing.T) {
 			p.settle()
 			s.expect(f.T, "m")
 			home.host.Queues.RemoveExclusive(1)
-			eventually(f.T, "the exchange ends with its last binding", func() bool { return !f.nodes[0].hasExchange("x") })
+			hubtest.Patience.Until(f.T, "the exchange ends with its last binding", func() bool { return !f.nodes[0].hasExchange("x") })
 		})
 	}
 }
@@ -235,7 +236,7 @@ func TestExclusiveQueueKeepsAnAutoDeleteExchange(t *testing.T) {
 			f.Fatal("the exchange has ended before its binding")
 		}
 		f.kill(home)
-		eventually(f.T, "the exchange ends with its last binding", func() bool { return !f.nodes[1].hasExchange("x") })
+		hubtest.Patience.Until(f.T, "the exchange ends with its last binding", func() bool { return !f.nodes[1].hasExchange("x") })
 	})
 }
 
@@ -302,7 +303,7 @@ func TestExclusiveNameIsRefusedOnlyForItsOwner(t *testing.T) {
 		first, witness, later := f.nodes[1], f.nodes[0], f.nodes[2]
 		var errs [3]error
 		var refused atomic.Bool
-		f.network.Cut(address(first.number), address(later.number))
+		f.network.Cut(hubtest.Address(first.number), hubtest.Address(later.number))
 		f.clients.Go(func() { _, errs[0] = first.exclusive("mine", nil) })
 		time.Sleep(20 * time.Millisecond)
 		f.clients.Go(func() {
@@ -330,7 +331,7 @@ func TestDeletedExclusiveQueueDoesNotReturn(t *testing.T) {
 		origin, err := first.exclusive("mine", nil)
 		check(f.T, err)
 		time.Sleep(20 * time.Millisecond)
-		f.network.Cut(address(first.number), address(witness.number))
+		f.network.Cut(hubtest.Address(first.number), hubtest.Address(witness.number))
 		f.clients.Go(func() { first.host.Queues.RemoveExclusive(origin) })
 		time.Sleep(20 * time.Millisecond)
 		successor, err := second.exclusive("mine", nil)

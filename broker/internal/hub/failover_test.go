@@ -15,10 +15,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
@@ -55,13 +54,12 @@ type failover struct {
 	*ledger
 	rng      *rand.Rand
 	report   func(string)
-	network  memnet.Network
+	network  hubtest.Network
 	config   config.Config
 	user     string // of the clients
 	nodes    []*failoverNode
-	startups []startup                                      // of every node
-	starved  atomic.Pointer[replica]                        // gets no messages; nil for none
-	loses    atomic.Pointer[func(replication.Message) bool] // selects further messages that are lost; nil for none
+	startups []startup               // of every node
+	starved  atomic.Pointer[replica] // gets no messages; nil for none
 
 	bodies    int
 	wills     int // one if the first node has certainly lost its client with a will
@@ -89,24 +87,19 @@ type replica struct {
 	group   uint32
 }
 
-// lossy is a transport that loses the messages for one replica, so that a catalogue falls behind the shards of its node, or the reverse.
-type lossy struct {
-	*memnet.Transport
+// starving is a transport that loses the messages for one replica, so that a catalogue falls behind the shards of its node, or the reverse.
+type starving struct {
+	replication.Transport
 	cluster *failover
 }
 
-func (l lossy) Send(to string, m replication.Message) {
-	if loses := l.cluster.loses.Load(); loses != nil && (*loses)(m) {
-		return
-	}
+func (l starving) Send(to string, m replication.Message) {
 	if s := l.cluster.starved.Load(); s == nil || m.Heartbeat != nil || m.PeerMessage != nil || *s != (replica{to, m.Group.Group}) {
 		l.Transport.Send(to, m)
 	}
 }
 
 const maxNodes = 5
-
-func address(node int) string { return fmt.Sprint("node-", node) }
 
 func newFailover(t *testing.T, seed uint64, report func(string)) *failover {
 	f := newCluster(t, seed, report)
@@ -171,56 +164,40 @@ func (p powered) Handle(ctx context.Context, r slog.Record) error {
 }
 
 func (f *failover) open(number int, disk *vfstest.Crash, how ...startup) *failoverNode {
-	n, name := &failoverNode{number: number, user: f.user, disk: disk, faults: vfstest.NewFaulty(disk)}, address(number)
+	n, name := &failoverNode{number: number, user: f.user, disk: disk, faults: vfstest.NewFaulty(disk)}, hubtest.Address(number)
 	o := hub.Options{
-		Config: f.config, FS: n.faults, Dir: "data", Incarnation: name, Formats: bodyFormats{},
+		Config: f.config, FS: n.faults, Incarnation: name, Formats: bodyFormats{},
 		Selector: func(text []byte) (queue.Filter, error) { return has(string(text)), nil },
 		Logger:   slog.New(powered{digests.Logger(f.T, f, nil).Handler(), n}), // digests are compared across nodes
-		Fatal:    func(err error) { f.Errorf("%s: %v", name, err) },
-		Peers: &hub.Peers{
-			Name: name, Address: name, Transport: lossy{f.network.Transport(name), f}, Join: true, MaxLagBytes: 1, Cancel: f.Context().Done(),
-			OnExpelled: func(err error) {
-				if !n.mayLeave.Load() {
-					f.Errorf("%s: %v", name, err)
-				}
-			},
-		},
+		Peers:    f.network.Peers(f, number),
+	}
+	o.Peers.Transport, o.Peers.Join, o.Peers.MaxLagBytes = starving{o.Peers.Transport, f}, true, 1
+	o.Peers.OnExpelled = func(err error) {
+		if !n.mayLeave.Load() {
+			f.Errorf("%s: %v", name, err)
+		}
 	}
 	for _, change := range slices.Concat(f.startups, how) {
 		change(&o)
 	}
-	h, err := hub.Open(o)
-	check(f.T, err)
-	f.Cleanup(func() { check(f.T, h.Close(context.Background())) })
-	n.bench = &bench{T: f.T, hub: h}
+	n.bench = &bench{T: f.T, hub: hubtest.Open(f, o)}
 	return n
 }
 
 // enter logs in, when the node has the catalogue.
 func (n *failoverNode) enter() {
-	eventually(n.T, "the node has the virtual host", func() bool {
+	hubtest.Patience.Until(n.T, "the node has the virtual host", func() bool {
 		n.host, _ = n.hub.VirtualHost("/")
 		return n.host != nil
 	})
 	n.access = n.login(n.user, "", "/")
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(raftgroup.TickInterval) {
-		if time.Now().After(deadline) {
-			t.Fatal("timed out until ", what)
-		}
-	}
-}
-
 // want asks the leader of the metadata for the members with some numbers.
 func (f *failover) want(numbers []int) {
-	var voterSlots []membership.VoterSlot
-	for _, i := range numbers {
-		voterSlots = append(voterSlots, membership.VoterSlot{Name: address(i), Address: address(i)})
-	}
-	eventually(f.T, "the members are wanted", func() bool { return f.leaderOf(0).hub.Node().WantMembers(f.Context(), voterSlots) == nil })
+	hubtest.Patience.Until(f.T, "the members are wanted", func() bool {
+		return f.leaderOf(0).hub.Node().WantMembers(f.Context(), hubtest.Slots(numbers...)) == nil
+	})
 }
 
 // resize adds empty nodes, or removes random ones, and calls meanwhile until the change has ended.
@@ -250,7 +227,7 @@ func (f *failover) resizeInOrder(size int, meanwhile func()) {
 		}
 	}
 	f.want(numbers)
-	eventually(f.T, fmt.Sprint("the members are ", numbers), func() bool {
+	hubtest.Patience.Until(f.T, fmt.Sprint("the members are ", numbers), func() bool {
 		meanwhile()
 		return f.isSettled(size)
 	})
@@ -361,7 +338,7 @@ func (f *failover) lead(n *failoverNode) {
 	f.Helper()
 	f.gatherAt(n)
 	time.Sleep(handOverTime)
-	eventually(f.T, "one node leads all groups", n.hub.LeadsAll)
+	hubtest.Patience.Until(f.T, "one node leads all groups", n.hub.LeadsAll)
 }
 
 func (f *failover) heal() {
@@ -371,7 +348,7 @@ func (f *failover) heal() {
 
 func (f *failover) starve() {
 	f.heal()
-	f.starved.Store(&replica{address(f.anyNode().number), uint32(f.rng.IntN(2) * f.rng.IntN(5))})
+	f.starved.Store(&replica{hubtest.Address(f.anyNode().number), uint32(f.rng.IntN(2) * f.rng.IntN(5))})
 }
 
 // outage keeps a node away until it needs snapshots.
@@ -398,7 +375,7 @@ func (f *failover) cut() {
 
 func (f *failover) isolate(node int) {
 	for other := range maxNodes {
-		f.network.Cut(address(node), address(other))
+		f.network.Cut(hubtest.Address(node), hubtest.Address(other))
 	}
 }
 

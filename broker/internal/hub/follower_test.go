@@ -13,37 +13,31 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // A trio is three hubs that replicate their catalogue.
 type trio struct {
 	*testing.T
-	network memnet.Network
+	network hubtest.Network
 	disks   [3]vfs.FS
 	hubs    [3]*hub.Hub
 	onDeath func(node int, d hub.Death) // called before a node publishes a dead letter; nil for none
 }
-
-func trioAddress(i int) string { return fmt.Sprint("node-", i) }
 
 // withTrio runs a test on a cluster that has grown from a node with a disk.
 func withTrio(t *testing.T, first func(*testing.T) vfs.FS, test func(*trio)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &trio{T: t, disks: [3]vfs.FS{first(t), vfs.NewMemory(), vfs.NewMemory()}}
 		c.start(0)
-		var voterSlots []membership.VoterSlot
-		for i := range c.hubs {
-			voterSlots = append(voterSlots, membership.VoterSlot{Name: trioAddress(i), Address: trioAddress(i)})
-		}
-		check(t, c.hubs[0].Node().WantMembers(t.Context(), voterSlots))
+		check(t, c.hubs[0].Node().WantMembers(t.Context(), hubtest.Slots(0, 1, 2)))
 		c.start(1)
 		c.start(2)
 		c.await("the growth", func() bool { return new(c.hubs[0].Node().Members()).Settled() })
@@ -74,28 +68,21 @@ func (h noErrors) Handle(_ context.Context, r slog.Record) error {
 
 func (c *trio) start(i int) {
 	c.Helper()
-	h, err := hub.Open(hub.Options{
-		Config: small(), FS: c.disks[i], Dir: "data", Incarnation: trioAddress(i), Logger: digests.Logger(c.T, c, noErrors{slog.DiscardHandler, c.T}),
-		Formats: deadLetterFormats{convert: c.deadLetterOf(i)},
-		Peers: &hub.Peers{
-			Name: trioAddress(i), Address: trioAddress(i), Transport: c.network.Transport(trioAddress(i)), Join: i > 0, MaxLagBytes: 1,
-			OnExpelled: func(err error) { c.Errorf("node %d was expelled: %v", i, err) },
-		},
+	peers := c.network.Peers(c, i)
+	peers.MaxLagBytes = 1
+	c.hubs[i] = hubtest.Open(c, hub.Options{
+		Config: small(), FS: c.disks[i], Incarnation: peers.Name, Logger: digests.Logger(c.T, c, noErrors{slog.DiscardHandler, c.T}),
+		Formats: deadLetterFormats{convert: c.deadLetterOf(i)}, Peers: peers,
 	})
-	check(c.T, err)
-	c.hubs[i] = h
-	c.Cleanup(func() { check(c.T, h.Close(context.Background())) })
 }
 
 // await lets time pass only while a condition is false: with time, leaderships move for balance.
 func (c *trio) await(what string, done func() bool) {
 	c.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		if synctest.Wait(); done() {
-			return
-		}
-	}
-	c.Fatalf("%s did not happen", what)
+	poll.Within(time.Minute).Every(100*time.Millisecond).Until(c, what, func() bool {
+		synctest.Wait()
+		return done()
+	})
 }
 
 // leader waits for a leader of the metadata other than some nodes.
@@ -113,17 +100,11 @@ func (c *trio) leader(except ...int) (i int) {
 }
 
 // guest returns a client of a node.
-func (c *trio) guest(i int) *bench {
-	v, err := c.hubs[i].VirtualHost("/")
-	check(c.T, err)
-	b := &bench{T: c.T, hub: c.hubs[i], host: v}
-	b.access = b.login("guest", "", "/")
-	return b
-}
+func (c *trio) guest(i int) *bench { return guestOf(c.T, c.hubs[i]) }
 
 func (c *trio) isolate(i int) {
 	for other := range c.hubs {
-		c.network.Cut(trioAddress(i), trioAddress(other))
+		c.network.Cut(hubtest.Address(i), hubtest.Address(other))
 	}
 }
 

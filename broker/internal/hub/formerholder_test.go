@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -104,7 +105,7 @@ func TestLateBatchOfAFormerHolder(t *testing.T) {
 // denyLease loses a node's requests for a lease. The node still hears the logs.
 func (f *failover) denyLease(n *failoverNode) {
 	process := n.hub.Process()
-	f.loses.Store(new(func(m replication.Message) bool {
+	f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 		return m.Process == process && m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases
 	}))
 }
@@ -121,7 +122,7 @@ func TestBatchOutlastsItsLease(t *testing.T) {
 		if _, err := p.Route([]byte("amq.topic"), []byte("t")); errcode.CodeOf(err) != errcode.Unavailable {
 			f.Errorf("a further message is routed with the error %v", err)
 		}
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		f.awaitLeases()
 	})
 }
@@ -142,7 +143,7 @@ func TestDueMessagesOfAFormerLeader(t *testing.T) {
 		p.settle()
 		f.denyLease(former)
 		time.Sleep(8 * time.Second)
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		f.awaitLeases()
 		time.Sleep(time.Second)
 		v.expect(f.T, want...)
@@ -156,7 +157,7 @@ func TestTakeoverWaitsForCompletions(t *testing.T) {
 		first := f.nodes[2].visit("c", hub.NeverExpires, nil)
 		f.loseOf(replication.Parcels, 100)
 		began := time.Now()
-		time.AfterFunc(delay, func() { f.loses.Store(nil) })
+		time.AfterFunc(delay, func() { f.network.Loses.Store(nil) })
 		completed := release(first.Session, 1)
 		f.nodes[1].visit("c", hub.NeverExpires, nil)
 		if waited := time.Since(began); waited < delay {
@@ -182,10 +183,10 @@ func TestLateRecordsOfALostLease(t *testing.T) {
 				}
 				var arrives atomic.Bool
 				process := lost.hub.Process()
-				f.loses.Store(new(func(m replication.Message) bool {
+				f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 					return m.Process == process && m.PeerMessage != nil && (m.PeerMessage.Service != replication.Parcels || !arrives.Load())
 				}))
-				f.starved.Store(&replica{address(home.number), uint32(1 + next.hub.GroupFor("/", "c")%2)})
+				f.starved.Store(&replica{hubtest.Address(home.number), uint32(1 + next.hub.GroupFor("/", "c")%2)})
 				p.Flush()
 				if late == "completion" {
 					release(first.Session, 1)
@@ -206,7 +207,7 @@ func TestLateRecordsOfALostLease(t *testing.T) {
 				time.Sleep(time.Second)
 				publish("second")
 				v.expectNow(f.T, "first", "second")
-				f.loses.Store(nil)
+				f.network.Loses.Store(nil)
 				f.heal()
 			})
 		})
@@ -220,13 +221,13 @@ func TestParcelsAreNotRepeatedForAHomeWithoutALease(t *testing.T) {
 		var copies atomic.Int32
 		var isDenied atomic.Bool
 		isDenied.Store(true)
-		f.loses.Store(new(func(m replication.Message) bool {
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			if m.PeerMessage != nil && m.PeerMessage.Service == replication.Parcels && len(m.PeerMessage.Data) > 1000 {
 				copies.Add(1)
 			}
 			return m.PeerMessage != nil && m.PeerMessage.Service == replication.Leases && m.To == process && isDenied.Load()
 		}))
-		eventually(f.T, "the lease runs out", func() bool { return !home.hub.Node().HasLease() })
+		hubtest.Patience.Until(f.T, "the lease runs out", func() bool { return !home.hub.Node().HasLease() })
 		p.send("amq.topic", "t", message.Message{QoS: 1, Payload: make([]byte, 1000)})
 		p.Flush()
 		time.Sleep(time.Second)

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -51,12 +52,12 @@ func TestClientsOutlastTransfers(t *testing.T) {
 func TestClientsOutlastLostPeerMessages(t *testing.T) {
 	withTraffic(t, func(t *traffic) {
 		t.begin(t.nodes)
-		t.loses.Store(new(func(m replication.Message) bool {
+		t.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			return m.PeerMessage != nil && m.PeerMessage.Service >= replication.Requests && chance.IntN(100) == 0
 		}))
 		time.Sleep(2 * time.Second)
 		t.transferAll(3 * time.Second)
-		t.loses.Store(nil)
+		t.network.Loses.Store(nil)
 		t.finish(t.nodes[1])
 	})
 }
@@ -200,7 +201,7 @@ func TestAutoDeleteQueueGoesWithTheNodeOfItsConsumer(t *testing.T) {
 		f.nodes[0].consume("q", newSink(), hub.ConsumerOptions{})
 		time.Sleep(time.Second)
 		f.kill(f.nodes[0])
-		eventually(f.T, "the queue is gone", func() bool {
+		hubtest.Patience.Until(f.T, "the queue is gone", func() bool {
 			_, err := f.nodes[1].host.Queues.Get("q", 1)
 			return errcode.CodeOf(err) == errcode.NotFound
 		})
@@ -216,7 +217,7 @@ func TestLeaderWaitsForANewQueue(t *testing.T) {
 		time.Sleep(time.Second)
 		f.nodes[0].hub.Transfer(group, leader.hub.Node().Member())
 		time.Sleep(200 * time.Millisecond)
-		f.starved.Store(&replica{address(leader.number), 0})
+		f.starved.Store(&replica{hubtest.Address(leader.number), 0})
 		declared := make(chan error, 1)
 		go func() {
 			_, err := f.nodes[0].host.Queues.Declare(f.Context(), f.nodes[0].access, hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true}})
@@ -268,7 +269,7 @@ func TestEveryNodeShowsTheCounts(t *testing.T) {
 func TestOneCutConnection(t *testing.T) {
 	withTraffic(t, func(t *traffic) {
 		t.shuffle()
-		t.network.Cut(address(t.nodes[0].number), address(t.nodes[1].number))
+		t.network.Cut(hubtest.Address(t.nodes[0].number), hubtest.Address(t.nodes[1].number))
 		time.Sleep(8 * time.Second)
 		serving := slices.DeleteFunc(slices.Clone(t.nodes), func(n *failoverNode) bool { return !n.serves() })
 		if len(serving) != 2 {
@@ -293,7 +294,7 @@ func (t *traffic) fill(nodes ...*failoverNode) {
 		n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
 	}
 	p := t.nodes[0].publisher(message.AMQP091)
-	eventually(t.T, "the disks are full", func() bool {
+	hubtest.Patience.Until(t.T, "the disks are full", func() bool {
 		p.send("", "ballast", durable(strings.Repeat(".", 30<<10)))
 		p.Submit()
 		return nodes[0].hub.Storage().Alarm() != ""
@@ -389,7 +390,7 @@ func TestNewClientWaitsForALease(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		n := f.nodes[2]
 		f.isolate(n.number)
-		eventually(f.T, "the lease has ended", func() bool { return !n.serves() })
+		hubtest.Patience.Until(f.T, "the lease has ended", func() bool { return !n.serves() })
 		time.AfterFunc(time.Second, f.heal)
 		v, err := n.hub.Connect(n.access)
 		check(f.T, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/retain"
@@ -18,7 +19,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // settleInterval is how long a test waits for an expected event.
@@ -42,23 +42,25 @@ func small() config.Config {
 
 func open(t *testing.T, fs vfs.FS, c config.Config) *bench {
 	t.Helper()
-	b := begin(t, fs, c)
-	b.access = b.login("guest", "", "/")
-	return b
+	return openWith(t, hub.Options{Config: c, FS: fs, Formats: bodyFormats{}})
+}
+
+// openWith opens a hub with the defaults of hubtest.Open, and logs in.
+func openWith(t *testing.T, o hub.Options) *bench {
+	t.Helper()
+	return guestOf(t, hubtest.Open(t, o))
+}
+
+func guestOf(t *testing.T, h *hub.Hub) *bench {
+	t.Helper()
+	host, access := hubtest.Guest(t, h)
+	return &bench{T: t, hub: h, host: host, access: access}
 }
 
 // begin is open for a broker that has users.
 func begin(t *testing.T, fs vfs.FS, c config.Config) *bench {
 	t.Helper()
-	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Formats: bodyFormats{}, Logger: digests.Logger(t, fs, nil), Fatal: func(err error) { t.Errorf("journal: %v", err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := h.Close(context.Background()); err != nil {
-			t.Errorf("close: %v", err)
-		}
-	})
+	h := hubtest.Open(t, hub.Options{Config: c, FS: fs, Formats: bodyFormats{}})
 	v, err := h.VirtualHost("/")
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -20,7 +21,7 @@ func TestJoiningMemberAwaitsTheUsers(t *testing.T) {
 		f.resize(3, func() {})
 		f.lead(first)
 		joined := f.nodes[1]
-		f.starved.Store(&replica{address(joined.number), 0})
+		f.starved.Store(&replica{hubtest.Address(joined.number), 0})
 		first.bench.user("ann", object.UserLimits{})
 
 		ctx, cancel := context.WithTimeout(f.Context(), 3*time.Second)

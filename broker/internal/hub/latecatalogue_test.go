@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -14,7 +15,7 @@ import (
 // its catalogue has caught up.
 func (f *failover) withLateCatalogue(meanwhile func()) *failoverNode {
 	late := f.nodes[1]
-	f.starved.Store(&replica{address(late.number), 0})
+	f.starved.Store(&replica{hubtest.Address(late.number), 0})
 	meanwhile()
 	time.Sleep(time.Second)
 	f.heal()

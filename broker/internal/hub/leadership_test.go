@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -50,7 +51,7 @@ func TestTimersMoveWithTheLeader(t *testing.T) {
 		check(c.T, errors.Join(err, leave(s)))
 		time.Sleep(time.Second)
 		c.isolate(0)
-		c.network.Cut(trioAddress(1), trioAddress(2))
+		c.network.Cut(hubtest.Address(1), hubtest.Address(2))
 		before := c.guest(1).host.Contents()
 		if time.Sleep(2 * due); c.guest(1).host.Contents() != before || c.guest(1).host.Queues.Lookup("in").Stats().Ready != 1 {
 			c.Error("a follower has changed its state")
@@ -100,7 +101,7 @@ func TestNewLeaderWaitsForItsCatalogue(t *testing.T) {
 		f := newFailover(t, 1, func(text string) { t.Error(text) })
 		first, next := f.nodes[0], f.nodes[1]
 		f.lead(first)
-		f.starved.Store(&replica{address(next.number), 0})
+		f.starved.Store(&replica{hubtest.Address(next.number), 0})
 		first.queue("new", object.QueueSpec{Durable: true})
 		p := first.publisher(message.AMQP091)
 		p.send("", "new", durable("kept"))
@@ -113,10 +114,10 @@ func TestNewLeaderWaitsForItsCatalogue(t *testing.T) {
 
 		next.hub.FeignLease()
 		f.gatherAt(next)
-		eventually(t, "the next node leads a shard", func() bool { return next.hub.Groups()[1].Leads })
+		hubtest.Patience.Until(t, "the next node leads a shard", func() bool { return next.hub.Groups()[1].Leads })
 		time.Sleep(5 * time.Second)
 		f.heal()
-		eventually(t, "the next node leads", next.hub.LeadsAll)
+		hubtest.Patience.Until(t, "the next node leads", next.hub.LeadsAll)
 		if got := next.bodies("new"); !slices.Equal(got, []string{"kept"}) {
 			t.Errorf("the queue has %q", got)
 		}

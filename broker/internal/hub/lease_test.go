@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -36,7 +37,7 @@ func (n *failoverNode) serves() bool {
 func (f *failover) awaitLeases() {
 	f.Helper()
 	for _, n := range f.nodes {
-		eventually(f.T, "all nodes have a lease", n.serves)
+		hubtest.Patience.Until(f.T, "all nodes have a lease", n.serves)
 	}
 }
 
@@ -69,7 +70,7 @@ func TestMembersShareTheIncarnation(t *testing.T) {
 		origins := make(map[uint64]bool)
 		for _, n := range f.nodes {
 			origin := n.hub.NewOrigin()
-			if n.hub.Incarnation() != address(0) || origins[origin] || origin >= 1<<53 || len(n.hub.Node().LeaseHolders()) != 3 {
+			if n.hub.Incarnation() != hubtest.Address(0) || origins[origin] || origin >= 1<<53 || len(n.hub.Node().LeaseHolders()) != 3 {
 				f.Errorf("node %d: incarnation %q, origin %d, leases of %v", n.number, n.hub.Incarnation(), origin, n.hub.Node().LeaseHolders())
 			}
 			origins[origin] = true
@@ -125,6 +126,6 @@ func TestLeasesOutliveTheLeader(t *testing.T) {
 func (f *failover) kill(dead *failoverNode) {
 	f.isolate(dead.number)
 	for _, n := range f.nodes {
-		n.hub.Lost(address(dead.number))
+		n.hub.Lost(hubtest.Address(dead.number))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
@@ -89,7 +90,7 @@ func TestSurvivorIsASingleNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withSeeds(t, func(f *failover) {
 				n := f.shrinkToLaterMember()
-				eventually(f.T, "the node leads", n.hub.LeadsAll)
+				hubtest.Patience.Until(f.T, "the node leads", n.hub.LeadsAll)
 				n.queue("unused", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-expires": 30_000}})
 				repeat(20, f.work)
 				if how != nil {
@@ -164,7 +165,7 @@ func TestUnusedQueuesGoWhenOneNodeLeads(t *testing.T) {
 		time.Sleep(time.Minute)
 		n = f.leaderOf(1)
 		f.gatherAt(n)
-		eventually(f.T, "the queues are removed", func() bool { return !strings.Contains(n.hub.Installed(), "unused") })
+		hubtest.Patience.Until(f.T, "the queues are removed", func() bool { return !strings.Contains(n.hub.Installed(), "unused") })
 	})
 }
 

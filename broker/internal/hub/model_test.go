@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
@@ -213,7 +214,7 @@ func (m *model) delay() { m.network.SetLatency(time.Duration(m.rng.IntN(15)) * t
 
 func (m *model) losePeerMessages() {
 	percent := m.rng.IntN(3)
-	m.loses.Store(new(func(p replication.Message) bool {
+	m.network.Loses.Store(new(func(p replication.Message) bool {
 		return p.PeerMessage != nil && p.PeerMessage.Service >= replication.Requests && chance.IntN(100) < percent
 	}))
 }
@@ -222,7 +223,7 @@ func (m *model) cutConnection() {
 	m.heal()
 	m.shuffle()
 	m.note("one link is cut", m.nodes[0])
-	m.network.Cut(address(m.nodes[0].number), address(m.nodes[1].number))
+	m.network.Cut(hubtest.Address(m.nodes[0].number), hubtest.Address(m.nodes[1].number))
 }
 
 // cutOff isolates a node for a while; its clients stay.
@@ -287,7 +288,7 @@ func (m *model) leadBehind() {
 	n := m.anyNode()
 	m.note("late catalogue", n)
 	m.heal()
-	m.starved.Store(&replica{address(n.number), 0})
+	m.starved.Store(&replica{hubtest.Address(n.number), 0})
 	m.pause(10_000)
 	for group := range m.config.Storage.Shards {
 		m.leaderOf(group+1).hub.Transfer(group+1, n.hub.Node().Member())
@@ -310,7 +311,7 @@ func (m *model) resizeServing(size int) {
 // finish ends the faults, lets the consumers take all messages, and checks what is left.
 func (m *model) finish() {
 	m.heal()
-	m.loses.Store(nil)
+	m.network.Loses.Store(nil)
 	m.awaitLeases()
 	m.quiet.Store(true)
 	m.makers.Wait()

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -210,7 +211,7 @@ func TestMovesOfALeaderThatPausesBrieflyArriveOnce(t *testing.T) {
 			f.loseOf(replication.Parcels, 100)
 			time.Sleep(900 * time.Millisecond)
 			f.isolate(0)
-			f.loses.Store(nil)
+			f.network.Loses.Store(nil)
 			f.pause(f.nodes[0], length, func() {})
 			time.Sleep(time.Minute)
 			v.expectNow(f.T, "due")
@@ -343,7 +344,7 @@ func TestBanMadeDuringAPauseHoldsAtTheReturn(t *testing.T) {
 		go e.Run(c, far, "", func() {}) // ends with Shutdown at the latest
 		_, err := near.Write([]byte{0})
 		check(f.T, err)
-		eventually(f.T, "the client is connected", c.Live)
+		hubtest.Patience.Until(f.T, "the client is connected", c.Live)
 
 		f.isolate(paused.number)
 		time.Sleep(6 * time.Second)

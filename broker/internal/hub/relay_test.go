@@ -40,7 +40,7 @@ func (n *failoverNode) hasExchange(name string) bool {
 
 // loseCalls has the network lose the peer messages of calls that a function selects.
 func (f *failover) loseCalls(lose func(from uint64) bool) {
-	f.loses.Store(new(func(m replication.Message) bool {
+	f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 		return m.PeerMessage != nil && m.PeerMessage.Service == replication.Calls && lose(m.PeerMessage.From)
 	}))
 }
@@ -93,7 +93,7 @@ func TestChangesGoOnWhenTheLeaderIsKilled(t *testing.T) {
 // TestCallTakesEffectOnce loses the response to a declaration while another client deletes its object.
 func TestCallTakesEffectOnce(t *testing.T) {
 	for name, then := range map[string]func(*failover){
-		"the same leader": func(f *failover) { time.Sleep(time.Second); f.loses.Store(nil) },
+		"the same leader": func(f *failover) { time.Sleep(time.Second); f.network.Loses.Store(nil) },
 		"another leader":  func(f *failover) { f.kill(f.nodes[0]) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -151,7 +151,9 @@ func TestAnswersWaitForACutNode(t *testing.T) {
 func TestDelayedCatalogue(t *testing.T) {
 	withMembers(t, 3, func(f *failover) {
 		late := f.nodes[2]
-		f.loses.Store(new(func(m replication.Message) bool { return m.Group.Raft != nil && m.Group.Group == 0 && m.Group.To == 3 }))
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool {
+			return m.Group.Raft != nil && m.Group.Group == 0 && m.Group.To == 3
+		}))
 		for i := range 10 {
 			name := fmt.Sprint("x", i)
 			_, err := f.nodes[i%2].put(object.KindExchange, "/", name, fanout)
@@ -164,7 +166,7 @@ func TestDelayedCatalogue(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		want, revision, _ := f.nodes[0].hub.Catalog().Digests("")
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		if has, err := late.hub.Node().AwaitRevision(f.Context(), revision); !has {
 			f.Errorf("revision %d does not come: %v", revision, err)
 		}
@@ -194,14 +196,14 @@ func TestNewHostLacksTheOldData(t *testing.T) {
 		s, _ := tenant.session("client", false, newSink())
 		check(f.T, leave(s))
 
-		f.loses.Store(new(func(m replication.Message) bool { return m.Group.Raft != nil && m.Group.Group != 0 }))
+		f.network.Loses.Store(new(func(_ string, m replication.Message) bool { return m.Group.Raft != nil && m.Group.Group != 0 }))
 		time.Sleep(3 * time.Second)
 		_, err = n.change(deletion(object.KindVirtualHost, "", "tenant", object.DeleteAlways))
 		check(f.T, err)
 		var creating sync.WaitGroup
 		creating.Go(create)
 		time.Sleep(time.Second)
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		creating.Wait()
 		time.Sleep(5 * time.Second)
 		for _, n := range f.nodes {

@@ -15,16 +15,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // suspended waits until so many subscriptions are suspended.
 func (b *bench) suspended(n int) {
 	b.Helper()
-	for deadline := time.Now().Add(settleInterval); b.hub.SuspendedSubscriptions() != n; {
-		if time.Now().After(deadline) {
-			b.Fatalf("%d subscriptions are suspended, want %d", b.hub.SuspendedSubscriptions(), n)
-		}
-		time.Sleep(time.Millisecond)
+	if !poll.Within(settleInterval).Every(time.Millisecond).Holds(func() bool { return b.hub.SuspendedSubscriptions() == n }) {
+		b.Fatalf("%d subscriptions are suspended, want %d", b.hub.SuspendedSubscriptions(), n)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -79,7 +80,7 @@ func TestOldClusterOpensWithoutALostMember(t *testing.T) {
 		compareLines(t, r.contents(first.bench), string(readReleased(t, "cluster/contents", ".txt")))
 
 		f.nodes = append(f.nodes, f.open(2, vfstest.NewCrash()))
-		eventually(t, "the level has risen", func() bool { return first.hub.Catalog().FeatureLevel() == feature.Supported })
+		hubtest.Patience.Until(t, "the level has risen", func() bool { return first.hub.Catalog().FeatureLevel() == feature.Supported })
 		time.Sleep(time.Second)
 		for _, n := range f.nodes {
 			n.expectLevel(feature.Supported)

@@ -15,7 +15,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // expectAside checks the messages in the sub-queue of a queue, each as its body and its reason.
@@ -119,13 +118,7 @@ func TestDeadLettersOutlastTheirQueue(t *testing.T) {
 			<-deleted
 			return hub.Dead{Message: m}
 		}}
-		h, err := hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "data", Logger: digests.Logger(t, t, nil), Formats: formats})
-		check(t, err)
-		b := &bench{T: t, hub: h}
-		defer b.close()
-		b.host, err = h.VirtualHost("/")
-		check(t, err)
-		b.access = b.login("guest", "", "/")
+		b := openWith(t, hub.Options{Config: c, Formats: formats})
 		b.queue("dead", object.QueueSpec{Durable: true})
 		b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{
 			"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead", "x-message-ttl": 1000,
@@ -344,12 +337,7 @@ func TestRefusedDueMessageOutlastsACrash(t *testing.T) {
 			<-crashed
 			return hub.Dead{Message: m}
 		}}
-		h, err := hub.Open(hub.Options{Config: small(), FS: disk, Dir: "data", Logger: digests.Logger(t, t, nil), Formats: formats})
-		check(t, err)
-		b := &bench{T: t, hub: h}
-		b.host, err = h.VirtualHost("/")
-		check(t, err)
-		b.access = b.login("guest", "", "/")
+		b := openWith(t, hub.Options{Config: small(), FS: disk, Formats: formats})
 		b.queue("dead", object.QueueSpec{Durable: true})
 		b.queue("q", object.QueueSpec{Durable: true, Arguments: object.Arguments{
 			"x-max-length": int64(1), "x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead",

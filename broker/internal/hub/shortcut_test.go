@@ -142,7 +142,7 @@ func TestShortcutLosesNothingWithALease(t *testing.T) {
 			f.loseOf(replication.Parcels, 100)
 			p.cast(2, text)
 			lose(f, f.nodes[silent], func() {})
-			f.loses.Store(nil)
+			f.network.Loses.Store(nil)
 			p.cast(2, text)
 			time.Sleep(time.Second)
 			var got []string
@@ -210,7 +210,7 @@ func TestNoMessageOvertakesAStalledShortcut(t *testing.T) {
 		time.Sleep(200 * time.Millisecond)
 		p.cast(2, text)
 		time.Sleep(time.Second)
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		if time.Sleep(5 * time.Second); !slices.IsSorted(s.all()) {
 			f.Errorf("the last deliveries are %q", s.all()[200:])
 		}
@@ -257,12 +257,12 @@ func TestShortcutsKeepOrderAndLoseNothing(t *testing.T) {
 					c.Resume()
 				}
 				if step == 300 {
-					f.loses.Store(nil)
+					f.network.Loses.Store(nil)
 					f.kill(f.nodes[0])
 				}
 				time.Sleep(time.Duration(random.IntN(3)*random.IntN(30)) * time.Millisecond)
 			}
-			f.loses.Store(nil)
+			f.network.Loses.Store(nil)
 			s.full.Store(false)
 			c.Resume()
 			time.Sleep(10 * time.Second)

@@ -24,9 +24,9 @@ func TestSlowClusterKeepsLeadersAndLeases(t *testing.T) {
 			f.nodes[2].hub.NoteDelay(time.Second)
 		}
 		time.Sleep(2 * time.Second)
-		f.loses.Store(new(func(replication.Message) bool { return true }))
+		f.network.Loses.Store(new(func(string, replication.Message) bool { return true }))
 		time.Sleep(3 * time.Second)
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		f.awaitLeases()
 		f.isolate(2)
 		time.Sleep(4 * time.Second)
@@ -44,8 +44,8 @@ func (f *failover) servesWithoutMessages() bool {
 		f.nodes[2].hub.NoteDelay(time.Second)
 	}
 	time.Sleep(3 * time.Second)
-	f.loses.Store(new(func(replication.Message) bool { return true }))
-	defer f.loses.Store(nil)
+	f.network.Loses.Store(new(func(string, replication.Message) bool { return true }))
+	defer f.network.Loses.Store(nil)
 	time.Sleep(5 * time.Second)
 	return f.nodes[0].serves() && f.nodes[1].serves() && f.nodes[2].serves()
 }

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // smallDisk is a file system with so much space.
@@ -119,10 +121,8 @@ func emptyAFullDisk(t *testing.T, keeps int) {
 	s := newSink()
 	c := b.consume("q", s, hub.ConsumerOptions{NoAck: true})
 	c.Resume()
-	for until := time.Now().Add(settleInterval); b.hub.Storage().Alarm() != ""; time.Sleep(time.Second / 10) {
-		if time.Now().After(until) {
-			t.Fatalf("the disk is full of %d segments, and the queue has %+v", b.hub.Storage().JournalSegments(), c.Queue().Stats())
-		}
+	if !poll.Within(settleInterval).Every(time.Second / 10).Holds(func() bool { return b.hub.Storage().Alarm() == "" }) {
+		t.Fatalf("the disk is full of %d segments, and the queue has %+v", b.hub.Storage().JournalSegments(), c.Queue().Stats())
 	}
 	late := b.publisher(message.AMQP091)
 	for i := range 5 {
@@ -201,6 +201,6 @@ func TestSessionsExpireOnAFullDisk(t *testing.T) {
 			t.Error("the session has not expired")
 		}
 		disk.Clear()
-		eventually(t, "the members have expired", func() bool { return b.host.Sessions().Count() == 1 })
+		hubtest.Patience.Until(t, "the members have expired", func() bool { return b.host.Sessions().Count() == 1 })
 	})
 }

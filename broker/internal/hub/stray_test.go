@@ -185,7 +185,7 @@ func TestPreparedMessageOutlivesItsMember(t *testing.T) {
 				}
 				running.Go(leave)
 				time.Sleep(time.Second)
-				x.loses.Store(nil)
+				x.network.Loses.Store(nil)
 				running.Wait()
 				time.Sleep(time.Second)
 				if all := slices.Sorted(slices.Values(got.all())); !slices.Equal(all, []string{"later", "prepared"}) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/events"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -153,11 +154,11 @@ func TestLostClientsAreReportedByTheNextLeader(t *testing.T) {
 		}
 		time.Sleep(time.Second) // for the last claim
 		f.isolate(2)
-		f.loses.Store(new(func(replication.Message) bool { return knows() }))
-		eventually(t, "a client is lost", knows)
+		f.network.Loses.Store(new(func(string, replication.Message) bool { return knows() }))
+		hubtest.Patience.Until(t, "a client is lost", knows)
 		f.heal()
 		f.isolate(0)
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		f.nodes[1].hub.Node().HandOver(false) // the others may lead again
 		f.nodes[2].hub.Node().HandOver(false)
 		time.Sleep(20 * time.Second)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
@@ -57,7 +58,7 @@ func (t *traffic) fate(c copyOf) *fate {
 func (t *traffic) declare(name string, autoDelete bool, a object.Arguments) {
 	t.leaderOf(0).queue(name, object.QueueSpec{Durable: true, AutoDelete: autoDelete, Arguments: a})
 	for _, n := range t.nodes {
-		eventually(t.T, "all nodes have the queue", func() bool {
+		hubtest.Patience.Until(t.T, "all nodes have the queue", func() bool {
 			_, err := n.host.Queues.Get(name, 1)
 			return err == nil
 		})
@@ -373,7 +374,7 @@ func (t *traffic) finish(n *failoverNode) {
 	}
 	t.receive(n, "browsed", habit{ordered: true}, nil).start()
 	for _, q := range n.host.Queues.All() {
-		eventually(t.T, q.Name()+" is empty", func() bool { return q.Count().Ready+q.Count().Unacked == 0 || t.Failed() })
+		hubtest.Patience.Until(t.T, q.Name()+" is empty", func() bool { return q.Count().Ready+q.Count().Unacked == 0 || t.Failed() })
 	}
 	time.Sleep(time.Second)
 	close(t.end)

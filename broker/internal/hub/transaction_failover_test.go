@@ -65,7 +65,7 @@ func (x *transfer) assignRoles() {
 // loseRequests has the requests of other nodes to the shard of a queue lost.
 func (x *transfer) loseRequests(name string) {
 	shard := x.client.hub.GroupFor("/", name) - 1
-	x.loses.Store(new(func(m replication.Message) bool {
+	x.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 		return m.PeerMessage != nil && m.PeerMessage.Service == replication.Requests && shardrpc.ShardOf(m.PeerMessage.Data) == shard
 	}))
 }
@@ -175,7 +175,7 @@ func TestTransactionOutlastsASlowPart(t *testing.T) {
 		x.loseRequests(x.source)
 		done := x.commit(queue.Accept)
 		time.Sleep(8 * time.Second)
-		x.loses.Store(nil)
+		x.network.Loses.Store(nil)
 		check(x.T, <-done)
 		if x.consumer.Close(); !x.committed(x.client, queue.Accept) {
 			x.Error("not committed")
@@ -212,7 +212,7 @@ func TestPreparedRejectionIsInCheckpoints(t *testing.T) {
 		x.participant.close()
 		restarted := x.replace(x.participant, x.participant.disk)
 		x.lead(restarted)
-		x.loses.Store(nil)
+		x.network.Loses.Store(nil)
 		check(x.T, <-done)
 		x.consumer.Close()
 		if time.Sleep(time.Second); !x.committed(x.client, queue.Reject) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -117,10 +118,10 @@ func TestMuteLeaderEndsNoOtherLease(t *testing.T) {
 			_, err := late.exclusive("", func() { ended.Store(true) })
 			check(f.T, err)
 			time.Sleep(time.Duration(f.rng.IntN(1000)) * time.Millisecond) // between the renewals
-			f.loses.Store(new(func(m replication.Message) bool { return m.Process == process }))
-			f.network.Cut(address(leader.number), address(late.number))
+			f.network.Loses.Store(new(func(_ string, m replication.Message) bool { return m.Process == process }))
+			f.network.Cut(hubtest.Address(leader.number), hubtest.Address(late.number))
 			time.Sleep(1200 * time.Millisecond)
-			f.loses.Store(nil)
+			f.network.Loses.Store(nil)
 			time.Sleep(time.Second)
 			f.heal()
 			time.Sleep(3 * time.Second)
@@ -160,7 +161,7 @@ func TestLateExclusiveQueueIsDeleted(t *testing.T) {
 		})
 		synctest.Wait()
 		n.host.Queues.RemoveExclusive(origin)
-		f.loses.Store(nil)
+		f.network.Loses.Store(nil)
 		f.clients.Wait()
 		synctest.Wait()
 		f.expectQueue("mine", false, f.nodes...)

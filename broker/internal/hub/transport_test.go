@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
@@ -61,19 +62,19 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	first := &failoverNode{bench: &bench{T: t, hub: hubs[0]}, user: "guest"}
 	first.enter()
 	first.queue("before", object.QueueSpec{Durable: true})
-	eventually(t, "the members are wanted", func() bool { return hubs[0].Node().WantMembers(t.Context(), voterSlots) == nil })
-	eventually(t, "the cluster has three members", func() bool {
+	hubtest.Patience.Until(t, "the members are wanted", func() bool { return hubs[0].Node().WantMembers(t.Context(), voterSlots) == nil })
+	hubtest.Patience.Until(t, "the cluster has three members", func() bool {
 		v := hubs[0].Node().Members()
 		return len(v.Roster.Members) == 3 && v.Settled()
 	})
 	joining.Wait()
 	for _, h := range hubs[1:] {
-		eventually(t, "a new member has the queue", func() bool { return strings.Contains(h.Installed(), "before") })
+		hubtest.Patience.Until(t, "a new member has the queue", func() bool { return strings.Contains(h.Installed(), "before") })
 	}
 
 	check(t, transports[0].Close())
 	began := time.Now()
-	eventually(t, "the others lead all groups", func() bool {
+	hubtest.Patience.Until(t, "the others lead all groups", func() bool {
 		b, c := hubs[1].Groups(), hubs[2].Groups()
 		for g := range b {
 			if !b[g].Leads && !c[g].Leads {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -76,7 +77,7 @@ func TestAlarmsOfFullDisks(t *testing.T) {
 		p := a.publisher(message.AMQP091)
 		fill := func(n *failoverNode, want ...string) {
 			n.faults.Inject(vfstest.Fault{Op: vfstest.OpPreallocate, Err: syscall.ENOSPC})
-			eventually(f.T, "the disk is full", func() bool {
+			hubtest.Patience.Until(f.T, "the disk is full", func() bool {
 				p.send("", "ballast", durable(strings.Repeat(".", 4<<10)))
 				p.Submit()
 				return n.hub.Node().DiskFull()
@@ -96,7 +97,7 @@ func TestAlarmsOfFullDisks(t *testing.T) {
 		}
 		b.faults.Clear()
 		c.faults.Clear()
-		eventually(f.T, "the alarms end", func() bool { return a.hub.Storage().Alarm()+b.hub.Storage().Alarm()+c.hub.Storage().Alarm() == "" })
+		hubtest.Patience.Until(f.T, "the alarms end", func() bool { return a.hub.Storage().Alarm()+b.hub.Storage().Alarm()+c.hub.Storage().Alarm() == "" })
 		p.await()
 	})
 }
@@ -144,7 +145,7 @@ func TestTakeoverBeforeTheReplicaKnows(t *testing.T) {
 	withThreeNodes(t, func(f *failover, a, b, _ *failoverNode) {
 		a.bench.user("ann", object.UserLimits{MaxConnections: 1})
 		f.lead(a)
-		f.starved.Store(&replica{address(b.number), uint32(a.hub.GroupFor("/", "pump"))})
+		f.starved.Store(&replica{hubtest.Address(b.number), uint32(a.hub.GroupFor("/", "pump"))})
 		a.access = a.login("ann", "pump", "/")
 		_, err := a.hub.Connect(a.access)
 		check(f.T, err)

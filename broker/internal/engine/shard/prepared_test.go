@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/transaction"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -30,14 +31,8 @@ func testPreparedDelays(t *testing.T, shardsAfterwards int) {
 	c.Storage.Shards = 4
 	fs := vfs.NewMemory()
 	start := func() (*hub.Hub, *client.Host) {
-		h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), Fatal: func(err error) { t.Errorf("journal: %v", err) }})
-		if err != nil {
-			t.Fatal(err)
-		}
-		v, err := h.VirtualHost("/")
-		if err != nil {
-			t.Fatal(err)
-		}
+		h := hubtest.Open(t, hub.Options{Config: c, FS: fs})
+		v, _ := hubtest.Guest(t, h)
 		q, err := v.Queues.ConsumeReplies(client.ConsumerOptions{Sink: noSink{}})
 		if err != nil {
 			t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,11 +14,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // bench is a hub in memory, with one user, whose shards a test stops between two operations.
@@ -41,19 +40,8 @@ func configuration() config.Config {
 
 func (b *bench) open() {
 	b.Helper()
-	h, err := hub.Open(hub.Options{Config: configuration(), FS: b.fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(b, b.fs, nil), Fatal: func(err error) { b.Errorf("journal: %v", err) }})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(b.close)
-	b.hub = h
-	if b.host, err = h.VirtualHost("/"); err != nil {
-		b.Fatal(err)
-	}
-	b.access, err = h.Authority().Authenticate(context.Background(), auth.Credentials{User: "guest", Password: "guest", Peer: netip.MustParseAddr("127.0.0.1"), VirtualHost: "/"})
-	if err != nil {
-		b.Fatal(err)
-	}
+	b.hub = hubtest.Open(b, hub.Options{Config: configuration(), FS: b.fs})
+	b.host, b.access = hubtest.Guest(b, b.hub)
 }
 
 func (b *bench) close() {

@@ -3,7 +3,6 @@ package shard_test
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -11,9 +10,9 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -42,14 +41,7 @@ func hangDisk(t *testing.T, meanwhile func(*hub.Hub)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		access, err := h.Authority().Authenticate(t.Context(), auth.Credentials{User: "guest", Password: "guest", Peer: netip.MustParseAddr("127.0.0.1"), VirtualHost: "/"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		v, err := h.VirtualHost("/")
-		if err != nil {
-			t.Fatal(err)
-		}
+		v, access := hubtest.Guest(t, h)
 		hang, began := make(chan struct{}), time.Now()
 		disk.Inject(vfstest.Fault{Op: vfstest.OpSync, Times: 1, Hang: hang})
 		declared := make(chan error, 1)

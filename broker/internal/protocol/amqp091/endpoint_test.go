@@ -14,11 +14,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
@@ -50,10 +50,7 @@ func start(t testing.TB, c config.Config) *broker {
 // startOn starts a broker on the data of a file system.
 func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	t.Helper()
-	h, err := hub.Open(hub.Options{Config: c, FS: fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(t, fs, nil), JSONProperties: mapping.JSONProperties, Formats: mapping.Formats{Logger: slog.Default()}, Fatal: func(err error) { t.Errorf("journal: %v", err) }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := hubtest.Open(t, hub.Options{Config: c, FS: fs, JSONProperties: mapping.JSONProperties, Formats: mapping.Formats{Logger: slog.Default()}})
 	l := sockets.Listen(t)
 	b := &broker{TB: t, hub: h, endpoint: amqp091.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: l.Addr().String()}
 	wait := sockets.Serve(l, func(conn net.Conn) { b.endpoint.Serve(conn, "", func() {}) }) // ends with Shutdown

@@ -8,22 +8,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
 func (b *broker) apply(objects ...object.Object) {
 	b.Helper()
-	var changes []object.Change
-	for _, o := range objects {
-		changes = append(changes, object.Change{Object: o})
-	}
-	results, err := b.hub.Apply(b.Context(), "test", changes, hub.ApplyOptions{})
-	check(b, err)
-	for _, r := range results {
-		if r.Outcome == object.Refused {
-			b.Fatalf("%+v", r)
-		}
-	}
+	hubtest.Apply(b, b.hub, "test", objects...)
 }
 
 func TestPermissions(t *testing.T) {

@@ -5,42 +5,36 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // cluster is three brokers in a bubble of synctest. Node a leads all groups at first.
 type cluster struct {
 	*testing.T
-	network memnet.Network
+	network hubtest.Network
 	a, b, c *broker
 }
 
 func withCluster(t *testing.T, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		k := &cluster{T: t}
-		k.a = k.start("a")
-		var joining sync.WaitGroup
-		joining.Go(func() { k.b = k.start("b") })
-		joining.Go(func() { k.c = k.start("c") })
-		voterSlots := []membership.VoterSlot{{Name: "a", Address: "a"}, {Name: "b", Address: "b"}, {Name: "c", Address: "c"}}
-		k.await("the members are wanted", func() bool { return k.a.hub.Node().WantMembers(t.Context(), voterSlots) == nil })
-		joining.Wait()
-		k.await("the cluster has three members", func() bool {
-			v := k.a.hub.Node().Members()
-			return len(v.Roster.Members) == len(voterSlots) && v.Settled()
+		var nodes [3]*broker
+		hubtest.Form(t, func(node int) *hub.Hub {
+			nodes[node] = k.start(node)
+			return nodes[node].hub
 		})
+		k.a, k.b, k.c = nodes[0], nodes[1], nodes[2]
 		k.lead(k.a)
 		test(k)
 	})
@@ -51,32 +45,20 @@ type local struct{ net.Conn }
 
 func (local) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
 
-func (k *cluster) start(name string) *broker {
+func (k *cluster) start(node int) *broker {
 	c := defaults()
 	c.Storage.SegmentBytes, c.Limits.MessageBytes = 256<<10, 64<<10
-	o := hubOptions(k.T, c, vfs.NewMemory(), digests.Logger(k.T, k, nil))
-	o.Peers = &hub.Peers{Name: name, Address: name, Transport: k.network.Transport(name), Join: name != "a", Cancel: k.Context().Done(), OnExpelled: o.Fatal}
-	h := must(hub.Open(o))
-	b := &broker{TB: k.T, hub: h, endpoint: amqp10.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: name, left: make(chan struct{})}
+	o := hubOptions(c, vfs.NewMemory(), digests.Logger(k.T, k, nil))
+	o.Peers = k.network.Peers(k, node)
+	h := hubtest.Open(k, o)
+	b := &broker{TB: k.T, hub: h, endpoint: amqp10.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: o.Peers.Name, left: make(chan struct{})}
 	b.connect = func() (net.Conn, error) {
 		near, far := net.Pipe()
 		go b.serve(local{far}) // ends with Shutdown
 		return near, nil
 	}
-	k.Cleanup(func() {
-		check(k, b.endpoint.Shutdown(context.Background()))
-		check(k, h.Close(context.Background()))
-	})
+	k.Cleanup(func() { check(k, b.endpoint.Shutdown(context.Background())) })
 	return b
-}
-
-func (k *cluster) await(what string, holds func() bool) {
-	k.Helper()
-	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			k.Fatal("timed out until ", what)
-		}
-	}
 }
 
 // lead moves all leaderships to a node, and then lets any node take them.
@@ -230,7 +212,7 @@ func TestSubscriptionEndsThroughAnyNode(t *testing.T) {
 			k.Fatalf("the subscriptions are %v", left)
 		}
 		k.lose(k.a)
-		k.await("the subscription has expired", func() bool { return len(k.b.queues("amqp-subscription/")) == 0 })
+		poll.Within(waitTimeout).Until(k, "the subscription has expired", func() bool { return len(k.b.queues("amqp-subscription/")) == 0 })
 	})
 }
 
@@ -377,7 +359,7 @@ func TestDynamicNodeCountsLinksOfAllNodes(t *testing.T) {
 				k.Fatalf("%v: the node is gone although it has a link", policy)
 			}
 			k.lose(k.c)
-			k.await(fmt.Sprint("the node is gone: ", policy), func() bool { return k.a.nodes() == 0 })
+			poll.Within(waitTimeout).Until(k, fmt.Sprint("the node is gone: ", policy), func() bool { return k.a.nodes() == 0 })
 		})
 	}
 }
@@ -399,7 +381,7 @@ func TestDynamicNodeKeepsItsMessages(t *testing.T) {
 				time.Sleep(time.Second)
 				p.detach(1, true)
 			}
-			k.await(fmt.Sprint("the node is gone: ", policy), func() bool { return k.a.nodes() == 0 })
+			poll.Within(waitTimeout).Until(k, fmt.Sprint("the node is gone: ", policy), func() bool { return k.a.nodes() == 0 })
 		})
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
@@ -57,20 +58,14 @@ func start(t testing.TB, c config.Config) *broker {
 	return startOn(t, c, vfs.NewMemory())
 }
 
-func hubOptions(t testing.TB, c config.Config, fs vfs.FS, logger *slog.Logger) hub.Options {
-	return hub.Options{
-		Config: c, FS: fs, Dir: "data", Incarnation: "test", JSONProperties: mapping.JSONProperties,
-		Logger: logger, Formats: mapping.Formats{Logger: logger}, Fatal: func(err error) { t.Errorf("journal: %v", err) },
-	}
+func hubOptions(c config.Config, fs vfs.FS, logger *slog.Logger) hub.Options {
+	return hub.Options{Config: c, FS: fs, JSONProperties: mapping.JSONProperties, Logger: logger, Formats: mapping.Formats{Logger: logger}}
 }
 
 // startOn starts a broker on the data of a file system.
 func startOn(t testing.TB, c config.Config, fs vfs.FS) *broker {
 	t.Helper()
-	h, err := hub.Open(hubOptions(t, c, fs, digests.Logger(t, fs, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := hubtest.Open(t, hubOptions(c, fs, digests.Logger(t, fs, nil)))
 	l := sockets.Listen(t)
 	b := &broker{TB: t, hub: h, endpoint: amqp10.New(endpoint.Options{Hub: h, Logger: slog.New(slog.DiscardHandler), Version: "test"}), address: l.Addr().String(), left: make(chan struct{})}
 	b.connect = func() (net.Conn, error) { return net.Dial("tcp", b.address) }
@@ -134,13 +129,7 @@ func soon(t testing.TB) context.Context {
 
 func (b *broker) apply(kind object.Kind, host, name string, spec any) {
 	b.Helper()
-	o, err := object.New(kind, host, name, spec)
-	check(b, err)
-	results, err := b.hub.Apply(context.Background(), "test", []object.Change{{Object: o}}, hub.ApplyOptions{})
-	check(b, err)
-	if results[0].Outcome == object.Refused {
-		b.Fatalf("%s %s: %s", kind, name, results[0].Message)
-	}
+	hubtest.Apply(b, b.hub, "test", must(object.New(kind, host, name, spec)))
 }
 
 // queue declares a durable queue, bound to exchanges by keys that are named by turns.

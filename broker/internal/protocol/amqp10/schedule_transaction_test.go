@@ -6,6 +6,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp10/frame"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // postRaw sends a message in a transaction, and returns its provisional outcome.
@@ -83,10 +84,8 @@ func TestScheduledInTransaction(t *testing.T) {
 	if commits(3) {
 		t.Error("four messages wait")
 	}
-	for deadline := time.Now().Add(waitTimeout); !commits(2); {
-		if time.Now().After(deadline) {
-			t.Fatal("places are not given back")
-		}
+	if !poll.Within(waitTimeout).Every(time.Millisecond).Holds(func() bool { return commits(2) }) {
+		t.Fatal("places are not given back")
 	}
 	c.rejectedIn(c.postRaw(1, c.declare(), waiting("x", time.Hour, 0)), frame.ResourceLimitExceeded)
 	if n := b.hub.DelayedCount(); n != 3 {

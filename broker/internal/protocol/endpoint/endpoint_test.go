@@ -15,8 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
-	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 )
 
 var errSilent = errors.New("silent")
@@ -91,12 +90,8 @@ func start(t *testing.T) *Endpoint { return startWith(t, nil) }
 
 // startWith is start with a shedder, which may be nil.
 func startWith(t *testing.T, shedder *Shedder) *Endpoint {
-	panics.Watch(t)
 	logger := slog.New(slog.DiscardHandler)
-	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "data", Logger: logger})
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := hubtest.Open(t, hub.Options{Config: config.Default(), Logger: logger})
 	e := New(Options{Hub: h, Logger: logger, Shedder: shedder}, Wire{Name: "test", Heartbeat: []byte("♥"), ErrSilent: errSilent})
 	e.Start()
 	t.Cleanup(func() {

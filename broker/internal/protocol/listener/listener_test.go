@@ -19,11 +19,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
@@ -60,15 +60,7 @@ func withHub(t *testing.T, limit int) (*site, *echo) {
 	panics.Watch(t)
 	c, logger := config.Default(), slog.New(slog.DiscardHandler)
 	c.Limits.Connections = limit
-	h, err := hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: logger})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := h.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	h := hubtest.Open(t, hub.Options{Config: c, Logger: logger})
 	s, e := New(Options{Config: c, Logger: logger, MaxFiles: func() int64 { return 100 }, HeaderBytes: 64 << 10}), newEcho()
 	s.Attach(h, []Route{{mqtt.Protocol, e}, {amqp10.Protocol, e}, {amqp091.Protocol, e}})
 	return &site{Set: s, stops: []func() error{s.CloseSilent}}, e

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
@@ -63,10 +64,7 @@ func newBroker(t testing.TB) *broker {
 func (b *broker) start() {
 	b.Helper()
 	logger := slog.New(slog.NewTextHandler(b.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
-	h, err := hub.Open(hub.Options{Config: b.config, FS: b.fs, Dir: "data", Incarnation: "test", Logger: digests.Logger(b, b.fs, logger.Handler()), JSONProperties: mapping.JSONProperties, Fatal: func(err error) { b.Errorf("journal: %v", err) }})
-	if err != nil {
-		b.Fatal(err)
-	}
+	h := hubtest.Open(b, hub.Options{Config: b.config, FS: b.fs, Logger: digests.Logger(b, b.fs, logger.Handler()), JSONProperties: mapping.JSONProperties})
 	b.hub, b.endpoint = h, mqtt.New(endpoint.Options{Hub: h, Logger: logger})
 	if b.dialect != nil {
 		h.SetDialects(everywhere{b.dialect})
@@ -129,19 +127,7 @@ func (b *broker) stop() {
 // apply makes objects, each as kind and spec.
 func (b *broker) apply(objects ...object.Object) {
 	b.Helper()
-	var changes []object.Change
-	for _, o := range objects {
-		changes = append(changes, object.Change{Object: o})
-	}
-	results, err := b.hub.Apply(context.Background(), "", changes, hub.ApplyOptions{})
-	if err != nil {
-		b.Fatal(err)
-	}
-	for _, r := range results {
-		if r.Outcome == object.Refused {
-			b.Fatalf("apply: %+v", r)
-		}
-	}
+	hubtest.Apply(b, b.hub, "", objects...)
 }
 
 // peer is a client that speaks packets.

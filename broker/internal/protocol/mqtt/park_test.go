@@ -4,12 +4,12 @@ package mqtt_test
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // TestParking: idle connections have no goroutine; they handle input, get their deliveries, and end with the
@@ -48,10 +48,8 @@ func TestParking(t *testing.T) {
 	for _, p := range all[1:50] {
 		p.Close() //nolint:errcheck // that is the test
 	}
-	for until := time.Now().Add(waitTimeout); b.endpoint.Count() != clients-49+1; runtime.Gosched() {
-		if time.Now().After(until) {
-			t.Fatalf("%d connections are left", b.endpoint.Count())
-		}
+	if !poll.Within(waitTimeout).Every(time.Millisecond).Holds(func() bool { return b.endpoint.Count() == clients-49+1 }) {
+		t.Fatalf("%d connections are left", b.endpoint.Count())
 	}
 	parked()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/dialect"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -31,8 +32,8 @@ func (b *broker) resumable(id string) *peer {
 
 func (c *trio) isolate(node int) {
 	for other := range c.nodes {
-		c.network.Cut(nodeName(node), nodeName(other))
-		c.network.Cut(nodeName(other), nodeName(node))
+		c.network.Cut(hubtest.Address(node), hubtest.Address(other))
+		c.network.Cut(hubtest.Address(other), hubtest.Address(node))
 	}
 }
 

@@ -5,22 +5,19 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
-	"github.com/turnstone-mq/turnstone/broker/internal/cluster/memnet"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
-	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 const linkLatency = time.Millisecond
@@ -29,37 +26,13 @@ const linkLatency = time.Millisecond
 type trio struct {
 	*testing.T
 	nodes   [3]*broker
-	network memnet.Network
-	loses   atomic.Pointer[func(to string, m replication.Message) bool] // nil loses none
+	network hubtest.Network
 }
-
-type lossyLink struct {
-	*memnet.Transport
-	trio *trio
-}
-
-func (l lossyLink) Send(to string, m replication.Message) {
-	if loses := l.trio.loses.Load(); loses == nil || !(*loses)(to, m) {
-		l.Transport.Send(to, m)
-	}
-}
-
-func nodeName(i int) string { return fmt.Sprint("node-", i) }
 
 func withTrio(t *testing.T, test func(*trio)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &trio{T: t}
-		c.start(0)
-		var joining sync.WaitGroup
-		voterSlots := []membership.VoterSlot{{Name: nodeName(0), Address: nodeName(0)}}
-		for i := 1; i < len(c.nodes); i++ {
-			voterSlots = append(voterSlots, membership.VoterSlot{Name: nodeName(i), Address: nodeName(i)})
-			joining.Go(func() { c.start(i) })
-		}
-		if err := c.nodes[0].hub.Node().WantMembers(t.Context(), voterSlots); err != nil {
-			t.Fatal(err)
-		}
-		joining.Wait()
+		hubtest.Form(t, c.start)
 		time.Sleep(10 * time.Second) // for votes, leases and the balance of leaderships
 		if level := c.nodes[2].hub.Catalog().FeatureLevel(); level < feature.Supported {
 			t.Fatalf("the cluster has level %d", level)
@@ -69,23 +42,13 @@ func withTrio(t *testing.T, test func(*trio)) {
 	})
 }
 
-func (c *trio) start(i int) {
-	panics.Watch(c.T)
+func (c *trio) start(i int) *hub.Hub {
 	b, logger := &broker{TB: c.T, fs: vfs.NewMemory(), config: config.Default()}, slog.New(slog.DiscardHandler)
 	b.config.Storage.Shards, b.config.Storage.SegmentBytes, b.config.Limits.SessionQueueMessages = 3, 1<<20, 1300
-	h, err := hub.Open(hub.Options{
-		Config: b.config, FS: b.fs, Dir: "data", Incarnation: nodeName(i), Logger: logger, Fatal: func(err error) { c.Error(err) },
-		Peers: &hub.Peers{
-			Name: nodeName(i), Address: nodeName(i), Transport: lossyLink{c.network.Transport(nodeName(i)), c}, Join: i > 0,
-			Cancel: c.Context().Done(), OnExpelled: func(err error) { c.Error(err) },
-		},
-	})
-	if err != nil {
-		c.Error(err)
-		return
-	}
-	b.hub, b.endpoint, c.nodes[i] = h, mqtt.New(endpoint.Options{Hub: h, Logger: logger}), b
+	b.hub = hubtest.Open(c, hub.Options{Config: b.config, FS: b.fs, Incarnation: hubtest.Address(i), Logger: logger, Peers: c.network.Peers(c, i)})
+	b.endpoint, c.nodes[i] = mqtt.New(endpoint.Options{Hub: b.hub, Logger: logger}), b
 	c.Cleanup(b.stop)
+	return b.hub
 }
 
 // client connects a client with a clean session to a node.
@@ -212,9 +175,9 @@ func TestLongReplayDoesNotOverflowTheSession(t *testing.T) {
 // that the subscriber gets the message.
 func TestStaleNodeAcknowledgesNothingAfterSuback(t *testing.T) {
 	for name, loses := range map[string]func(string, replication.Message) bool{
-		"it hears nothing": func(to string, _ replication.Message) bool { return to == nodeName(2) },
+		"it hears nothing": func(to string, _ replication.Message) bool { return to == hubtest.Address(2) },
 		"it gets no entries of shards": func(to string, m replication.Message) bool {
-			return to == nodeName(2) && m.Group.Group > 0 && len(m.Group.Raft.GetEntries()) > 0
+			return to == hubtest.Address(2) && m.Group.Group > 0 && len(m.Group.Raft.GetEntries()) > 0
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -223,9 +186,9 @@ func TestStaleNodeAcknowledgesNothingAfterSuback(t *testing.T) {
 				time.Sleep(time.Second)
 				s, p := c.client(0, "s"), c.client(2, "p")
 				p.publishAcknowledged("t", "before", false) // the connection keeps the route
-				c.loses.Store(&loses)
+				c.network.Loses.Store(&loses)
 				s.subscribe("t", 1)
-				time.AfterFunc(time.Second, func() { c.loses.Store(nil) })
+				time.AfterFunc(time.Second, func() { c.network.Loses.Store(nil) })
 				p.send(&packet.Publish{Topic: []byte("t"), QoS: 1, PacketID: 2, Payload: []byte("after")})
 				answer := p.next()
 				if got := s.payloads(3 * time.Second); answer != "closed" && !slices.Equal(got, []string{"after"}) {
@@ -244,8 +207,8 @@ func TestRetainedMessageOfASkippedNode(t *testing.T) {
 		time.Sleep(time.Second)
 		s, p := c.client(0, "s"), c.client(2, "p")
 		p.publishAcknowledged("t", "old", true)
-		c.network.Cut(nodeName(2), nodeName(0))
-		c.network.Cut(nodeName(2), nodeName(1))
+		c.network.Cut(hubtest.Address(2), hubtest.Address(0))
+		c.network.Cut(hubtest.Address(2), hubtest.Address(1))
 		p.send(&packet.Publish{Topic: []byte("t"), QoS: 1, PacketID: 2, Retain: true, Payload: []byte("new")})
 		s.subscribe("t", 1)
 		c.network.Heal()
@@ -262,7 +225,7 @@ func TestRetainedMessageOfASkippedNode(t *testing.T) {
 func TestSubscriptionIdentifierBeforeSuback(t *testing.T) {
 	withTrio(t, func(c *trio) {
 		publisher, s := c.client(0, "p"), c.clientV5(0, "s")
-		c.loses.Store(new(func(_ string, m replication.Message) bool {
+		c.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			return m.PeerMessage != nil && (m.PeerMessage.Service == replication.Barriers || m.PeerMessage.Service == replication.Changes)
 		}))
 		id := packet.Properties(nil).AppendNumber(packet.SubscriptionID, 7)
@@ -273,7 +236,7 @@ func TestSubscriptionIdentifierBeforeSuback(t *testing.T) {
 		if m, ok := q.(*packet.Publish); !ok || m.Properties.Number(packet.SubscriptionID, 0) != 7 {
 			c.Errorf("got %+v, %v", q, err)
 		}
-		c.loses.Store(nil)
+		c.network.Loses.Store(nil)
 	})
 }
 
@@ -281,7 +244,7 @@ func TestSubscriptionIdentifierBeforeSuback(t *testing.T) {
 func TestSubscriptionWithoutAnOutcome(t *testing.T) {
 	withTrio(t, func(c *trio) {
 		s := c.clientV5(0, "s")
-		c.loses.Store(new(func(_ string, m replication.Message) bool {
+		c.network.Loses.Store(new(func(_ string, m replication.Message) bool {
 			return m.PeerMessage != nil && (m.PeerMessage.Service == replication.Barriers || m.PeerMessage.Service == replication.Changes)
 		}))
 		s.send(&packet.Subscribe{PacketID: 1, Subscriptions: []packet.Subscription{{Filter: "t"}}})
@@ -289,6 +252,6 @@ func TestSubscriptionWithoutAnOutcome(t *testing.T) {
 		if _, ends := q.(*packet.Disconnect); !ends {
 			c.Errorf("got %T %+v, %v", q, q, err)
 		}
-		c.loses.Store(nil)
+		c.network.Loses.Store(nil)
 	})
 }

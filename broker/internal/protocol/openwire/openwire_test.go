@@ -3,14 +3,11 @@ package openwire_test
 import (
 	"bytes"
 	"compress/zlib"
-	"context"
 	"crypto/rand"
-	"errors"
 	"io"
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
@@ -18,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/openwire"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // These tests send what the real client in test/conformance/openwire cannot be made to send at a chosen moment.
@@ -232,11 +230,7 @@ func TestPoisonIsSetAside(t *testing.T) {
 	c.must(&command.MessageAck{Consumer: consumer, Type: command.Poison, Last: c.receive().ID, Count: 1})
 	v, err := b.Hub.VirtualHost("rabbit")
 	jmstest.Check(t, err)
-	ctx, cancel := context.WithTimeoutCause(t.Context(), jmstest.WaitTimeout, errors.New("the message is not set aside"))
-	defer cancel()
-	for tick := time.Tick(time.Millisecond); v.Queues.Lookup("q").Metrics().Fates[fate.SetAside] != 1; <-tick {
-		jmstest.Check(t, context.Cause(ctx))
-	}
+	poll.Within(jmstest.WaitTimeout).Until(t, "the message is set aside", func() bool { return v.Queues.Lookup("q").Metrics().Fates[fate.SetAside] == 1 })
 }
 
 func TestPullOutlastsADuplicate(t *testing.T) {

@@ -12,37 +12,22 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // connect returns a client on a hub in memory with the queue "q", which holds two messages at most. Its user has a permission.
 func connect(t *testing.T, p object.PermissionSpec) *Client {
 	t.Helper()
-	panics.Watch(t)
-	h := must(hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)}))
-	t.Cleanup(func() {
-		if err := h.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	h := hubtest.Open(t, hub.Options{Config: config.Default(), Logger: slog.New(slog.DiscardHandler)})
 	bounded := object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": int64(2), "x-overflow": "reject-publish"}}
-	put(t, h, object.KindQueue, "/", "q", bounded)
-	put(t, h, object.KindUser, "", "ann", object.UserSpec{Password: "pw"})
-	put(t, h, object.KindPermission, "/", "ann", p)
+	hubtest.Put(t, h, object.KindQueue, "/", "q", bounded)
+	hubtest.Put(t, h, object.KindUser, "", "ann", object.UserSpec{Password: "pw"})
+	hubtest.Put(t, h, object.KindPermission, "/", "ann", p)
 	return must(Connect(h, must(h.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "pw", VirtualHost: "/"}))))
-}
-
-func put(t *testing.T, h *hub.Hub, kind object.Kind, vhost, name string, spec any) {
-	t.Helper()
-	change := object.Change{Object: must(object.New(kind, vhost, name, spec))}
-	if r := must(h.Apply(t.Context(), "", []object.Change{change}, hub.ApplyOptions{}))[0]; r.Outcome == object.Refused {
-		t.Fatalf("%s: %s", r.Key, r.Message)
-	}
 }
 
 func must[T any](v T, err error) T {
@@ -133,7 +118,7 @@ func TestSubscriptionDropsAndEnds(t *testing.T) {
 		if m := must(s.Next(t.Context())); m == nil || m.Key != "a/1" || s.Dropped() != 1 || memory.Load() != 0 {
 			t.Errorf("got %+v, with %d dropped and %d bytes counted", m, s.Dropped(), memory.Load())
 		}
-		put(t, c.hub, object.KindPermission, "/", "ann", object.PermissionSpec{})
+		hubtest.Put(t, c.hub, object.KindPermission, "/", "ann", object.PermissionSpec{})
 		if _, err := s.Next(t.Context()); errcode.CodeOf(err) != errcode.Refused {
 			t.Errorf("without the permission: %v", err)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -17,8 +18,8 @@ func withBacklogs(t *testing.T, test func(*site)) {
 	c.Limits.BacklogBytes = 10 << 20
 	withSiteOf(t, c, func(s *site) {
 		for _, name := range []string{"a", "b"} {
-			s.put(object.KindQueue, "/", name, `{"durable": true}`)
-			s.put(object.KindBinding, "/", "", fmt.Sprintf(`{"source": "amq.topic", "destinationType": "queue", "destination": %q, "routingKey": %q}`, name, name))
+			hubtest.Put(s, s.hub, object.KindQueue, "/", name, `{"durable": true}`)
+			hubtest.Put(s, s.hub, object.KindBinding, "/", "", fmt.Sprintf(`{"source": "amq.topic", "destinationType": "queue", "destination": %q, "routingKey": %q}`, name, name))
 		}
 		test(s)
 	})
@@ -41,7 +42,7 @@ func (s *site) length(queue string) int {
 }
 
 func (s *site) linkQueues(from, to string) {
-	s.put(object.KindLink, "/", from, fmt.Sprintf(`{"user": "ann", "source": {"queue": %q}, "target": {"queue": %q}, "maxHops": 1, "deadLetterQueue": "done"}`, from, to))
+	hubtest.Put(s, s.hub, object.KindLink, "/", from, fmt.Sprintf(`{"user": "ann", "source": {"queue": %q}, "target": {"queue": %q}, "maxHops": 1, "deadLetterQueue": "done"}`, from, to))
 }
 
 func TestFullQueuesThatFeedEachOtherGoOn(t *testing.T) {
@@ -49,12 +50,12 @@ func TestFullQueuesThatFeedEachOtherGoOn(t *testing.T) {
 		"links": (*site).linkQueues,
 		"rules": func(s *site, from, to string) {
 			const spec = `{"user": "ann", "queue": %q, "sql": "SELECT payload FROM \"%s\"", "actions": [{"queue": {"name": %q, "payload": "${payload}"}}, {"queue": {"name": "done", "payload": "x"}}]}`
-			s.put(object.KindRule, "/", from, fmt.Sprintf(spec, from, from, to))
+			hubtest.Put(s, s.hub, object.KindRule, "/", from, fmt.Sprintf(spec, from, from, to))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBacklogs(t, func(s *site) {
-				s.put(object.KindQueue, "/", "done", `{"durable": true}`)
+				hubtest.Put(s, s.hub, object.KindQueue, "/", "done", `{"durable": true}`)
 				want, got := s.fill("a")+s.fill("b"), 0
 				connect(s, "a", "b")
 				connect(s, "b", "a")

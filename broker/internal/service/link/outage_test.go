@@ -2,7 +2,6 @@ package link
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 	"log/slog"
 	"net"
@@ -18,12 +17,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/inproc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 // A webService is a net.Listener in memory that refuses connections until it is up.
@@ -80,27 +78,15 @@ func TestOutageOfAnHourLosesNothing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		disk := vfs.NewMemory()
-		h, err := hub.Open(hub.Options{Config: config.Default(), FS: disk, Dir: "journal", Logger: digests.Logger(t, disk, nil)})
-		check(err)
-		defer func() { check(h.Close(context.Background())) }()
-		put := func(kind object.Kind, vhost, name, spec string) {
-			t.Helper()
-			o := object.Object{Key: object.Key{Kind: kind, VirtualHost: vhost, Name: name}, Spec: json.RawMessage(spec)}
-			results, err := h.Apply(t.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
-			check(err)
-			if results[0].Reason != "" {
-				t.Fatal(results[0].Message)
-			}
-		}
-		put(object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
-		put(object.KindPermission, "/", "ann", `{"configure": ".*", "write": ".*", "read": ".*"}`)
-		put(object.KindQueue, "/", "source", `{"durable": true, "arguments": `+limits+`}`)
-		put(object.KindBinding, "/", "", `{"source": "amq.topic", "destination": "source", "destinationType": "queue", "routingKey": "t"}`)
-		put(object.KindLink, "/", "holds", `{"user": "ann", "source": `+exchange+`, "target": {"urls": ["http://127.0.0.1/link"]}}`)
-		put(object.KindLink, "/", "buffer", `{"user": "ann", "source": `+exchange+`, "target": {"queue": "out", "predeclared": true}}`)
-		put(object.KindLink, "/", "queue", `{"user": "ann", "source": {"queue": "source"}, "target": {"queue": "out", "predeclared": true}}`)
-		put(object.KindRule, "/", "calls", `{"user": "ann", "sql": "SELECT * FROM 't'", "queueArguments": `+limits+`,
+		h := hubtest.Open(t, hub.Options{Config: config.Default()})
+		hubtest.Put(t, h, object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
+		hubtest.Put(t, h, object.KindPermission, "/", "ann", `{"configure": ".*", "write": ".*", "read": ".*"}`)
+		hubtest.Put(t, h, object.KindQueue, "/", "source", `{"durable": true, "arguments": `+limits+`}`)
+		hubtest.Put(t, h, object.KindBinding, "/", "", `{"source": "amq.topic", "destination": "source", "destinationType": "queue", "routingKey": "t"}`)
+		hubtest.Put(t, h, object.KindLink, "/", "holds", `{"user": "ann", "source": `+exchange+`, "target": {"urls": ["http://127.0.0.1/link"]}}`)
+		hubtest.Put(t, h, object.KindLink, "/", "buffer", `{"user": "ann", "source": `+exchange+`, "target": {"queue": "out", "predeclared": true}}`)
+		hubtest.Put(t, h, object.KindLink, "/", "queue", `{"user": "ann", "source": {"queue": "source"}, "target": {"queue": "out", "predeclared": true}}`)
+		hubtest.Put(t, h, object.KindRule, "/", "calls", `{"user": "ann", "sql": "SELECT * FROM 't'", "queueArguments": `+limits+`,
 			"actions": [{"webhook": {"url": "http://127.0.0.1/rule"}}]}`)
 
 		web := &webService{conns: make(chan net.Conn), requests: make(map[string]int)}
@@ -128,7 +114,7 @@ func TestOutageOfAnHourLosesNothing(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		web.isUp.Store(true)
-		put(object.KindQueue, "/", "out", `{"durable": true}`)
+		hubtest.Put(t, h, object.KindQueue, "/", "out", `{"durable": true}`)
 		time.Sleep(time.Minute)
 
 		web.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
@@ -83,7 +84,7 @@ func TestStalledLinksSpillWhatTheyCannotGiveBack(t *testing.T) {
 						source.put(object.KindBinding, "/", "", `{"source": "amq.topic", "destination": "`+name+`", "destinationType": "queue", "routingKey": "`+topic+`"}`)
 					}
 					spec := `{"user": "ann", ` + from.link + `, "target": {"urls": ["http://127.0.0.1/NAME"]}}`
-					s.put(object.KindLink, "/", name, strings.NewReplacer("NAME", name, "TOPIC", topic).Replace(spec))
+					hubtest.Put(s, s.hub, object.KindLink, "/", name, strings.NewReplacer("NAME", name, "TOPIC", topic).Replace(spec))
 				}
 				held := func() int64 { return s.hub.Budget().Kinds()[budget.Links].Bytes }
 				link("healthy", "h")

@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -60,8 +61,8 @@ func openSite(t *testing.T, c config.Config) *site {
 	var err error
 	s.hub, err = hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Formats: mapping.Formats{Logger: slog.Default()}})
 	s.check(err)
-	s.put(object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
-	s.put(object.KindPermission, "/", "ann", `{"configure": ".*", "write": ".*", "read": ".*"}`)
+	hubtest.Put(s, s.hub, object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
+	hubtest.Put(s, s.hub, object.KindPermission, "/", "ann", `{"configure": ".*", "write": ".*", "read": ".*"}`)
 	access, err := s.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "secret", VirtualHost: "/"})
 	s.check(err)
 	s.ann, err = inproc.Connect(s.hub, access)
@@ -128,16 +129,6 @@ func (s *site) check(err error) {
 	}
 }
 
-func (s *site) put(kind object.Kind, vhost, name, spec string) {
-	s.Helper()
-	o := object.Object{Key: object.Key{Kind: kind, VirtualHost: vhost, Name: name}, Spec: json.RawMessage(spec)}
-	results, err := s.hub.Apply(s.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
-	s.check(err)
-	if results[0].Reason != "" {
-		s.Fatal(results[0].Message)
-	}
-}
-
 func payloadOf(bytes int) []byte { return fmt.Appendf(nil, `{"a": "%s"}`, strings.Repeat("a", bytes)) }
 
 func (s *site) publish(topic string, qos uint8, bytes int) {
@@ -163,14 +154,14 @@ func TestStalledRulesAndLinksGiveTheirMemoryBack(t *testing.T) {
 	withSite(t, func(s *site) {
 		s.web.isUp.Store(true)
 		rule := func(name, topic string) {
-			s.put(object.KindRule, "/", name, `{"user": "ann", "sql": "SELECT *, topic() AS t FROM '`+topic+`'", "queueArguments": `+limits+`,
+			hubtest.Put(s, s.hub, object.KindRule, "/", name, `{"user": "ann", "sql": "SELECT *, topic() AS t FROM '`+topic+`'", "queueArguments": `+limits+`,
 				"actions": [{"webhook": {"url": "http://127.0.0.1/`+name+`"}}]}`)
 		}
 		rule("healthy", "h")
 		for n := range stalled {
 			rule(fmt.Sprint("stalled-rule-", n), "t")
 			name := fmt.Sprint("stalled-link-", n)
-			s.put(object.KindLink, "/", name, `{"user": "ann", "source": {"exchange": "amq.topic", "routingKey": "t", "queueArguments": `+limits+`},
+			hubtest.Put(s, s.hub, object.KindLink, "/", name, `{"user": "ann", "source": {"exchange": "amq.topic", "routingKey": "t", "queueArguments": `+limits+`},
 				"target": {"urls": ["http://127.0.0.1/`+name+`"]}}`)
 		}
 		time.Sleep(time.Second) // of the bubble's clock, as all below
@@ -204,7 +195,7 @@ func TestBridgeDropsWhileItsPeerIsAway(t *testing.T) {
 	withSite(t, func(s *site) {
 		kept := map[object.LinkDrop]int{"": 5, object.LinkDropQoS0: 2, object.LinkDropAll: 0}
 		for drop := range kept {
-			s.put(object.KindLink, "/", "drops"+string(drop), `{"user": "ann", "topics": [{"filter": "t"}], "dropWhileAway": "`+string(drop)+`",
+			hubtest.Put(s, s.hub, object.KindLink, "/", "drops"+string(drop), `{"user": "ann", "topics": [{"filter": "t"}], "dropWhileAway": "`+string(drop)+`",
 				"target": {"urls": ["mqtt://127.0.0.1"]}}`)
 		}
 		time.Sleep(time.Second)
@@ -221,12 +212,10 @@ func TestBridgeDropsWhileItsPeerIsAway(t *testing.T) {
 }
 
 func TestEachVirtualHostHasPlacesForLinks(t *testing.T) {
-	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal"})
+	h := hubtest.Open(t, hub.Options{Config: config.Default(), Logger: slog.Default()})
 	s := &site{T: t, hub: h}
-	s.check(err)
-	defer func() { s.check(h.Close(context.Background())) }()
-	s.put(object.KindVirtualHost, "", "other", `{}`)
-	s.put(object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
+	hubtest.Put(s, s.hub, object.KindVirtualHost, "", "other", `{}`)
+	hubtest.Put(s, s.hub, object.KindUser, "", "ann", `{"password": "secret", "tags": ["administrator"]}`)
 	for kind, spec := range map[object.Kind]string{
 		object.KindLink: `{"user": "ann", "paused": true, "source": {"queue": "a"}, "target": {"queue": "b"}}`,
 		object.KindRule: `{"user": "ann", "disabled": true, "sql": "SELECT * FROM 't'", "actions": [{"webhook": {"url": "http://127.0.0.1"}}]}`,
@@ -240,7 +229,7 @@ func TestEachVirtualHostHasPlacesForLinks(t *testing.T) {
 		if all, _ := h.Catalog().List("", kind); len(all) != 2000 {
 			t.Errorf("one virtual host has %d objects of the kind %s", len(all), kind)
 		}
-		s.put(kind, "other", "first", spec)
+		hubtest.Put(s, s.hub, kind, "other", "first", spec)
 	}
 }
 

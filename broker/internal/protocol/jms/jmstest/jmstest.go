@@ -11,12 +11,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
@@ -40,13 +39,10 @@ func Config() config.Config {
 // Start runs a broker until the test ends, which fails if a connection has panicked.
 func Start(t testing.TB, p endpoint.Protocol, c config.Config) *Broker {
 	t.Helper()
-	panics.Watch(t)
 	logger := slog.New(slog.DiscardHandler)
-	h, err := hub.Open(hub.Options{
-		Config: c, FS: vfs.NewMemory(), Dir: "data", Incarnation: rand.Text(), Logger: logger, Formats: mapping.Formats{Logger: logger},
-		Fatal: func(err error) { t.Errorf("journal: %v", err) },
+	h := hubtest.Open(t, hub.Options{
+		Config: c, Incarnation: rand.Text(), Logger: logger, Formats: mapping.Formats{Logger: logger},
 	})
-	Check(t, err)
 	l := sockets.Listen(t)
 	front := p.New(endpoint.Options{Hub: h, Logger: logger, Version: "test"})
 	wait := sockets.Serve(l, func(conn net.Conn) { front.Serve(conn, "", func() {}) }) // ends with Shutdown

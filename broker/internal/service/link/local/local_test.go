@@ -1,16 +1,14 @@
 package local
 
 import (
-	"context"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
-	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 )
 
 func TestBufferTakesTheDefaultTypeOfQueues(t *testing.T) {
@@ -20,18 +18,10 @@ func TestBufferTakesTheDefaultTypeOfQueues(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	h, err := hub.Open(hub.Options{Config: config.Default(), FS: vfs.NewMemory(), Dir: "journal", Logger: digests.Logger(t, t, nil)})
-	check(err)
-	defer func() { check(h.Close(context.Background())) }()
-	put := func(kind object.Kind, vhost, name string, spec any) {
-		o, err := object.New(kind, vhost, name, spec)
-		check(err)
-		_, err = h.Apply(t.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
-		check(err)
-	}
-	put(object.KindVirtualHost, "", "jobs", object.VirtualHostSpec{DefaultQueueType: object.QueueQuorum})
-	put(object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
-	put(object.KindPermission, "jobs", "ann", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
+	h := hubtest.Open(t, hub.Options{Config: config.Default()})
+	hubtest.Put(t, h, object.KindVirtualHost, "", "jobs", object.VirtualHostSpec{DefaultQueueType: object.QueueQuorum})
+	hubtest.Put(t, h, object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
+	hubtest.Put(t, h, object.KindPermission, "jobs", "ann", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 	access, err := h.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "secret", VirtualHost: "jobs"})
 	check(err)
 	source := end.Options{Link: object.Key{Kind: object.KindLink, VirtualHost: "jobs", Name: "copy"}, End: &object.LinkEnd{Exchange: "amq.fanout"}}
