@@ -3,9 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,25 +13,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 )
 
 // request returns the body of a response of the node's HTTP APIs.
 func (m *member) request(method, path string) string {
 	m.t.Helper()
-	r, err := http.NewRequestWithContext(m.t.Context(), method, "http://guest:guest@"+m.http+path, nil)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	response, err := http.DefaultClient.Do(r)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return string(body)
+	return web.Call(m.t, method, "http://guest:guest@"+m.http+path, "").Body
 }
 
 // sumSeries adds up each series over some nodes.

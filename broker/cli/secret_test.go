@@ -28,6 +28,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 )
 
 // The fields of links and rules that can hold text, by their types. A field with a secret also needs a place in plantNative.
@@ -131,25 +132,12 @@ func (g *garden) call(user, method, path, body string) (int, string) {
 	if rest, ok := strings.CutPrefix(path, "/aws"); ok {
 		url = "http://" + g.address("iot") + rest
 	}
-	r, err := http.NewRequestWithContext(g.t.Context(), method, url, strings.NewReader(body))
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	if strings.HasPrefix(path, "/aws") {
-		r.Host = "aws.test"
-	}
-	r.Header.Set("Content-Type", "application/json")
-	r.SetBasicAuth(user, "pw")
-	response, err := (&http.Client{Timeout: waitTimeout}).Do(r)
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	return response.StatusCode, string(text)
+	r := web.Call(g.t, method, url, body, web.As(user, "pw"), func(r *http.Request) {
+		if strings.HasPrefix(path, "/aws") {
+			r.Host = "aws.test"
+		}
+	})
+	return r.Status, r.Body
 }
 
 // send makes a request with secrets that must succeed, and whose response must have none.

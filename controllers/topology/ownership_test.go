@@ -3,6 +3,7 @@ package topology_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -13,12 +14,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
+	"github.com/turnstone-mq/turnstone/internal/testkit/apicalls"
 )
 
 // apply applies one object in the broker, past the operator.
@@ -293,19 +294,11 @@ func (f *refusals) answer(sub string, o client.Object) error {
 }
 
 func (f *refusals) between(c client.WithWatch) client.Client {
-	return interceptor.NewClient(c, interceptor.Funcs{
-		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
-			if err := f.answer("", o); err != nil {
-				return err
-			}
-			return c.Patch(ctx, o, p, opts...)
-		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
-			if err := f.answer(sub, o); err != nil {
-				return err
-			}
-			return c.SubResource(sub).Patch(ctx, o, p, opts...)
-		},
+	return apicalls.Before(c, func(verb string, o any) error {
+		if sub, ok := strings.CutPrefix(verb, "patch"); ok {
+			return f.answer(strings.TrimSpace(sub), o.(client.Object))
+		}
+		return nil
 	})
 }
 

@@ -14,12 +14,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/internal/testkit/apicalls"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -430,23 +430,10 @@ func put(ctx context.Context, b *broker, vhost, queue string) {
 
 // counting is a client that counts its writes in a namespace: there are objects of other tests in others.
 func counting(c client.WithWatch, namespace string, writes *atomic.Int64) client.Client {
-	count := func(o client.Object) {
-		if o.GetNamespace() == namespace {
+	return apicalls.Before(c, func(verb string, o any) error {
+		if o, ok := o.(client.Object); ok && apicalls.IsWrite(verb) && o.GetNamespace() == namespace {
 			writes.Add(1)
 		}
-	}
-	return interceptor.NewClient(c, interceptor.Funcs{
-		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-			count(o)
-			return c.Create(ctx, o, opts...)
-		},
-		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
-			count(o)
-			return c.Patch(ctx, o, p, opts...)
-		},
-		SubResourcePatch: func(ctx context.Context, c client.Client, sub string, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
-			count(o)
-			return c.SubResource(sub).Patch(ctx, o, p, opts...)
-		},
+		return nil
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
@@ -294,10 +293,7 @@ func TestExport(t *testing.T) {
 // reread reads manifests as the operator sees them.
 func reread(t *testing.T, text []byte) (out []object.Object) {
 	t.Helper()
-	scheme := runtime.NewScheme()
-	if err := v1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
+	scheme := newScheme(t)
 	docs, err := ReadStream("-", text)
 	if err != nil {
 		t.Fatal(err)

@@ -42,10 +42,7 @@ func TestRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	scheme := runtime.NewScheme()
-	if err := v1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
+	scheme := newScheme(t)
 	for _, d := range docs {
 		o, err := first(d.Topology(scheme, "here"))
 		if err != nil {
@@ -63,10 +60,7 @@ func TestRead(t *testing.T) {
 }
 
 func TestWrongManifests(t *testing.T) {
-	scheme := runtime.NewScheme()
-	if err := v1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
+	scheme := newScheme(t)
 	const head = "apiVersion: messaging.turnstone.dev/v1\n"
 	for text, want := range map[string]string{
 		"a: [": "x[0]: yaml: line 1: did not find expected node content",
@@ -133,10 +127,7 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 }
 
 func TestSizesAndDurations(t *testing.T) {
-	scheme := runtime.NewScheme()
-	if err := v1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
+	scheme := newScheme(t)
 	for spec, want := range map[string]string{
 		"{messageTTL: 7d, maxLengthBytes: 1Ki}": "168h0m0s 1024",
 		"{messageTTL: 7d, maxLenght: 1}":        `unknown field "maxLenght"`,
@@ -165,10 +156,7 @@ func first(objects []v1.Topology, err error) (v1.Topology, error) {
 }
 
 func TestSubscriptionOfTheEarlierVersionIsItsParts(t *testing.T) {
-	scheme := runtime.NewScheme()
-	if err := v1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
+	scheme := newScheme(t)
 	docs, err := Parse("in", []byte("{apiVersion: messaging.turnstone.dev/v1alpha1, kind: Subscription, metadata: {name: s}, spec: {topic: t, rules: [{name: a}, {name: b}]}}"))
 	if err != nil {
 		t.Fatal(err)
@@ -177,4 +165,13 @@ func TestSubscriptionOfTheEarlierVersionIsItsParts(t *testing.T) {
 	if err != nil || len(parts) != 3 || parts[0].NameInBroker() != "t/Subscriptions/s" || parts[2].GetNamespace() != "here" {
 		t.Errorf("%v, %v", parts, err)
 	}
+}
+
+func newScheme(t *testing.T) *runtime.Scheme {
+	t.Helper()
+	scheme := runtime.NewScheme()
+	if err := v1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	return scheme
 }

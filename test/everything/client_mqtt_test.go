@@ -1,7 +1,6 @@
 package everything
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -9,6 +8,7 @@ import (
 	"net"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/test/kit/packets"
 )
 
 func init() {
@@ -34,27 +34,15 @@ func cleanMQTT(version packet.Version, qos uint8, prefix string) func(net.Conn, 
 // A clientMQTT uses the codec alone, since a library would send messages again.
 type clientMQTT struct {
 	socket   net.Conn
-	packets  *bufio.Scanner
+	input    packets.Reader
 	version  packet.Version
 	qos      uint8 // of the messages that it sends
 	packetID uint16
 	early    []*packet.Publish // messages that came before an awaited packet
 }
 
-const maxPacketBytes = 17 << 20
-
-func splitPackets(data []byte, _ bool) (int, []byte, error) {
-	size, err := packet.Next(data, maxPacketBytes)
-	if err != nil || size == 0 || size > len(data) {
-		return 0, nil, err
-	}
-	return size, data[:size], nil
-}
-
 func openMQTT(socket net.Conn, l login, connect packet.Connect) (*clientMQTT, error) {
-	c := &clientMQTT{socket: socket, packets: bufio.NewScanner(socket), version: connect.Version}
-	c.packets.Split(splitPackets)
-	c.packets.Buffer(nil, maxPacketBytes)
+	c := &clientMQTT{socket: socket, version: connect.Version}
 	connect.Username, connect.Password = []byte(l.user), []byte(l.password)
 	ack, err := ask[*packet.Connack](c, &connect)
 	if err == nil && ack.Reason != packet.Success {
@@ -81,12 +69,7 @@ func (c *clientMQTT) write(p packet.Packet) error {
 }
 
 func (c *clientMQTT) read() (packet.Packet, error) {
-	if !c.packets.Scan() {
-		return nil, fmt.Errorf("the connection has ended: %v", c.packets.Err())
-	}
-	raw := append([]byte(nil), c.packets.Bytes()...)
-	p := packet.New(packet.TypeOf(raw))
-	return p, p.Decode(raw, c.version)
+	return c.input.Read(c.socket, c.version, nil)
 }
 
 // ask sends a packet, and returns the response.

@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/apicalls"
 )
 
 type runtimeObject = runtime.Object
@@ -54,7 +56,7 @@ func (c *counter) calls() []string {
 	return append([]string(nil), c.writes...)
 }
 
-func (c *counter) see(verb string, o any, write bool) error {
+func (c *counter) see(verb string, o any) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all++
@@ -67,7 +69,7 @@ func (c *counter) see(verb string, o any, write bool) error {
 	case interface{ GetKind() *string }:
 		call += " " + *o.GetKind()
 	}
-	if write {
+	if apicalls.IsWrite(verb) {
 		c.writes = append(c.writes, call)
 	}
 	if c.all == c.failAt {
@@ -79,54 +81,5 @@ func (c *counter) see(verb string, o any, write bool) error {
 
 // client is one whose calls are counted.
 func (c *counter) client(to client.WithWatch) client.WithWatch {
-	return interceptor.NewClient(to, interceptor.Funcs{
-		Get: func(ctx context.Context, to client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
-			if err := c.see("get", o, false); err != nil {
-				return err
-			}
-			return to.Get(ctx, key, o, opts...)
-		},
-		List: func(ctx context.Context, to client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
-			if err := c.see("list", l, false); err != nil {
-				return err
-			}
-			return to.List(ctx, l, opts...)
-		},
-		Create: func(ctx context.Context, to client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-			if err := c.see("create", o, true); err != nil {
-				return err
-			}
-			return to.Create(ctx, o, opts...)
-		},
-		Update: func(ctx context.Context, to client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
-			if err := c.see("update", o, true); err != nil {
-				return err
-			}
-			return to.Update(ctx, o, opts...)
-		},
-		Patch: func(ctx context.Context, to client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
-			if err := c.see("patch", o, true); err != nil {
-				return err
-			}
-			return to.Patch(ctx, o, p, opts...)
-		},
-		Apply: func(ctx context.Context, to client.WithWatch, o runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
-			if err := c.see("apply", o, true); err != nil {
-				return err
-			}
-			return to.Apply(ctx, o, opts...)
-		},
-		Delete: func(ctx context.Context, to client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
-			if err := c.see("delete", o, true); err != nil {
-				return err
-			}
-			return to.Delete(ctx, o, opts...)
-		},
-		SubResourcePatch: func(ctx context.Context, to client.Client, sub string, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
-			if err := c.see("patch "+sub, o, true); err != nil {
-				return err
-			}
-			return to.SubResource(sub).Patch(ctx, o, p, opts...)
-		},
-	})
+	return apicalls.Before(to, c.see)
 }

@@ -26,6 +26,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/testkit/apicalls"
 )
 
 // inForce waits until a broker has read its configuration.
@@ -189,16 +190,11 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 			}
 			return nil
 		}
-		c := interceptor.NewClient(api, interceptor.Funcs{
-			Create: func(ctx context.Context, to client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-				return errors.Join(answer(), ifNil(conflicts, func() error { return to.Create(ctx, o, opts...) }))
-			},
-			Apply: func(ctx context.Context, to client.WithWatch, o runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
-				return errors.Join(answer(), ifNil(conflicts, func() error { return to.Apply(ctx, o, opts...) }))
-			},
-			SubResourcePatch: func(ctx context.Context, to client.Client, sub string, o client.Object, p client.Patch, opts ...client.SubResourcePatchOption) error {
-				return errors.Join(answer(), ifNil(conflicts, func() error { return to.SubResource(sub).Patch(ctx, o, p, opts...) }))
-			},
+		c := apicalls.Before(api, func(verb string, _ any) error {
+			if verb == "create" || verb == "apply" || verb == "patch status" {
+				return answer()
+			}
+			return nil
 		})
 		b := newBench(c)
 		o := newBroker(ctx, newNamespace(ctx), nil)
@@ -214,14 +210,6 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 		Expect(children(ctx, o.Namespace)).To(HaveLen(12))
 	}, NodeTimeout(time.Minute))
 })
-
-// ifNil calls f unless something is wrong already.
-func ifNil(wrong bool, f func() error) error {
-	if wrong {
-		return nil
-	}
-	return f()
-}
 
 var _ = Describe("The ways to a MessageBroker", func() {
 	It("are the Services that the spec asks for, of both IP families where there are", func(ctx SpecContext) {
@@ -602,6 +590,22 @@ var _ = Describe("The listeners of a MessageBroker", func() {
 	}, NodeTimeout(time.Minute))
 })
 
+// scaleTo changes the replicas of a broker, and waits until its StatefulSet has them.
+func scaleTo(ctx context.Context, o *v1.MessageBroker, replicas int32) {
+	GinkgoHelper()
+	change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = &replicas })
+	Eventually(func() *int32 { return setOf(ctx, o).Spec.Replicas }).Should(HaveValue(Equal(replicas)))
+}
+
+// hibernate scales a broker to zero, ends its pod, and waits until the broker reports the hibernation.
+func hibernate(ctx context.Context, o *v1.MessageBroker, p *pod) {
+	GinkgoHelper()
+	scaleTo(ctx, o, 0)
+	p.stop()
+	ended(ctx, setOf(ctx, o))
+	Eventually(func() metav1.Condition { return readiness(reread(ctx, o)) }).Should(because(metav1.ConditionTrue, condition.Hibernated))
+}
+
 var _ = Describe("A MessageBroker that hibernates", func() {
 	It("reports it, keeps its resources, and releases deleted objects", func(ctx SpecContext) {
 		n := newNamespace(ctx)
@@ -611,15 +615,7 @@ var _ = Describe("A MessageBroker that hibernates", func() {
 		Expect(api.Create(ctx, q)).To(Succeed())
 		Eventually(func() metav1.Condition { return queueCondition(ctx, q) }).Should(HaveField("Status", metav1.ConditionTrue))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
-		set := &appsv1.StatefulSet{}
-		Eventually(func() *int32 {
-			Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
-			return set.Spec.Replicas
-		}).Should(HaveValue(BeEquivalentTo(0)))
-		p.stop()
-		ended(ctx, set)
-		Eventually(func() metav1.Condition { return readiness(reread(ctx, o)) }).Should(because(metav1.ConditionTrue, condition.Hibernated))
+		hibernate(ctx, o, p)
 		Eventually(func() metav1.Condition { return queueCondition(ctx, q) }).Should(
 			And(because(metav1.ConditionFalse, condition.BrokerUnavailable), HaveField("Message", ContainSubstring("Hibernated"))))
 		late := newQueue(n, "late")
@@ -628,11 +624,7 @@ var _ = Describe("A MessageBroker that hibernates", func() {
 		Expect(api.Delete(ctx, late)).To(Succeed())
 		Eventually(func() error { return api.Get(ctx, client.ObjectKeyFromObject(late), late) }).Should(MatchError(ContainSubstring("not found")))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(1)) })
-		Eventually(func() *int32 {
-			Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
-			return set.Spec.Replicas
-		}).Should(HaveValue(BeEquivalentTo(1)))
+		scaleTo(ctx, o, 1)
 		op.pods.startIn(ctx, o, p.root)
 		Eventually(func() metav1.Condition { return readiness(reread(ctx, o)) }).Should(because(metav1.ConditionTrue, condition.Available))
 		Eventually(func() metav1.Condition { return queueCondition(ctx, q) }).Should(HaveField("Status", metav1.ConditionTrue))

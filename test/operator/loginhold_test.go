@@ -7,14 +7,12 @@ import (
 	"github.com/Azure/go-amqp"
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
 var _ = Describe("A User that is deleted during a hibernation", func() {
@@ -28,22 +26,11 @@ var _ = Describe("A User that is deleted during a hibernation", func() {
 		passwords := map[*v1.User]string{kept: bindingPassword(ctx, kept)(), deleted: bindingPassword(ctx, deleted)()}
 		logsIn := func(u *v1.User) byte { return login(p.listen["mqtt"], u.Name, u.Name, passwords[u]) }
 		Eventually(logsIn).WithArguments(deleted).Should(Equal(accepted))
-		set := &appsv1.StatefulSet{}
-		scale := func(replicas int32) {
-			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = &replicas })
-			Eventually(func() *int32 {
-				Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
-				return set.Spec.Replicas
-			}).Should(HaveValue(Equal(replicas)))
-		}
 
-		scale(0)
-		p.stop()
-		ended(ctx, set)
-		Eventually(func() metav1.Condition { return readiness(reread(ctx, o)) }).Should(because(metav1.ConditionTrue, condition.Hibernated))
+		hibernate(ctx, o, p)
 		Expect(api.Delete(ctx, deleted)).To(Succeed())
 		Eventually(func() error { return api.Get(ctx, client.ObjectKeyFromObject(deleted), deleted) }).Should(MatchError(ContainSubstring("not found")))
-		scale(1)
+		scaleTo(ctx, o, 1)
 		op.stop()
 		p = op.pods.startIn(ctx, o, p.root)
 		Expect(logsIn(deleted)).To(Equal(unavailable))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -61,23 +62,8 @@ func (b *bench) login(user, clientID, vhost string) *auth.Access {
 // user creates a user, or changes its limits. The password is the name, and the user has all permissions in the virtual host "/".
 func (b *bench) user(name string, l object.UserLimits) {
 	b.Helper()
-	user, err := object.New(object.KindUser, "", name, object.UserSpec{Password: name, Limits: l})
-	if err != nil {
-		b.Fatal(err)
-	}
-	permission, err := object.New(object.KindPermission, "/", name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
-	if err != nil {
-		b.Fatal(err)
-	}
-	results, err := b.hub.Apply(context.Background(), "", []object.Change{{Object: user}, {Object: permission}}, hub.ApplyOptions{})
-	if err != nil {
-		b.Fatal(err)
-	}
-	for _, r := range results {
-		if r.Outcome == object.Refused {
-			b.Fatal(r.Message)
-		}
-	}
+	hubtest.Put(b, b.hub, object.KindUser, "", name, object.UserSpec{Password: name, Limits: l})
+	hubtest.Put(b, b.hub, object.KindPermission, "/", name, object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 }
 
 // TestNothingIsAllowed: a limit can be that there is none at all, of connections and of queues.

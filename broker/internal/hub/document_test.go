@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -162,30 +163,24 @@ func (b *bench) collectCounts() {
 	b.Helper()
 	b.queue("counts", object.QueueSpec{Durable: true})
 	spec := object.BindingSpec{Source: "amq.topic", DestinationType: object.DestinationQueue, Destination: "counts", RoutingKey: "counted"}
-	o, err := object.New(object.KindBinding, "/", spec.Name(), spec)
-	check(b.T, err)
-	_, err = b.hub.Apply(b.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
-	check(b.T, err)
+	hubtest.Put(b, b.hub, object.KindBinding, "/", spec.Name(), spec)
 }
 
 // TestDocumentsFailOver is TestFailover with writers and readers of a few documents on all nodes.
 func TestDocumentsFailOver(t *testing.T) {
-	for i := range max(seedCount()/2, 1) {
-		seed := *failoverSeed + uint64(i)
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newTallying(newFailover(t, seed, func(text string) { t.Error(text) }))
-				for step := 0; step < *failoverSteps && !t.Failed(); step++ {
-					if f := c.failover; f.rng.IntN(10) == 0 {
-						f.any(f.handOver, f.handOver, f.gather, f.cut, f.starve, f.outage, f.heal, f.heal, f.crash, f.hang)
-					} else {
-						f.any(c.write, c.write, c.write, c.write, c.read, f.wait)
-					}
+	forSeeds(t, max(seedCount()/2, 1), func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) {
+			c := newTallying(newFailover(t, seed, func(text string) { t.Error(text) }))
+			for step := 0; step < *failoverSteps && !t.Failed(); step++ {
+				if f := c.failover; f.rng.IntN(10) == 0 {
+					f.any(f.handOver, f.handOver, f.gather, f.cut, f.starve, f.outage, f.heal, f.heal, f.crash, f.hang)
+				} else {
+					f.any(c.write, c.write, c.write, c.write, c.read, f.wait)
 				}
-				c.finish()
-			})
+			}
+			c.finish()
 		})
-	}
+	})
 }
 
 // tallying has what the clients of counters were told. The ledger's mutex guards the maps.

@@ -38,14 +38,11 @@ var (
 // nodes lose power. The log turns over all the time, so nodes that were away get snapshots. The seed fixes the operations,
 // not the order of goroutines.
 func TestFailover(t *testing.T) {
-	for i := range seedCount() {
-		seed := *failoverSeed + uint64(i)
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				newFailover(t, seed, func(text string) { t.Error(text) }).run(t.Failed)
-			})
+	forSeeds(t, seedCount(), func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) {
+			newFailover(t, seed, func(text string) { t.Error(text) }).run(t.Failed)
 		})
-	}
+	})
 }
 
 // failover is a cluster of hubs with its clients.
@@ -485,4 +482,11 @@ func seedCount() int {
 		return 1
 	}
 	return *failoverSeeds
+}
+
+// forSeeds runs a test with each of so many seeds.
+func forSeeds(t *testing.T, count int, test func(t *testing.T, seed uint64)) {
+	for i := range uint64(count) {
+		t.Run(fmt.Sprint("seed-", *failoverSeed+i), func(t *testing.T) { test(t, *failoverSeed+i) })
+	}
 }

@@ -23,20 +23,17 @@ import (
 
 // withTraffic runs a test with each seed on three nodes that share the leaderships.
 func withTraffic(t *testing.T, test func(*traffic)) {
-	for i := range seedCount() {
-		seed := *failoverSeed + uint64(i)
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			withMembers(t, 3, func(f *failover) {
-				f.rng = rand.New(rand.NewPCG(seed, 18))
-				for _, n := range f.nodes {
-					n.hub.Node().HandOver(false)
-				}
-				time.Sleep(5 * time.Second)
-				f.network.SetLatency(3 * time.Millisecond)
-				test(newTraffic(f))
-			})
+	forSeeds(t, seedCount(), func(t *testing.T, seed uint64) {
+		withMembers(t, 3, func(f *failover) {
+			f.rng = rand.New(rand.NewPCG(seed, 18))
+			for _, n := range f.nodes {
+				n.hub.Node().HandOver(false)
+			}
+			time.Sleep(5 * time.Second)
+			f.network.SetLatency(3 * time.Millisecond)
+			test(newTraffic(f))
 		})
-	}
+	})
 }
 
 // TestClientsOutlastTransfers: no id is used twice, nothing is delivered twice or flagged, each refusal stays one, and queues that

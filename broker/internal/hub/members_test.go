@@ -2,7 +2,6 @@ package hub_test
 
 import (
 	"flag"
-	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,15 +17,12 @@ var membersSeeds = flag.Int("members.seeds", 1, "how many seeds the tests of cha
 
 // withSeeds runs a test on clusters that have no node yet.
 func withSeeds(t *testing.T, test func(*failover)) {
-	for i := range *membersSeeds {
-		seed := *failoverSeed + uint64(i)
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				defer time.Sleep(time.Minute) // ends hangs and clients when the test fails
-				test(newCluster(t, seed, func(text string) { t.Error(text) }))
-			})
+	forSeeds(t, *membersSeeds, func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) {
+			defer time.Sleep(time.Minute) // ends hangs and clients when the test fails
+			test(newCluster(t, seed, func(text string) { t.Error(text) }))
 		})
-	}
+	})
 }
 
 func repeat(times int, do func()) {

@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -82,19 +81,16 @@ type site struct {
 }
 
 func withModel(t *testing.T, rough bool, disturb func(*model)) {
-	for i := range (*failoverSeeds + 2) / 3 { // each takes as long as three of TestFailover
-		seed := *failoverSeed + uint64(i)
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				m := newModel(t, seed, rough)
-				defer m.leaveAll()
-				m.declareStreams()
-				m.populate()
-				disturb(m)
-				m.finish()
-			})
+	forSeeds(t, (*failoverSeeds+2)/3, func(t *testing.T, seed uint64) { // each takes as long as three of TestFailover
+		synctest.Test(t, func(t *testing.T) {
+			m := newModel(t, seed, rough)
+			defer m.leaveAll()
+			m.declareStreams()
+			m.populate()
+			disturb(m)
+			m.finish()
 		})
-	}
+	})
 }
 
 func newModel(t *testing.T, seed uint64, rough bool) *model {

@@ -398,15 +398,12 @@ func TestWaitForAPausedNodeEndsWithTheConnection(t *testing.T) {
 // TestRandomPauses has clients publish with QoS 2 to clean sessions and exclusive queues on all nodes, while one node after the other
 // pauses. Some publishers move to another node meanwhile, and repeat their message there.
 func TestRandomPauses(t *testing.T) {
-	for i := range seedCount() {
-		seed := *failoverSeed + uint64(i)
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			withMembers(t, 3+2*int(seed%3/2), func(f *failover) {
-				f.rng = rand.New(rand.NewPCG(seed, 5))
-				newPauses(f).run()
-			})
+	forSeeds(t, seedCount(), func(t *testing.T, seed uint64) {
+		withMembers(t, 3+2*int(seed%3/2), func(f *failover) {
+			f.rng = rand.New(rand.NewPCG(seed, 5))
+			newPauses(f).run()
 		})
-	}
+	})
 }
 
 // pauses is the state of TestRandomPauses.

@@ -8,15 +8,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
-
-func liveHeap() int64 {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.GC() // pools keep their contents for one cycle
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
 
 // TestRecoveryKeepsNoSegment: no recovered state aliases the buffer into which a start reads a segment.
 func TestRecoveryKeepsNoSegment(t *testing.T) {
@@ -34,9 +27,9 @@ func TestRecoveryKeepsNoSegment(t *testing.T) {
 		p.settle()
 	}
 	first.close()
-	before := liveHeap()
+	before := heap.Live()
 	open(t, fs, c)
-	if grown := liveHeap() - before; grown > backlog/2 {
+	if grown := heap.Live() - before; grown > backlog/2 {
 		t.Errorf("a start with a backlog of %d bytes keeps %d", backlog, grown)
 	}
 	runtime.KeepAlive(p)

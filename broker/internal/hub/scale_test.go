@@ -10,17 +10,8 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
-
-// alive is how many bytes of the heap are in use.
-func alive() uint64 {
-	var m runtime.MemStats
-	for range 2 { // the second collection empties the pools
-		runtime.GC()
-	}
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
-}
 
 func sensor(c, i int) string { return fmt.Sprintf("plant/%03d/line/%02d/sensor/%07d", c, i%100, i) }
 
@@ -29,7 +20,7 @@ func BenchmarkSubscriptionMemory(b *testing.B) {
 	const sessions, each = 200, 5000
 	for b.Loop() {
 		h, v, a := benchHubOn(b, vfs.OS, b.TempDir())
-		before := alive()
+		before := heap.Live()
 		for c := range sessions {
 			s, _, err := v.OpenSession(context.Background(), hub.SessionOptions{ClientID: fmt.Sprint(c), Clean: true, Access: a, Sink: newSink(), Limit: 1})
 			if err != nil {
@@ -48,7 +39,7 @@ func BenchmarkSubscriptionMemory(b *testing.B) {
 				}
 			}
 		}
-		b.ReportMetric(float64(alive()-before)/(sessions*each), "B/subscription")
+		b.ReportMetric(float64(heap.Live()-before)/(sessions*each), "B/subscription")
 		runtime.KeepAlive(h)
 	}
 }
@@ -58,7 +49,7 @@ func BenchmarkRetainedMemory(b *testing.B) {
 	const count = 1_000_000
 	for b.Loop() {
 		h, v, a := benchHubOn(b, vfs.OS, b.TempDir())
-		before := alive()
+		before := heap.Live()
 		p := v.NewPublisher(hub.PublisherOptions{Access: a, Encoding: message.MQTT})
 		own, payload := 0, make([]byte, 16)
 		for i := range count {
@@ -79,7 +70,7 @@ func BenchmarkRetainedMemory(b *testing.B) {
 		for h.RetainedCount() < count { // the shards are behind
 			time.Sleep(time.Millisecond)
 		}
-		b.ReportMetric(float64(int(alive()-before)-own)/count, "B/message")
+		b.ReportMetric(float64(int(heap.Live()-before)-own)/count, "B/message")
 		runtime.KeepAlive(h)
 	}
 }

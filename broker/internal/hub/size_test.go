@@ -31,10 +31,10 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 	}
 	before := b.objectMemory()
 	measure := func(changes []object.Change) {
-		heap, counted, written := liveHeap(), b.objectMemory(), b.hub.Storage().JournalStats().Bytes
+		heap, counted, written := heap.Live(), b.objectMemory(), b.hub.Storage().JournalStats().Bytes
 		b.outcomes(object.Created, changes...)
 		written = b.hub.Storage().JournalStats().Bytes - written // into memory
-		heap, counted = (liveHeap()-heap-int64(written))/n, (b.objectMemory()-counted)/n
+		heap, counted = (heap.Live()-heap-int64(written))/n, (b.objectMemory()-counted)/n
 		t.Logf("%s %s: %d bytes, counted as %d", changes[0].Kind, changes[0].Spec, heap, counted)
 		if counted < heap*2/3 || counted > 4*heap {
 			t.Errorf("%s %s holds %d bytes, and counts as %d", changes[0].Kind, changes[0].Spec, heap, counted)
@@ -65,9 +65,9 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 func TestTheRegularExpressionsOfARuleAreCounted(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	s := &object.RuleSpec{User: "u", SQL: "SELECT " + strings.Repeat("regex_match(topic, 'a{1000}b{1000}') AS x, ", 30) + `qos FROM "t"`}
-	heap := liveHeap()
+	heap := heap.Live()
 	plan, err := ruleplan.Compile("r", s)
-	if heap = liveHeap() - heap; err != nil {
+	if heap = heap.Live() - heap; err != nil {
 		t.Fatal(err)
 	}
 	b.outcomes(object.Created, wish(object.KindRule, "/", "r", fmt.Sprintf(`{"user": "u", "sql": %q}`, plan.Spec.SQL)))

@@ -19,13 +19,7 @@ import (
 
 func (b *bench) events(kinds ...object.EventKind) {
 	b.Helper()
-	o, err := object.New(object.KindVirtualHost, "", "/", object.VirtualHostSpec{Events: kinds})
-	if err != nil {
-		b.Fatal(err)
-	}
-	if r, err := b.hub.Apply(context.Background(), "", []object.Change{{Object: o}}, hub.ApplyOptions{}); err != nil || r[0].Outcome == object.Refused {
-		b.Fatal(r, err)
-	}
+	hubtest.Put(b, b.hub, object.KindVirtualHost, "", "/", object.VirtualHostSpec{Events: kinds})
 }
 
 func (b *bench) bind(exchange, queue, key string) {

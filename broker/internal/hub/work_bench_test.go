@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 // BenchmarkWorkGrowth fills a queue with sessions or scheduled messages, restarts the broker, and empties the queue.
@@ -32,7 +33,7 @@ func BenchmarkWorkGrowth(b *testing.B) {
 				for b.Loop() {
 					dir, declaration := b.TempDir(), hub.QueueDeclaration{Name: "q", Spec: object.QueueSpec{Durable: true, Arguments: object.Arguments{kind.argument: true}}}
 					h, v, a := benchHubOn(b, vfs.OS, dir)
-					before, began := alive(), time.Now()
+					before, began := heap.Live(), time.Now()
 					lap := func(unit string) {
 						b.ReportMetric(time.Since(began).Seconds(), unit)
 						began = time.Now()
@@ -42,7 +43,7 @@ func BenchmarkWorkGrowth(b *testing.B) {
 					}
 					fill(b, v, a, n, kind.body)
 					lap("s-to-fill")
-					b.ReportMetric(float64(alive()-before)/1e6, "MB")
+					b.ReportMetric(float64(heap.Live()-before)/1e6, "MB")
 					began = time.Now()
 					if err := h.Close(context.Background()); err != nil {
 						b.Fatal(err)

@@ -17,18 +17,15 @@ import (
 
 // TestWorkQueuesFailOver is TestFailover with clients that use locks, groups, deferral, schedules, retries, duplicates and forwarding.
 func TestWorkQueuesFailOver(t *testing.T) {
-	for i := range max(seedCount()/2, 1) {
-		seed := *failoverSeed + uint64(i)
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := newWorkers(newFailover(t, seed, func(text string) { t.Error(text) }))
-				for step := 0; step < *failoverSteps && !t.Failed(); step++ {
-					w.step()
-				}
-				w.finish()
-			})
+	forSeeds(t, max(seedCount()/2, 1), func(t *testing.T, seed uint64) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorkers(newFailover(t, seed, func(text string) { t.Error(text) }))
+			for step := 0; step < *failoverSteps && !t.Failed(); step++ {
+				w.step()
+			}
+			w.finish()
 		})
-	}
+	})
 }
 
 // The queues of the workers. The last one forwards to the first one.

@@ -1,8 +1,9 @@
 package churn
 
 import (
-	"runtime"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 // Keys selects the keys that a benchmark uses.
@@ -28,13 +29,13 @@ func Benchmark(b *testing.B, size int, keys Keys, create func() Structure) {
 	for i := range all {
 		all[i] = create()
 	}
-	before := liveHeap()
+	before := float64(heap.Live())
 	for _, s := range all {
 		for i := range size {
 			s.Add(key(i))
 		}
 	}
-	bytes := (liveHeap() - before) / float64(size*copies)
+	bytes := (float64(heap.Live()) - before) / float64(size*copies)
 	s := all[0]
 	for i := 0; b.Loop(); i++ {
 		if s.Has != nil && !s.Has(key(i)) {
@@ -62,11 +63,4 @@ func Map[K comparable, V any](key func(int) K, value func(int) V) Structure {
 			return ok
 		},
 	}
-}
-
-func liveHeap() float64 {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&m)
-	return float64(m.HeapAlloc)
 }

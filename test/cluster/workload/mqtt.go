@@ -4,22 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/test/cluster/brokers"
 	"github.com/turnstone-mq/turnstone/test/cluster/history"
+	"github.com/turnstone-mq/turnstone/test/kit/packets"
 )
-
-const maxPacketBytes = 1 << 20
 
 // A connMQTT is a connection of MQTT 3.1.1 or 5. It uses a codec alone: a client library would send messages again, and hide
 // errors. One goroutine may read while another writes.
 type connMQTT struct {
 	*session
 	version  packet.Version
-	input    []byte
+	input    packets.Reader
 	packetID uint16
 	// onPublish gets the messages that come while the client waits for another packet.
 	onPublish func(*packet.Publish) error
@@ -76,46 +74,14 @@ func (c *connMQTT) write(p packet.Packet) error {
 
 // read returns the next packet, or nil at a deadline unless that is zero. DISCONNECT is an error.
 func (c *connMQTT) read(deadline time.Time) (packet.Packet, error) {
-	for {
-		size, err := packet.Next(c.input, maxPacketBytes)
-		if err != nil {
-			return nil, err
-		}
-		if 0 < size && size <= len(c.input) {
-			return c.decode(size)
-		}
-		if err := c.fill(deadline); errors.Is(err, os.ErrDeadlineExceeded) {
-			return nil, nil
-		} else if err != nil {
-			return nil, err
-		}
-	}
-}
-
-func (c *connMQTT) fill(deadline time.Time) error {
-	if err := c.socket.SetReadDeadline(deadline); err != nil {
-		return err
-	}
-	c.input = slices.Grow(c.input, 4<<10)
-	n, err := c.socket.Read(c.input[len(c.input):cap(c.input)])
-	c.input = c.input[:len(c.input)+n]
-	return err
-}
-
-func (c *connMQTT) decode(size int) (packet.Packet, error) {
-	raw := c.input[:size]
-	c.input = c.input[size:]
-	p := packet.New(packet.TypeOf(raw))
-	if p == nil {
-		return nil, fmt.Errorf("no packet begins with %#x", raw[0])
-	}
-	if err := p.Decode(raw, c.version); err != nil {
-		return nil, err
+	p, err := c.input.Read(c.socket, c.version, func() error { return c.socket.SetReadDeadline(deadline) })
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil, nil
 	}
 	if d, ok := p.(*packet.Disconnect); ok {
 		return nil, refusal("DISCONNECT", d.Reason, d.Properties)
 	}
-	return p, nil
+	return p, err
 }
 
 // readUntil passes packets to a function until a deadline.

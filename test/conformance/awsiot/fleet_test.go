@@ -1,7 +1,6 @@
 package awsiot_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"io"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -83,18 +83,10 @@ func (f *fleet) addUsers(address string) (environment []string) {
 			environment = append(environment, "AWS_ACCESS_KEY_ID="+name, "AWS_SECRET_ACCESS_KEY="+key)
 		}
 	}
-	ctx, cancel := context.WithTimeout(f.t.Context(), process.WaitTimeout)
-	defer cancel()
 	changes := process.Must(json.Marshal(map[string]any{"changes": objects}))
-	r := process.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+address+"/v1/apply", bytes.NewReader(changes)))
-	r.SetBasicAuth(administrator, password)
-	r.Header.Set("Content-Type", "application/json")
-	r.Close = true
-	response, err := http.DefaultClient.Do(r)
-	process.Check(f.t, err)
-	defer response.Body.Close()
-	if body := process.Must(io.ReadAll(response.Body)); response.StatusCode != http.StatusOK || bytes.Contains(body, []byte(`"reason"`)) {
-		f.t.Fatalf("create the users: %s: %s", response.Status, body)
+	r := web.Call(f.t, http.MethodPost, "http://"+address+"/v1/apply", string(changes), web.As(administrator, password), func(r *http.Request) { r.Close = true })
+	if r.Status != http.StatusOK || strings.Contains(r.Body, `"reason"`) {
+		f.t.Fatalf("create the users: %d: %s", r.Status, r.Body)
 	}
 	return environment
 }

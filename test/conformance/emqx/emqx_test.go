@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +18,7 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
@@ -90,14 +89,8 @@ func (b broker) next(of []string) string { return of[int(b.turn.Add(1))%len(of)]
 func (b broker) send(request, body string) (status int, response string) {
 	b.Helper()
 	method, path, _ := strings.Cut(request, " ")
-	r := process.Must(http.NewRequestWithContext(b.Context(), method, b.next(b.apis)+path, strings.NewReader(body)))
-	if r.Header.Set("Content-Type", "application/json"); b.key != "" {
-		r.SetBasicAuth(b.key, b.secret)
-	}
-	got, err := (&http.Client{Timeout: process.WaitTimeout}).Do(r)
-	process.Check(b, err)
-	defer got.Body.Close()
-	return got.StatusCode, string(process.Must(io.ReadAll(got.Body)))
+	r := web.Call(b, method, b.next(b.apis)+path, body, web.As(b.key, b.secret))
+	return r.Status, r.Body
 }
 
 // call checks the status of a response and a part of its body; see has.

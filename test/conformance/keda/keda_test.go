@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
@@ -151,24 +152,14 @@ func (p *plant) expect(file, mode string, want, tolerance float64) {
 	if len(scalers) == 0 {
 		p.t.Fatalf("%s has no trigger for %s", file, mode)
 	}
-	tick, limit := time.NewTicker(100*time.Millisecond), time.After(2*process.WaitTimeout)
-	defer tick.Stop()
-	for {
-		var wrong []string
+	poll.Within(2*process.WaitTimeout).Every(100*time.Millisecond).Succeeds(p.t, func() error {
 		for node, figure := range scalers {
 			if got, err := figure(); err != nil || math.Abs(got-want) > tolerance {
-				wrong = append(wrong, fmt.Sprintf("%v through %s (error %v)", got, node, err))
+				return fmt.Errorf("%s of %s is %v through %s (error %v), want %v", mode, file, got, node, err, want)
 			}
 		}
-		if wrong == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-limit:
-			p.t.Fatalf("%s of %s is %q, want %v", mode, file, wrong, want)
-		}
-	}
+		return nil
+	})
 }
 
 func TestQueueLength(t *testing.T) {

@@ -1,15 +1,14 @@
 package management
 
 import (
-	"io"
 	"net/http"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -38,16 +37,13 @@ type response struct {
 // call sends a request for a path below /api, with headers as pairs of a name and a value.
 func (b broker) call(user, method, path, body string, headers ...string) response {
 	b.Helper()
-	r := process.Must(http.NewRequestWithContext(b.Soon(), method, b.url()+"/api/"+path, strings.NewReader(body)))
-	r.SetBasicAuth(user, password)
-	r.Header.Set("Content-Type", "application/json")
-	for pair := range slices.Chunk(headers, 2) {
-		r.Header.Set(pair[0], pair[1])
-	}
-	answer, err := http.DefaultClient.Do(r)
-	process.Check(b, err)
-	defer answer.Body.Close()
-	return response{answer.StatusCode, answer.Header, string(process.Must(io.ReadAll(answer.Body)))}
+	r := web.Call(b, method, b.url()+"/api/"+path, body, func(r *http.Request) {
+		r.SetBasicAuth(user, password)
+		for pair := range slices.Chunk(headers, 2) {
+			r.Header.Set(pair[0], pair[1])
+		}
+	})
+	return response{r.Status, r.Header, r.Body}
 }
 
 // expect sends a request of the administrator, and ends the test unless the response has a status.

@@ -3,14 +3,12 @@ package management
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
-	"strings"
 	"testing"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
@@ -18,12 +16,7 @@ import (
 // ask sends a request of the administrator to one node.
 func ask(t *testing.T, n *loopback.Node, method, path, body string) string {
 	t.Helper()
-	r := process.Must(http.NewRequestWithContext(t.Context(), method, "http://"+n.Address("http")+"/api/"+path, strings.NewReader(body)))
-	r.SetBasicAuth("admin", password)
-	answer, err := (&http.Client{Timeout: process.WaitTimeout}).Do(r)
-	process.Check(t, err)
-	defer answer.Body.Close()
-	return string(process.Must(io.ReadAll(answer.Body)))
+	return web.Call(t, method, "http://"+n.Address("http")+"/api/"+path, body, web.As("admin", password)).Body
 }
 
 // awaitOnAll waits until the response of each node matches a pattern, as mismatch describes it. It calls meanwhile between its attempts.
@@ -31,22 +24,16 @@ func awaitOnAll(t *testing.T, nodes []*loopback.Node, path, pattern string, mean
 	t.Helper()
 	var want any
 	process.Check(t, json.Unmarshal([]byte(pattern), &want))
-	pace, deadline := time.Tick(100*time.Millisecond), time.After(process.WaitTimeout)
 	for _, n := range nodes {
-		for {
+		process.Patience.Every(100*time.Millisecond).Succeeds(t, func() error {
 			var got any
 			process.Check(t, json.Unmarshal([]byte(ask(t, n, "GET", path, "")), &got))
-			problem := mismatch(got, want)
-			if problem == "" {
-				break
-			}
-			select {
-			case <-pace:
+			if problem := mismatch(got, want); problem != "" {
 				meanwhile()
-			case <-deadline:
-				t.Fatalf("%s of node %s: response%s", path, n.Name, problem)
+				return fmt.Errorf("%s of node %s: response%s", path, n.Name, problem)
 			}
-		}
+			return nil
+		})
 	}
 }
 

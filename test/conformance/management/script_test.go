@@ -2,23 +2,21 @@ package management
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // get sends a request for any path, without a password.
 func (b broker) get(path string) response {
 	b.Helper()
-	answer, err := http.DefaultClient.Do(process.Must(http.NewRequestWithContext(b.Soon(), http.MethodGet, b.url()+path, nil)))
-	process.Check(b, err)
-	defer answer.Body.Close()
-	return response{answer.StatusCode, answer.Header, string(process.Must(io.ReadAll(answer.Body)))}
+	r := web.Call(b, http.MethodGet, b.url()+path, "")
+	return response{r.Status, r.Header, r.Body}
 }
 
 // command runs a command of the broker's program as the administrator, and returns its output.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/eclipse/paho.golang/paho"
 	"github.com/xdg-go/scram"
+
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // mechanism is a method of authentication with the hash of its client side.
@@ -208,13 +210,7 @@ func TestTakeoverByProof(t *testing.T) {
 // end waits for the broker's DISCONNECT.
 func (c *client5) end() *paho.Disconnect {
 	c.t.Helper()
-	select {
-	case d := <-c.ended:
-		return d
-	case <-time.After(waitTimeout):
-		c.t.Fatal("no DISCONNECT")
-	}
-	return nil
+	return process.Receive(c.t, "DISCONNECT", c.ended)
 }
 
 // TestServerReference: clients are sent elsewhere when the broker has moved, which it learns while it runs, and when it stops.

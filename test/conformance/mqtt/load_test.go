@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 )
 
 // The tests of this file load a broker from outside and check the effect on other clients: that they get on, and the memory that the
@@ -170,22 +172,9 @@ func (b *broker) metric(t *testing.T, name string) (sum float64) {
 
 func metricOfNode(t *testing.T, address, name string) (sum float64) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address+"/metrics", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	request.SetBasicAuth("guest", "guest") // lets in from this machine alone, while there is no user
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	body := web.Call(t, http.MethodGet, "http://guest:guest@"+address+"/metrics", "").Body // guest logs in from this machine alone, while there is no user
 	found := false
-	for line := range strings.Lines(string(body)) {
+	for line := range strings.Lines(body) {
 		rest, ok := strings.CutPrefix(line, name)
 		if !ok || rest == "" || rest[0] != ' ' && rest[0] != '{' {
 			continue

@@ -10,6 +10,8 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 	"github.com/eclipse/paho.golang/paho/session"
 	"github.com/eclipse/paho.golang/paho/session/state"
+
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // client5 is a client of MQTT 5 that collects the messages it receives.
@@ -91,13 +93,7 @@ func (c *client5) publish(p *paho.Publish) byte {
 
 func (c *client5) next() *paho.Publish {
 	c.t.Helper()
-	select {
-	case m := <-c.came:
-		return m
-	case <-time.After(waitTimeout):
-		c.t.Fatal("no message")
-	}
-	return nil
+	return process.Receive(c.t, "a message", c.came)
 }
 
 // TestEverythingOfAPublish: properties, order of user properties, subscription identifiers and qualities of service, from

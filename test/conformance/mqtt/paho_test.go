@@ -7,6 +7,8 @@ import (
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // client is a paho client that collects the messages it receives.
@@ -54,13 +56,7 @@ func (c *client) publish(topic string, qos byte, retained bool, body string) {
 
 func (c *client) next() paho.Message {
 	c.t.Helper()
-	select {
-	case m := <-c.came:
-		return m
-	case <-time.After(waitTimeout):
-		c.t.Fatal("no message")
-	}
-	return nil
+	return process.Receive(c.t, "a message", c.came)
 }
 
 func (c *client) expect(topic, body string) paho.Message {

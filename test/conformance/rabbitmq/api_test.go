@@ -2,7 +2,6 @@ package rabbitmq_test
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
@@ -15,6 +14,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	broker "github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -130,21 +130,17 @@ func (s *server) prepare() {
 func (s *server) call(r request) response {
 	s.t.Helper()
 	names := strings.NewReplacer(s.names...)
-	sent := broker.Must(http.NewRequestWithContext(s.t.Context(), r.method, "http://"+s.http+"/api/"+names.Replace(r.path), strings.NewReader(names.Replace(r.body))))
-	if user, wrong, given := strings.Cut(r.user, ":"); given {
-		sent.SetBasicAuth(user, wrong)
-	} else if user != "-" {
-		sent.SetBasicAuth(user, password)
-	}
-	sent.Header.Set("Content-Type", "application/json")
-	answer, err := (&http.Client{Timeout: broker.WaitTimeout}).Do(sent)
-	broker.Check(s.t, err)
-	defer answer.Body.Close()
-	body := string(broker.Must(io.ReadAll(answer.Body)))
+	answer := web.Call(s.t, r.method, "http://"+s.http+"/api/"+names.Replace(r.path), names.Replace(r.body), func(sent *http.Request) {
+		if user, wrong, given := strings.Cut(r.user, ":"); given {
+			sent.SetBasicAuth(user, wrong)
+		} else if user != "-" {
+			sent.SetBasicAuth(user, password)
+		}
+	})
 	if s.names != nil {
-		body = strings.ReplaceAll(body, names.Replace("$NODE"), "$NODE")
+		answer.Body = strings.ReplaceAll(answer.Body, names.Replace("$NODE"), "$NODE")
 	}
-	return response{answer.StatusCode, answer.Header, body}
+	return response{answer.Status, answer.Header, answer.Body}
 }
 
 // await repeats a request until the response has a text: RabbitMQ collects its figures in the background.

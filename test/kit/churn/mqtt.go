@@ -9,10 +9,10 @@ import (
 
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/test/kit/packets"
 )
 
 const (
-	maxPacketBytes = 1 << 16
 	// longExpiry is the expiry of persistent sessions in seconds, which no test reaches.
 	longExpiry = 1 << 20
 )
@@ -21,7 +21,7 @@ const (
 type connMQTT struct {
 	*visit
 	socket  net.Conn
-	input   []byte
+	input   packets.Reader
 	connack *packet.Connack
 	came    []string // the payloads of messages
 }
@@ -62,25 +62,8 @@ func (c *connMQTT) write(p packet.Packet) error {
 
 // read returns the next packet. It records and acknowledges a message.
 func (c *connMQTT) read() (packet.Packet, error) {
-	size, err := packet.Next(c.input, maxPacketBytes)
-	for err == nil && (size == 0 || size > len(c.input)) {
-		var n int
-		c.input = slices.Grow(c.input, 512)
-		if n, err = c.socket.Read(c.input[len(c.input):cap(c.input)]); err == nil {
-			c.input = c.input[:len(c.input)+n]
-			size, err = packet.Next(c.input, maxPacketBytes)
-		}
-	}
+	p, err := c.input.Read(c.socket, packet.V5, nil)
 	if err != nil {
-		return nil, err
-	}
-	raw := c.input[:size]
-	c.input = c.input[size:]
-	p := packet.New(packet.TypeOf(raw))
-	if p == nil {
-		return nil, fmt.Errorf("no packet begins with %#x", raw[0])
-	}
-	if err := p.Decode(raw, packet.V5); err != nil {
 		return nil, err
 	}
 	switch p := p.(type) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
+	"github.com/turnstone-mq/turnstone/test/kit/packets"
 )
 
 // The kinds of sessions.
@@ -24,8 +25,7 @@ const (
 )
 
 const (
-	version        = packet.V311
-	maxPacketBytes = 1 << 20
+	version = packet.V311
 	// responseTimeout is how long the response to a request may take after its PUBACK.
 	responseTimeout = 5 * time.Second
 )
@@ -37,7 +37,7 @@ type Conn struct {
 	broker   Broker
 	raw      net.Conn
 	socket   *tls.Conn
-	input    []byte
+	input    packets.Reader
 	output   []byte // acknowledgements, which go with the next write or before the next read
 	packetID uint16
 	present  bool // the session
@@ -89,39 +89,11 @@ func (c *Conn) flush() error {
 
 // read sends what is to be sent, and returns the next packet. A message is acknowledged with the next write, so after the caller has seen it.
 func (c *Conn) read() (packet.Packet, error) {
-	for {
-		size, err := packet.Next(c.input, maxPacketBytes)
-		if err != nil {
-			return nil, err
-		}
-		if 0 < size && size <= len(c.input) {
-			return c.decode(size)
-		}
-		if err := c.flush(); err != nil {
-			return nil, err
-		}
-		c.input = slices.Grow(c.input, max(size-len(c.input), 2<<10))
-		n, err := c.socket.Read(c.input[len(c.input):cap(c.input)])
-		if c.input = c.input[:len(c.input)+n]; n == 0 && err != nil {
-			return nil, err
-		}
-	}
-}
-
-func (c *Conn) decode(size int) (packet.Packet, error) {
-	raw := c.input[:size]
-	c.input = c.input[size:]
-	p := packet.New(packet.TypeOf(raw))
-	if p == nil {
-		return nil, fmt.Errorf("no packet begins with %#x", raw[0])
-	}
-	if err := p.Decode(raw, version); err != nil {
-		return nil, err
-	}
+	p, err := c.input.Read(c.socket, version, c.flush)
 	if m, ok := p.(*packet.Publish); ok && m.QoS > 0 {
 		c.output = (&packet.Puback{PacketID: m.PacketID}).Append(c.output, version)
 	}
-	return p, nil
+	return p, err
 }
 
 // ask sends a packet and waits for its answer. It drops the messages that come meanwhile.

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -120,12 +121,6 @@ func FuzzAppendBlock(f *testing.F) {
 // BenchmarkMemory compares the index with a B-tree of single entries, for the keys of devices and their credentials.
 func BenchmarkMemory(b *testing.B) {
 	const devices = 100_000
-	heap := func() float64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc)
-	}
 	for name, open := range map[string]func() func(string, Entry){
 		"blocks": func() func(string, Entry) { x := New(); return func(key string, e Entry) { x.Set(key, e) } },
 		"btree": func() func(string, Entry) {
@@ -135,14 +130,14 @@ func BenchmarkMemory(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				rng, before, set := seed.Rand(b), heap(), open()
+				rng, before, set := seed.Rand(b), heap.Live(), open()
 				for i := range devices {
 					id, e := fmt.Sprintf("%020x", rng.Uint64()), Entry{Ref: queue.Ref{Index: uint64(i), At: 1000, Share: 500}}
 					set(fmt.Sprintf("device\x00sensor-%07d\x00", i), e)
 					set("credential\x00"+id+"\x00", e)
 					set("holder/sensors\x00"+id+"\x00", e)
 				}
-				b.ReportMetric((heap()-before)/devices, "B/device")
+				b.ReportMetric(float64(heap.Live()-before)/devices, "B/device")
 				runtime.KeepAlive(set)
 			}
 		})

@@ -5,23 +5,17 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 // heapOf returns the mean memory that the results of build keep alive.
 func heapOf[T any](build func() *T) int64 {
-	live := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC() // pools keep their memory through one collection
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	results := make([]*T, 100)
-	before := live()
+	before := heap.Live()
 	for i := range results {
 		results[i] = build()
 	}
-	after := live()
+	after := heap.Live()
 	runtime.KeepAlive(results)
 	return (after - before) / int64(len(results))
 }

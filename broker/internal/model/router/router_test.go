@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/topic"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 func TestErrorsAreTyped(t *testing.T) {
@@ -192,7 +193,7 @@ func BenchmarkSubscriptionMemory(b *testing.B) {
 	for name, filter := range map[string]string{"own": "devices/device-%06d/commands", "common": "alerts/#"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				before := heap()
+				before := heap.Live()
 				table := New[int]()
 				for i := range n {
 					f := filter
@@ -203,16 +204,9 @@ func BenchmarkSubscriptionMemory(b *testing.B) {
 						b.Fatal(err)
 					}
 				}
-				b.ReportMetric(float64(heap()-before)/n, "B/subscription")
+				b.ReportMetric(float64(heap.Live()-before)/n, "B/subscription")
 				runtime.KeepAlive(table)
 			}
 		})
 	}
-}
-
-func heap() uint64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
 }

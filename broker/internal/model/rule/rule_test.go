@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/selector"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 // Scenarios are text: commands, a line "----", their output, a blank line. Each command is echoed with its result.
@@ -149,16 +149,12 @@ func TestSizeCoversTheHeap(t *testing.T) {
 		"a = 1", strings.Repeat("a + b > 1 OR ", 200) + "c", "a IN (" + strings.Repeat("1,", 999) + "1)", "a LIKE '" + strings.Repeat("%a_b", 200) + "'",
 		"a LIKE '" + strings.Repeat("%a", 500) + "'",
 	} {
-		var before, after runtime.MemStats
 		rules := make([]*Rule, 200)
-		runtime.GC()
-		runtime.ReadMemStats(&before)
+		before := heap.Live()
 		for i := range rules {
 			rules[i], _ = Compile(object.Arguments{object.FilterSQL: text})
 		}
-		runtime.GC()
-		runtime.ReadMemStats(&after)
-		if held := (int64(after.HeapAlloc) - int64(before.HeapAlloc)) / int64(len(rules)); held > rules[0].Size() {
+		if held := (heap.Live() - before) / int64(len(rules)); held > rules[0].Size() {
 			t.Errorf("%.30s holds %d bytes, and counts as %d", text, held, rules[0].Size())
 		}
 	}

@@ -5,14 +5,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-)
 
-func liveHeap() int64 {
-	var m runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
-}
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
+)
 
 func TestLargeProgramsAreNotCompiled(t *testing.T) {
 	for _, text := range []string{"(?:" + strings.Repeat("a", 3000) + "){1000}", strings.Repeat("(.?)", 1000), "(?:(?:" + strings.Repeat("ab", 50) + "){30}){30}"} {
@@ -42,14 +37,14 @@ func TestSizeCoversTheProgram(t *testing.T) {
 		"^" + optional.String() + `\pL$`, strings.Repeat("a", MaxLength), strings.Repeat("a*", MaxLength/2), "(?:abcdefgh){1000}",
 	} {
 		var kept [8]*Pattern
-		before := liveHeap()
+		before := heap.Live()
 		for i := range kept {
 			var err error
 			if kept[i], err = Compile(text); err != nil {
 				t.Fatalf("%.30s: %v", text, err)
 			}
 		}
-		if held := (liveHeap() - before) / int64(len(kept)); held > kept[0].Size() {
+		if held := (heap.Live() - before) / int64(len(kept)); held > kept[0].Size() {
 			t.Errorf("%.30s holds %d bytes, and counts as %d", text, held, kept[0].Size())
 		}
 	}

@@ -1,18 +1,18 @@
 package openwire_test
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/known"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms/jmstest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/openwire"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/broker/openwire/command"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // pairOf returns the part of an id by which a client recognizes a duplicate.
@@ -59,7 +59,7 @@ func TestNoTwoMessagesShareAnID(t *testing.T) {
 // A message that comes back from a dead-letter exchange is no duplicate, for the queue or for the client.
 func TestMessageThatIsPublishedAgainGetsANewID(t *testing.T) {
 	b := jmstest.Start(t, openwire.Protocol, jmstest.Config())
-	b.Apply(t, object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": ""}})
+	hubtest.Put(t, b.Hub, object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-dead-letter-exchange": ""}})
 	c := connect(t, b, false)
 	c.consume(10)
 	m := c.message(nil)
@@ -153,11 +153,7 @@ func TestSendsTakeBoundedMemory(t *testing.T) {
 		b := jmstest.Start(t, openwire.Protocol, jmstest.Config())
 		connect(t, b, false).sendAll(producerOf, upTo(n)...)
 		q := queueOf(t, b)
-		ctx, cancel := context.WithTimeoutCause(t.Context(), jmstest.WaitTimeout, fmt.Errorf("%s: the queue keeps too many sends", name))
-		for tick := time.Tick(time.Millisecond); q.Metrics().StateBytes > most; <-tick {
-			jmstest.Check(t, context.Cause(ctx))
-		}
-		cancel()
+		poll.Within(jmstest.WaitTimeout).Until(t, name+": the queue keeps few sends", func() bool { return q.Metrics().StateBytes <= most })
 		if q.Count().Ready != n {
 			t.Errorf("%s: the queue has %d messages", name, q.Count().Ready)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms/jmstest"
@@ -221,7 +222,7 @@ func TestAcknowledgementsCoverOnlyWhatTheClientHasCounted(t *testing.T) {
 // The virtual host lacks ActiveMQ's queue for dead letters.
 func TestPoisonIsSetAside(t *testing.T) {
 	b := jmstest.Start(t, openwire.Protocol, jmstest.Config())
-	b.Apply(t, object.KindQueue, "rabbit", "q", object.QueueSpec{Durable: true})
+	hubtest.Put(t, b.Hub, object.KindQueue, "rabbit", "q", object.QueueSpec{Durable: true})
 	c, info := greet(t, b), login(false)
 	info.User = []byte("rabbit:ann")
 	c.must(info)
@@ -277,7 +278,7 @@ func deflate(t testing.TB, plain []byte) []byte {
 
 func TestWrongMessagesKeepTheConnection(t *testing.T) {
 	b := jmstest.Start(t, openwire.Protocol, jmstest.Config())
-	b.Apply(t, object.KindQueue, "/", "full", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 0, "x-overflow": "reject-publish"}})
+	hubtest.Put(t, b.Hub, object.KindQueue, "/", "full", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 0, "x-overflow": "reject-publish"}})
 	c := connect(t, b, false)
 	nested := bytes.Repeat([]byte{byte(command.List), 0, 0, 0, 1}, 10_000)
 	for text, change := range map[string]func(*command.Message){

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/jms/jmstest"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/stomp"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -92,7 +93,7 @@ func TestScenarios(t *testing.T) {
 				head, body, _ := strings.Cut(line, " | ")
 				switch words := strings.Fields(head); {
 				case words[0] == "apply":
-					b.Apply(t, object.Kind(words[1]), strings.TrimPrefix(words[2], "-"), words[3], json.RawMessage(strings.Join(words[4:], " ")))
+					hubtest.Put(t, b.Hub, object.Kind(words[1]), strings.TrimPrefix(words[2], "-"), words[3], json.RawMessage(strings.Join(words[4:], " ")))
 				case words[1] == "read":
 					out += clients[words[0]].print(words[0], words[2])
 				default:

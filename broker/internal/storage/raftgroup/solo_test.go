@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 // proposeInBuffer proposes an entry that was built in a buffer with some room.
@@ -143,21 +144,15 @@ func TestSoloGroupDoesNotCopyItsBuffers(t *testing.T) {
 
 func TestSmallEntriesHoldLittleMemoryWhileTheDiskHangs(t *testing.T) {
 	const count, room = 200, 512 << 10
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
 	s := newStage(t, 1, raftgroup.Options{})
 	s.commit("first")
-	leader, before := s.member(1), heap()
+	leader, before := s.member(1), heap.Live()
 	leader.hung = true
 	for _, data := range padded(count, 10) {
 		leader.proposeInBuffer(data, room)
 		leader.work()
 	}
-	if held := heap() - before; held > count*room/8 {
+	if held := heap.Live() - before; held > count*room/8 {
 		t.Errorf("%d entries of a few bytes hold %d bytes", count, held)
 	}
 	leader.hung = false

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,20 +14,15 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
 // request sends a request without a body to a listener, with a login if the user is not empty.
 func request(p *process.Process, method, scheme, path, user string) (status int, body []byte) {
 	p.Helper()
-	r := process.Must(http.NewRequestWithContext(p.Soon(), method, "http://"+p.Address(scheme)+path, nil))
-	if user != "" {
-		r.SetBasicAuth(user, password)
-	}
-	response, err := http.DefaultClient.Do(r)
-	process.Check(p, err)
-	defer response.Body.Close()
-	return response.StatusCode, process.Must(io.ReadAll(response.Body))
+	r := web.Call(p, method, "http://"+p.Address(scheme)+path, "", web.As(user, password))
+	return r.Status, []byte(r.Body)
 }
 
 // samples are the series of a scrape, by their name and labels in PromQL.

@@ -1,7 +1,6 @@
 package page_test
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -21,14 +21,8 @@ const user, password = "admin", "secret"
 func declare(broker *process.Process) {
 	broker.Helper()
 	file := process.Must(os.ReadFile("testdata/definitions.json"))
-	r := process.Must(http.NewRequestWithContext(broker.Soon(), http.MethodPost, "http://"+broker.Address("http")+"/v1/definitions", bytes.NewReader(file)))
-	r.SetBasicAuth("guest", "guest")
-	r.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(r)
-	process.Check(broker, err)
-	process.Check(broker, response.Body.Close())
-	if response.StatusCode != http.StatusOK {
-		broker.Fatalf("import definitions: %s", response.Status)
+	if r := web.Call(broker, http.MethodPost, "http://guest:guest@"+broker.Address("http")+"/v1/definitions", string(file)); r.Status != http.StatusOK {
+		broker.Fatalf("import definitions: %d", r.Status)
 	}
 }
 

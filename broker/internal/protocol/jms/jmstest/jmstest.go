@@ -56,22 +56,11 @@ func Start(t testing.TB, p endpoint.Protocol, c config.Config) *Broker {
 	})
 	b := &Broker{Hub: h, address: l.Addr().String()}
 	all := object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
-	b.Apply(t, object.KindVirtualHost, "", "rabbit", object.VirtualHostSpec{})
-	b.Apply(t, object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
-	b.Apply(t, object.KindPermission, "/", "ann", all)
-	b.Apply(t, object.KindPermission, "rabbit", "ann", all)
+	hubtest.Put(t, b.Hub, object.KindVirtualHost, "", "rabbit", object.VirtualHostSpec{})
+	hubtest.Put(t, b.Hub, object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
+	hubtest.Put(t, b.Hub, object.KindPermission, "/", "ann", all)
+	hubtest.Put(t, b.Hub, object.KindPermission, "rabbit", "ann", all)
 	return b
-}
-
-// Apply declares an object.
-func (b *Broker) Apply(t testing.TB, kind object.Kind, vhost, name string, spec any) {
-	t.Helper()
-	o, err := object.New(kind, vhost, name, spec)
-	Check(t, err)
-	results, err := b.Hub.Apply(t.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{})
-	if Check(t, err); results[0].Outcome == object.Refused {
-		t.Fatalf("%+v", results[0])
-	}
 }
 
 // Dial connects to the front end until the test ends.
