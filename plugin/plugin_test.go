@@ -35,6 +35,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	parts "github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/internal/console/top"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
@@ -471,7 +472,7 @@ var _ = Describe("pub and sub", func() {
 		shown := &corev1.Secret{Type: corev1.SecretTypeTLS, Data: map[string][]byte{corev1.TLSCertKey: own.Data["ca.crt"], corev1.TLSPrivateKeyKey: []byte("not needed")}}
 		shown.Namespace, shown.Name = b.namespace, resource.ServerSecret(brokerName)
 		shown.Annotations = map[string]string{resource.AnnotationSource: "secret/brought"}
-		own.Data["ca.crt"] = []byte(certificate(GinkgoT().TempDir(), "somebody.else"))
+		own.Data["ca.crt"] = certs.PEM(certs.SelfSigned("", "somebody.else"))
 		Expect(api.Update(ctx, own)).To(Succeed())
 		publish := func() result {
 			return run(ctx, b.namespace, nil, "pub", "broker", "a", "x", "--qos", "0", "--address", b.mqtts)

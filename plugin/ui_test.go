@@ -15,6 +15,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
 
@@ -75,7 +76,7 @@ var _ = Describe("ui", func() {
 		dialer := c.AdminDialer(mb, strings.TrimPrefix(b.url, "https://"))
 		defer dialer.Close()
 
-		trust(certificate(GinkgoT().TempDir(), "other"))
+		trust(string(certs.PEM(certs.SelfSigned("", "other"))))
 		Expect(dialer.Dial(ctx)).Error().To(MatchError(ContainSubstring("unknown authority")))
 		trust(string(right.Data["ca.crt"]))
 		conn, err := dialer.Dial(ctx)

@@ -22,7 +22,7 @@ import (
 const (
 	stuckSeconds   = 1
 	restartSeconds = 2
-	requestTimeout = 15 * time.Second
+	awaitTimeout   = time.Minute
 )
 
 func TestMain(m *testing.M) {
@@ -91,7 +91,7 @@ func (b *broker) request(method, path, body string) (code int, text string) {
 	must(b.t, err)
 	r.SetBasicAuth("guest", "guest")
 	r.Header.Set("Content-Type", "application/json")
-	response, err := (&http.Client{Timeout: requestTimeout}).Do(r)
+	response, err := (&http.Client{Timeout: awaitTimeout / 4}).Do(r)
 	if err != nil {
 		return 0, err.Error()
 	}

@@ -129,7 +129,7 @@ func TestRecovery(t *testing.T) {
 	b.spin("catalogue")
 	b.await("/readyz names the catalogue", func() bool { _, p := b.check("/readyz"); return strings.HasPrefix(p, "the catalogue is stuck") })
 	must(b.t, b.Inject("unspin"))
-	b.awaitReady()
+	must(t, b.AwaitReady(t.Context()))
 	b.await("a line in the log", func() bool { return len(b.logged("no longer stuck")) == 1 })
 	must(b.t, b.Signal(syscall.SIGTERM))
 	b.await("the end of the process", b.Ended)

@@ -438,7 +438,7 @@ func TestBacklogThatIsFullAgainAndAgainIsLoggedOnce(t *testing.T) {
 		for _, limit := range []int64{1_000_000, 1_500_000, 1_000_000, 1_500_000, 1_000_000} {
 			c := limited()
 			c.Limits.BacklogBytes = limit
-			h.Reconfigure(c)
+			b.hub.Reconfigure(c)
 			time.Sleep(5 * time.Second)
 		}
 		if n := log.count.Load(); n != 1 {

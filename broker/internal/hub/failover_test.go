@@ -16,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
+	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/hubtest"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -86,7 +87,7 @@ type replica struct {
 
 // starving is a transport that loses the messages for one replica, so that a catalogue falls behind the shards of its node, or the reverse.
 type starving struct {
-	replication.Transport
+	node.Transport
 	cluster *failover
 }
 

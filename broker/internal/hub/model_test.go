@@ -210,7 +210,7 @@ func (m *model) delay() { m.network.SetLatency(time.Duration(m.rng.IntN(15)) * t
 
 func (m *model) losePeerMessages() {
 	percent := m.rng.IntN(3)
-	m.network.Loses.Store(new(func(p replication.Message) bool {
+	m.network.Loses.Store(new(func(_ string, p replication.Message) bool {
 		return p.PeerMessage != nil && p.PeerMessage.Service >= replication.Requests && chance.IntN(100) < percent
 	}))
 }

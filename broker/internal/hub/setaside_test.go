@@ -126,7 +126,7 @@ func TestDeadLettersOutlastTheirQueue(t *testing.T) {
 		const n = 3000
 		b.sendAll("q", numbered(n)...)
 		time.Sleep(2 * time.Second)
-		_, err = b.host.Queues.Delete(t.Context(), b.access, "q", 0, false, false)
+		_, err := b.host.Queues.Delete(t.Context(), b.access, "q", 0, false, false)
 		check(t, err)
 		b.hub.Storage().Checkpoint()
 		close(deleted)

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 func (b *bench) objectMemory() int64 { return b.hub.Budget().Kinds()[budget.Objects].Bytes }
@@ -31,13 +32,13 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 	}
 	before := b.objectMemory()
 	measure := func(changes []object.Change) {
-		heap, counted, written := heap.Live(), b.objectMemory(), b.hub.Storage().JournalStats().Bytes
+		held, counted, written := heap.Live(), b.objectMemory(), b.hub.Storage().JournalStats().Bytes
 		b.outcomes(object.Created, changes...)
 		written = b.hub.Storage().JournalStats().Bytes - written // into memory
-		heap, counted = (heap.Live()-heap-int64(written))/n, (b.objectMemory()-counted)/n
-		t.Logf("%s %s: %d bytes, counted as %d", changes[0].Kind, changes[0].Spec, heap, counted)
-		if counted < heap*2/3 || counted > 4*heap {
-			t.Errorf("%s %s holds %d bytes, and counts as %d", changes[0].Kind, changes[0].Spec, heap, counted)
+		held, counted = (heap.Live()-held-int64(written))/n, (b.objectMemory()-counted)/n
+		t.Logf("%s %s: %d bytes, counted as %d", changes[0].Kind, changes[0].Spec, held, counted)
+		if counted < held*2/3 || counted > 4*held {
+			t.Errorf("%s %s holds %d bytes, and counts as %d", changes[0].Kind, changes[0].Spec, held, counted)
 		}
 	}
 	for _, changes := range all {
@@ -65,14 +66,14 @@ func TestObjectsCountAsMuchAsTheyHold(t *testing.T) {
 func TestTheRegularExpressionsOfARuleAreCounted(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	s := &object.RuleSpec{User: "u", SQL: "SELECT " + strings.Repeat("regex_match(topic, 'a{1000}b{1000}') AS x, ", 30) + `qos FROM "t"`}
-	heap := heap.Live()
+	held := heap.Live()
 	plan, err := ruleplan.Compile("r", s)
-	if heap = heap.Live() - heap; err != nil {
+	if held = heap.Live() - held; err != nil {
 		t.Fatal(err)
 	}
 	b.outcomes(object.Created, wish(object.KindRule, "/", "r", fmt.Sprintf(`{"user": "u", "sql": %q}`, plan.Spec.SQL)))
-	if counted := b.objectMemory(); counted < heap*2/3 || counted > 4*heap {
-		t.Errorf("the rule holds %d bytes, and counts as %d", heap, counted)
+	if counted := b.objectMemory(); counted < held*2/3 || counted > 4*held {
+		t.Errorf("the rule holds %d bytes, and counts as %d", held, counted)
 	}
 }
 

@@ -358,7 +358,7 @@ func (m *migration) undo() {
 		a.movePublisher(m.old)
 		a.publish(1000)
 	}
-	m.start("--detach", "--link-url", "amqp://127.0.0.1:"+freePorts(m.T, 1)[0]).expect(1, "move no clients yet")
+	m.start("--detach", "--link-url", "amqp://"+broker.FreeAddresses(m.T, "amqp")["amqp"]).expect(1, "move no clients yet")
 	m.start("--detach", "--link-url", "amqp://"+m.old.amqp).expect(0, "joined by 2 links")
 	a.moveConsumer(m.new, 10*time.Millisecond)
 	for _, a := range []*application{a, idle} {

@@ -19,6 +19,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	broker "github.com/turnstone-mq/turnstone/test/kit/process"
+	"github.com/turnstone-mq/turnstone/test/kit/scenario"
 )
 
 // A recorder is a service for rabbitmq_auth_backend_http that allows everything.
@@ -60,7 +61,7 @@ func (r *recorder) requests(user string) []string {
 
 // TestRequestsToALoginService runs the same clients against both brokers, each under a user name of its own.
 func TestRequestsToALoginService(t *testing.T) {
-	theirService, ourService, mqttPort := startRecorder(t), startRecorder(t), freePorts(t, 1)[0]
+	theirService, ourService, mqttPort := startRecorder(t), startRecorder(t), scenario.Port(broker.FreeAddresses(t, "mqtt")["mqtt"])
 	theirs := startRabbitMQ(t, "rabbitmq_mqtt,rabbitmq_auth_backend_http", fmt.Sprintf(`mqtt.listeners.tcp.1 = 127.0.0.1:%s
 auth_backends.1 = internal
 auth_backends.2 = http

@@ -40,8 +40,8 @@ func NewLedger(o Options) (l *Ledger, err error) {
 	if l.issuer, err = NewIssuer(); err != nil {
 		return nil, err
 	}
-	l.certificate, err = l.issuer.Issue("clients")
-	return l, err
+	l.certificate = l.issuer.Issue("clients")
+	return l, nil
 }
 
 func (l *Ledger) fault(format string, args ...any) { l.options.OnFault(fmt.Sprintf(format, args...)) }

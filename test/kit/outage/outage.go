@@ -165,7 +165,7 @@ func AwaitFlow(t *testing.T, when string, ledgers []*Ledger) {
 	for _, l := range ledgers {
 		waiting[l] = l.Next()
 	}
-	caughtUp := await(began.Add(recoveryTimeout), func() bool {
+	caughtUp := poll.Within(recoveryTimeout).Every(50 * time.Millisecond).Holds(func() bool {
 		for l, from := range waiting {
 			if last = l.Name; !l.arrived(from) {
 				return false

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 var kills = flag.Int("failover.kills", 3, "number of kills; the nodes of a cluster take turns")
@@ -68,11 +70,11 @@ func (l *ledger) numbers(flow, event string) []string {
 // awaitProgress waits for further confirms, and then until all messages confirmed so far have arrived.
 func (l *ledger) awaitProgress(flow string) error {
 	before := len(l.numbers(flow, "confirmed"))
-	if !eventually(progressTimeout, func() bool { return len(l.numbers(flow, "confirmed")) >= before+confirmsPerRound }) {
+	if !poll.Within(progressTimeout).Every(100 * time.Millisecond).Holds(func() bool { return len(l.numbers(flow, "confirmed")) >= before+confirmsPerRound }) {
 		return fmt.Errorf("the confirms stop after %d", len(l.numbers(flow, "confirmed")))
 	}
 	missing := l.numbers(flow, "confirmed")
-	if !eventually(progressTimeout, func() bool {
+	if !poll.Within(progressTimeout).Every(100 * time.Millisecond).Holds(func() bool {
 		arrived := slices.Concat(l.numbers(flow, "received"), l.numbers(flow, "dead"))
 		missing = slices.DeleteFunc(missing, func(number string) bool { return slices.Contains(arrived, number) })
 		return len(missing) == 0

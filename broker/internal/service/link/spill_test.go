@@ -80,8 +80,8 @@ func TestStalledLinksSpillWhatTheyCannotGiveBack(t *testing.T) {
 				}
 				link := func(name, topic string) {
 					if from.queue != "" {
-						source.put(object.KindQueue, "/", name, from.queue)
-						source.put(object.KindBinding, "/", "", `{"source": "amq.topic", "destination": "`+name+`", "destinationType": "queue", "routingKey": "`+topic+`"}`)
+						hubtest.Put(source, source.hub, object.KindQueue, "/", name, from.queue)
+						hubtest.Put(source, source.hub, object.KindBinding, "/", "", `{"source": "amq.topic", "destination": "`+name+`", "destinationType": "queue", "routingKey": "`+topic+`"}`)
 					}
 					spec := `{"user": "ann", ` + from.link + `, "target": {"urls": ["http://127.0.0.1/NAME"]}}`
 					hubtest.Put(s, s.hub, object.KindLink, "/", name, strings.NewReplacer("NAME", name, "TOPIC", topic).Replace(spec))

@@ -9,7 +9,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
+
+// connected returns both ends of a connection over loopback.
+func connected(t *testing.T) (near, far net.Conn) {
+	far, near = sockets.Pair(t)
+	return near, far
+}
 
 // encrypted returns both ends of a connection with TLS.
 func encrypted(t *testing.T) (near, far net.Conn) {
