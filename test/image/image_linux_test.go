@@ -19,6 +19,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/test/image"
+	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
 // The tests run in a network namespace of their own, where the broker's ports are free. Its one address beside loopback is where clients
@@ -97,7 +98,10 @@ func build(t *testing.T, target string) brokerImage {
 			t.Fatal(err)
 		}
 	}
-	run(t, repository, "go", "build", "-ldflags", "-s -w", "-o", filepath.Join(context, "bin/turnstone"), "./broker")
+	t.Setenv("CGO_ENABLED", "0") // the image has no C library
+	if _, err := loopback.Build(t.Context(), filepath.Join(context, "bin"), ""); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(filepath.Join(context, "bin/turnstone-operator"), nil, 0o755); err != nil { //nolint:gosec // the other image's program
 		t.Fatal(err)
 	}

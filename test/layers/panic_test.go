@@ -33,7 +33,7 @@ var groups = map[string]string{
 // leave a panic to the runtime.
 func TestEveryPanicHasAnEnd(t *testing.T) {
 	for folder, files := range packages(production(sources(t))) {
-		if !matches([]string{"broker", "internal"}, folder) || matches([]string{"internal/crash", "internal/testkit", internal + "cluster/sim", internal + "cluster/memnet"}, folder) {
+		if !matches([]string{"broker", "internal"}, folder) || matches([]string{"internal/crash", "internal/testkit", internal + "cluster/sim", internal + "cluster/memnet", internal + "hub/hubtest"}, folder) {
 			continue
 		}
 		p := newStarts(t, files)
