@@ -112,4 +112,10 @@ func (c *Cluster) Lead(node int) {
 		n.Hub.Node().HandOver(i != node)
 	}
 	time.Sleep(10 * time.Second)
+	leader := c.Nodes[node]
+	for _, q := range leader.Host.Queues.All() {
+		if !leader.Hub.Node().Leads(q) {
+			leader.t.Fatalf("node %d does not lead all queues", node)
+		}
+	}
 }
