@@ -47,7 +47,7 @@ lint: ## gofmt, golangci-lint, ESLint, ShellCheck, generated files, the chart
 
 ##@ Test
 .PHONY: test
-test: ## The gate: linters and a part of every suite, with fixed seeds; at most 25 minutes; needs root
+test: ## The gate: linters and a part of every suite, with fixed seeds; at most 18 minutes; needs root
 	hack/test gate
 
 .PHONY: test-quick
@@ -60,11 +60,11 @@ test-long: ## Every test with a new seed, fuzzing, and the upgrades from earlier
 
 .PHONY: test-unit
 test-unit: ## Unit tests with -race
-	hack/test long-unit
+	hack/test long-unit long-race
 
 .PHONY: test-clients
 test-clients: ## Real clients, kills, the soak test and clusters against the program; installs Debian packages
-	hack/test long-clients
+	hack/test long-clients long-dialects long-load long-memory long-cluster
 
 .PHONY: test-cluster-clients
 test-cluster-clients: ## The part of test-clients that runs AMQP clients against a cluster of three
@@ -72,7 +72,7 @@ test-cluster-clients: ## The part of test-clients that runs AMQP clients against
 
 .PHONY: envtest
 envtest: ## The operator against a real etcd and kube-apiserver
-	hack/test long-operator
+	hack/test long-operator long-topology
 
 .PHONY: fuzz
 fuzz: ## Look for new inputs with every fuzz target, FUZZTIME (10s) each

@@ -5,7 +5,7 @@
 # cluster tests judge real time, so no other step runs beside them. docs/development/test-suites.md has the budgets.
 
 product=github.com/turnstone-mq/turnstone
-released=(96c2281 cd1b7cc 82005d6c)   # the commits whose programs and data later ones must work with
+released=(96c2281 cd1b7cc 82005d6c)   # the commits whose data later ones open; they work with the programs of the last one
 tools=${TURNSTONE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/turnstone}/bin
 
 # Tiers
@@ -16,12 +16,14 @@ tier_quick() { ## before each commit; no root
 
 tier_gate() { ## what CI runs: linters and a part of every suite; installs packages, needs root
   never_cached
+  # The programs get the tag of the tests. As release builds, they would compile nearly all of the broker a second time.
+  local GOFLAGS="$GOFLAGS -tags=faults"
   beside downloads
   run build generated programs compile   # side by side, these would compile their common libraries twice
   await
   beside lint
   beside operator kubernetes
-  beside topology manifests lint-new api web-page docs
+  beside topology manifests lint-new types api web-page docs
   run unit layers injected-bugs race
   await
   beside cluster-clients kills everything awsiot dialects activemq   # these and the clients mostly wait, and need about one core each
@@ -30,22 +32,52 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   run cluster
 }
 
-tier_long() { ## everything, with a new seed; installs packages, needs root
-  new_seed
-  run downloads programs build generated compile lint lint-new lint-long api manifests web-page docs
-  tier_long-unit
-  tier_long-clients
-  tier_long-operator
-  run fuzz kubernetes-long argocd upgrade-cluster upgrade-kubernetes
+tier_long() { ## all the parts below, with one new seed; installs packages, needs root
+  local part
+  for part in static unit race fuzz clients dialects load memory cluster operator topology kubernetes; do "tier_long-$part"; done
 }
-tier_long-unit() { new_seed; run unit-long layers injected-bugs race-long simulator; }
-tier_long-clients() { new_seed; run clients-long health cluster-clients-long servicebus awsiot dialects activemq-long image kills-long everything-long stalls large-messages soak-long exhaustion cluster-long cluster-random; }
-tier_long-operator() { new_seed; run operator-long operator-replicas-long topology-long; }
+tier_long-static() { ## all linters, generated files, the manifests, the page and the manual
+  run downloads programs build generated compile lint lint-new lint-long types api manifests web-page docs
+}
+tier_long-unit() { ## the broker in one process
+  with_new_seed unit-long layers injected-bugs simulator
+}
+tier_long-race() { ## the race detector
+  with_new_seed race-long
+}
+tier_long-fuzz() { ## every fuzz target
+  run fuzz
+}
+tier_long-clients() { ## real clients of MQTT and AMQP, the health checks and the image
+  with_new_seed clients-long cluster-clients-long health image
+}
+tier_long-dialects() { ## the clients of Service Bus, ActiveMQ and the platforms for devices
+  with_new_seed servicebus awsiot dialects activemq-long
+}
+tier_long-load() { ## kills, all features at once, and greedy clients
+  with_new_seed kills-long everything-long soak-long exhaustion
+}
+tier_long-memory() { ## backlogs and large messages under a memory limit
+  with_new_seed stalls large-messages
+}
+tier_long-cluster() { ## clusters of processes under faults, and their upgrade
+  with_new_seed cluster-long cluster-random upgrade-cluster
+}
+tier_long-operator() { ## the operator's brokers against a real API server
+  with_new_seed operator-long operator-replicas-long
+}
+tier_long-topology() { ## the operator's objects against a real API server
+  with_new_seed topology-long
+}
+tier_long-kubernetes() { ## a Kubernetes of three nodes, Argo CD, and the upgrade of the chart
+  with_new_seed kubernetes-long argocd upgrade-kubernetes
+}
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
-new_seed() {
+with_new_seed() { # with_new_seed STEP...
   never_cached
   [ -n "${TEST_SEED:-}" ] || { export TEST_SEED=$((2 + SRANDOM % 1000000000)); echo "TEST_SEED=$TEST_SEED"; }
+  run "$@"
 }
 
 # Commands
@@ -54,8 +86,8 @@ new_seed() {
 # Brokers that tests measure as users run them must not inherit it.
 with_more_memory() { GOGC=400 GODEBUG=madvdontneed=0 "$@"; }
 
-# All tests have the tag faults, like the linter, so that each package is compiled once. The brokers that tests start as processes
-# are release builds, except where they inject faults. The linter runs go vet.
+# All tests have the tag faults, like the linter, so that each package is compiled once. Outside of the gate, the brokers that tests
+# start as processes are release builds, except where they inject faults. The linter runs go vet.
 in_product() { with_more_memory go test -tags faults -vet=off -timeout 20m "$@"; }
 # These tests build and start programs, which Go's cache of test results does not see.
 in_test() { go test -C test -tags faults -vet=off -timeout 20m -count=1 "$@"; }
@@ -143,6 +175,9 @@ step_lint-new() { ## ESLint and ShellCheck on new files
 step_lint-long() { ## go vet of the broker for other platforms, and golangci-lint's slowest checks
   hack/lint deep
   hack/lint platforms
+}
+step_types() { ## the types of the release build, from its sources
+  in_test ./release
 }
 step_api() { ## apidiff: the promised Go packages against the last release
   in_test ./apidiff

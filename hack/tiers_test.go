@@ -76,7 +76,7 @@ func TestTiersAndStepsAgree(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^step_([a-z0-9-]+)\(\) \{ ## `).FindAllStringSubmatch(string(text), -1) {
 		defined = append(defined, m[1])
 	}
-	for _, m := range regexp.MustCompile(`(?m)(?:^ +|[{;] )(?:run|beside) ([a-z0-9 -]+)`).FindAllStringSubmatch(string(text), -1) {
+	for _, m := range regexp.MustCompile(`(?m)(?:^ +|[{;] )(?:run|beside|with_new_seed) ([a-z0-9 -]+)`).FindAllStringSubmatch(string(text), -1) {
 		named = append(named, strings.Fields(m[1])...)
 	}
 	slices.Sort(defined)

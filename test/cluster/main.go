@@ -66,6 +66,7 @@ func run(ctx context.Context) error {
 			return err
 		}
 	}
+	raisePriority(os.Stderr)
 	switch {
 	case *bugName != "":
 		return runInjectedBug(ctx, p, *bugName, *duration)

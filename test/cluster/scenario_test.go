@@ -16,6 +16,7 @@ func TestScenariosAndInjectedBugs(t *testing.T) {
 		t.Skip(err)
 	}
 	binary := loopback.Program(t, "faults")
+	raisePriority(t.Output())
 	run := func(name string, f func(*testing.T, plan) error) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -15,7 +15,7 @@ import (
 
 const product = "github.com/turnstone-mq/turnstone"
 
-// Build compiles the broker with build tags into a directory, and returns the program's path.
+// Build compiles the broker with build tags into a directory, and returns the program's path. Without tags, GOFLAGS decides.
 //
 // All suites share one program in .build/brokers for each set of tags and flags, which the go command links only if it is out of date.
 // The caller gets a copy, so that a later build cannot change the program in the middle of a test.
@@ -38,8 +38,12 @@ func Build(ctx context.Context, dir, tags string) (string, error) {
 		return "", fmt.Errorf("lock %s: %w", shared, err)
 	}
 	built, program := filepath.Join(shared, "turnstone"), filepath.Join(dir, "turnstone")
+	build := []string{"go", "build", "-o", built}
+	if tags != "" {
+		build = append(build, "-tags", tags)
+	}
 	// Another process copies the file. A child of this process could inherit the open file, and Linux runs no file that is open for writing.
-	for _, command := range [][]string{{"go", "build", "-tags", tags, "-o", built, product + "/broker"}, {"cp", built, program}} {
+	for _, command := range [][]string{append(build, product+"/broker"), {"cp", built, program}} {
 		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("build the broker: %w\n%s", err, out)
 		}
