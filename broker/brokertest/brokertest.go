@@ -52,7 +52,7 @@ func Start(t testing.TB, disk *vfs.Memory, incarnation string, log io.Writer) *B
 		t.Fatal(err)
 	}
 	b := &Broker{hub: h}
-	b.fleets = fleet.New(h, slog.New(slog.DiscardHandler), func(s *fleet.Service, f config.Fleet) fleet.Dialect { return awsiot.New(s, f) })
+	b.fleets = fleet.New(h, slog.New(slog.DiscardHandler), awsiot.New)
 	if err := b.declare(context.Background(), object.KindUser, "", object.UserSpec{Password: Password, Tags: []string{"administrator"}}); err != nil {
 		t.Fatal(err)
 	}

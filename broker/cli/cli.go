@@ -193,7 +193,7 @@ func (f *flags) define(cmd *cobra.Command) {
 	set.StringVar(&f.tlsCert, "tls-cert", "", "certificate `FILE` of every …s:// listener")
 	set.StringVar(&f.tlsKey, "tls-key", "", "key `FILE` of the certificate")
 	set.StringVar(&f.tlsClients, "tls-client-ca", "", "`FILE` with the authorities of client certificates")
-	set.StringVar(&f.dialect, "dialect", "", "`NAME` of the system to stand in for: activemq, servicebus (the emulator of Azure Service Bus), aws-iot, watson-iot, adafruit-io or emqx")
+	set.StringVar(&f.dialect, "dialect", "", "`NAME` of the system to stand in for: "+strings.Join(config.Dialects(), ", "))
 	set.StringVar(&f.emulatorKey, "emulator-key", "", "from `WHERE` the emulator's well-known key is accepted: never, loopback or always (default loopback with the dialect)")
 	set.StringVar(&f.emulatorConfig, "emulator-config", "", "the emulator's Config.json `FILE` (default $"+variableEmulatorConfig+" with the dialect)")
 	set.StringVar(&f.encryptionKeyFile, "encryption-key-file", "", "`FILE` with the secret that encrypts the secrets of links and rules, and shared access keys (default: generated)")

@@ -1,15 +1,11 @@
 package config
 
 import (
-	"net"
 	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
-
-// DialectActiveMQ is the value of Config.Dialect with which the broker stands in for ActiveMQ.
-const DialectActiveMQ = "activemq"
 
 // The schemes of the listeners for STOMP, for STOMP over WebSocket, and for OpenWire.
 const (
@@ -20,9 +16,6 @@ const (
 	OpenWireScheme             = "openwire"
 	SecureOpenWireScheme       = "openwires"
 )
-
-// activeMQListeners are the listeners that DialectActiveMQ adds.
-var activeMQListeners = []dialectListener{{OpenWireScheme, "61616"}, {STOMPScheme, "61613"}, {STOMPWebSocketScheme, "15674"}}
 
 // ActiveMQ selects where the destinations and defaults of ActiveMQ apply.
 type ActiveMQ struct {
@@ -42,20 +35,38 @@ type VirtualTopic struct {
 	Prefix string `json:"prefix"`
 }
 
-// IsActiveMQ reports whether a virtual host has the destinations and defaults of ActiveMQ.
-func (c *Config) IsActiveMQ(vhost string) bool {
-	if len(c.ActiveMQ.VirtualHosts) == 0 {
-		return c.Dialect == DialectActiveMQ && vhost == object.DefaultVirtualHost
-	}
-	return slices.Contains(c.ActiveMQ.VirtualHosts, vhost)
+// Conventions are the defaults of a virtual host for the clients of all protocols. They change only with a restart.
+type Conventions struct {
+	// DeadLetterQueue gets the dead letters of the durable queues that name no other place for them; empty for none.
+	DeadLetterQueue string
+	// GroupsMessages keeps the messages of a group with its first consumer, also in a queue without arguments for that.
+	GroupsMessages bool
+	// SchedulesByHeaders delays a message as its headers say, also for a queue without the argument for that.
+	SchedulesByHeaders bool
+	// WritesByQueue lets the write permission on a queue's name stand for the permission on the default exchange.
+	WritesByQueue bool
+	// VirtualTopics bind queues to topics by their names.
+	VirtualTopics []VirtualTopic
+	// ActiveMQ has the front ends read destinations and headers as ActiveMQ does.
+	ActiveMQ bool
 }
 
-var defaultVirtualTopics = []VirtualTopic{{Name: "VirtualTopic.>", Prefix: "Consumer.*."}}
+// ConventionsOf returns the conventions of a virtual host.
+func (c *Config) ConventionsOf(vhost string) Conventions {
+	isDefault := len(c.ActiveMQ.VirtualHosts) == 0 && c.Dialect == DialectActiveMQ && vhost == object.DefaultVirtualHost
+	if !isDefault && !slices.Contains(c.ActiveMQ.VirtualHosts, vhost) {
+		return Conventions{}
+	}
+	return Conventions{
+		DeadLetterQueue: "ActiveMQ.DLQ", GroupsMessages: true, SchedulesByHeaders: true, WritesByQueue: true,
+		VirtualTopics: c.ActiveMQ.AllVirtualTopics(), ActiveMQ: true,
+	}
+}
 
-// AllVirtualTopics returns VirtualTopics or their default. The caller must not change them.
+// AllVirtualTopics returns VirtualTopics or their default.
 func (a *ActiveMQ) AllVirtualTopics() []VirtualTopic {
 	if len(a.VirtualTopics) == 0 {
-		return defaultVirtualTopics
+		return []VirtualTopic{{Name: "VirtualTopic.>", Prefix: "Consumer.*."}}
 	}
 	return a.VirtualTopics
 }
@@ -66,30 +77,6 @@ func (c *Config) HasListener(schemes ...string) bool {
 		scheme, _, _ := strings.Cut(l, "://")
 		return slices.Contains(schemes, scheme)
 	})
-}
-
-// withActiveMQListeners returns the configuration with listeners for OpenWire and STOMP, unless it has any. They have the host of the
-// first amqp or mqtt listener, and leave out the ports of other listeners.
-func (c Config) withActiveMQListeners() Config {
-	if c.HasListener(STOMPScheme, SecureSTOMPScheme, STOMPWebSocketScheme, SecureSTOMPWebSocketScheme, OpenWireScheme, SecureOpenWireScheme) {
-		return c
-	}
-	host, added := "127.0.0.1", slices.Clone(activeMQListeners)
-	for _, l := range slices.Backward(c.Listeners) {
-		u, err := ParseListener(l)
-		if err != nil {
-			continue
-		}
-		if u.Scheme == "amqp" || u.Scheme == "mqtt" {
-			host = u.Hostname()
-		}
-		added = slices.DeleteFunc(added, func(a dialectListener) bool { return a.port == u.Port() })
-	}
-	c.Listeners = slices.Clone(c.Listeners)
-	for _, a := range added {
-		c.Listeners = append(c.Listeners, a.scheme+"://"+net.JoinHostPort(host, a.port))
-	}
-	return c
 }
 
 func (a *ActiveMQ) validate(errs *problems) {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -514,3 +515,8 @@ func DefinitionFiles(path string) (files []string, err error) {
 }
 
 var errEmptyMount = errors.New("it is an empty directory, which Docker mounts when the source of a mount is missing: check that path")
+
+// HasCertificateFor reports whether the configuration has a certificate for the listeners of a scheme.
+func (c *Config) HasCertificateFor(scheme string) bool {
+	return c.TLS.CertFile != "" || slices.ContainsFunc(c.TLS.Certificates, func(l ListenerCertificate) bool { return l.Listener == scheme })
+}

@@ -2,36 +2,12 @@ package config
 
 import (
 	"cmp"
-	"maps"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
-
-// The values of Config.Dialect and Fleet.Dialect for the topics and APIs of other systems.
-const (
-	DialectAWSIoT     = "aws-iot"     // AWS IoT Core
-	DialectWatsonIoT  = "watson-iot"  // the Watson IoT Platform
-	DialectAdafruitIO = "adafruit-io" // Adafruit IO
-	DialectEMQX       = "emqx"        // EMQX 5
-)
-
-// dialectListeners has the dialects of fleets, each with the listeners that Config.Dialect adds for it.
-var dialectListeners = map[string][]dialectListener{
-	DialectAWSIoT:     {{SecureFleetScheme, FleetMQTTPort}, {SecureFleetScheme, FleetHTTPSPort}},
-	DialectWatsonIoT:  {{SecureFleetScheme, FleetMQTTPort}},
-	DialectAdafruitIO: {{SecureFleetScheme, FleetMQTTPort}, {FleetScheme, fleetPlainPort}},
-	DialectEMQX:       {}, // see withEMQXListeners
-}
-
-type dialectListener struct{ scheme, port string }
-
-func fleetDialects() []string { return slices.Sorted(maps.Keys(dialectListeners)) }
-
-func isFleetDialect(name string) bool { return dialectListeners[name] != nil }
 
 // The schemes of the listeners for devices, which serve MQTT, WebSocket and HTTP on one port.
 const (
@@ -73,7 +49,7 @@ func IsFleetListener(listener string) bool {
 // that is a dialect of fleets.
 func (c *Config) AllFleets() []Fleet {
 	all := slices.Clone(c.Fleets)
-	if len(all) == 0 && isFleetDialect(c.Dialect) {
+	if len(all) == 0 && dialects[c.Dialect].ofFleets {
 		all = []Fleet{{Dialect: c.Dialect}}
 	} else if len(all) == 0 && slices.ContainsFunc(c.Listeners, IsFleetListener) {
 		all = []Fleet{{}}
@@ -86,31 +62,8 @@ func (c *Config) AllFleets() []Fleet {
 	return all
 }
 
-// withFleetListeners returns the configuration with the listeners of the dialect, unless it has a listener for devices. They
-// have the host of the first mqtt or mqtts listener, and replace the listeners on their ports.
-func (c Config) withFleetListeners() Config {
-	if slices.ContainsFunc(c.Listeners, IsFleetListener) {
-		return c
-	}
-	host, before, added := "127.0.0.1", c.Listeners, dialectListeners[c.Dialect]
-	c.Listeners = nil
-	for _, l := range slices.Backward(before) {
-		u, err := ParseListener(l)
-		if err == nil && (u.Scheme == "mqtt" || u.Scheme == "mqtts") {
-			host = u.Hostname()
-		}
-		if err != nil || !slices.ContainsFunc(added, func(a dialectListener) bool { return a.port == u.Port() }) {
-			c.Listeners = slices.Insert(c.Listeners, 0, l)
-		}
-	}
-	for _, a := range added {
-		c.Listeners = append(c.Listeners, a.scheme+"://"+net.JoinHostPort(host, a.port))
-	}
-	return c
-}
-
 // IsFleetTrial reports whether the broker creates what a first device needs. The members of a cluster would each create their own.
-func (c *Config) IsFleetTrial() bool { return isFleetDialect(c.Dialect) && c.PeerListener() == "" }
+func (c *Config) IsFleetTrial() bool { return dialects[c.Dialect].ofFleets && c.PeerListener() == "" }
 
 func (c *Config) generatesCertificateFor(scheme string) bool {
 	return scheme == SecureFleetScheme && c.IsFleetTrial()
@@ -124,6 +77,7 @@ var (
 
 func (c *Config) validateFleets(errs *problems) {
 	hosts, names := make(map[string]bool), make(map[string]bool)
+	fleetDialects := slices.DeleteFunc(Dialects(), func(name string) bool { return !dialects[name].ofFleets })
 	for _, f := range c.AllFleets() {
 		wrong := func(is bool, format string, args ...any) {
 			if is {
@@ -131,7 +85,7 @@ func (c *Config) validateFleets(errs *problems) {
 			}
 		}
 		wrong(hosts[f.VirtualHost], "it is there twice")
-		wrong(f.Dialect != "" && !isFleetDialect(f.Dialect), "dialect must be %s or empty", strings.Join(fleetDialects(), ", "))
+		wrong(f.Dialect != "" && !dialects[f.Dialect].ofFleets, "dialect must be %s or empty", strings.Join(fleetDialects, ", "))
 		wrong(!regionName.MatchString(f.Region), "%q is no region such as eu-west-1", f.Region)
 		wrong(!accountID.MatchString(f.Account), "account must be 12 digits, in quotes")
 		wrong(!organizationID.MatchString(f.Organization), "organization must be 6 digits or letters in lower case")
@@ -144,7 +98,7 @@ func (c *Config) validateFleets(errs *problems) {
 		}
 	}
 	speaks := func(f Fleet) bool { return f.Dialect == c.Dialect }
-	if isFleetDialect(c.Dialect) && !slices.ContainsFunc(c.AllFleets(), speaks) {
+	if dialects[c.Dialect].ofFleets && !slices.ContainsFunc(c.AllFleets(), speaks) {
 		errs.add("dialect: %s needs a fleet with that dialect, or no fleets at all", c.Dialect)
 	}
 }

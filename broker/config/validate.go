@@ -82,7 +82,7 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.Dialect != "" {
-		oneOf("dialect", c.Dialect, append([]string{DialectActiveMQ, DialectServiceBus}, fleetDialects()...)...)
+		oneOf("dialect", c.Dialect, Dialects()...)
 	}
 	oneOf("serviceBus.emulatorKey", c.EmulatorKey(), EmulatorKeyNever, EmulatorKeyLoopback, EmulatorKeyAlways)
 	c.ServiceBus.validate(&errs)

@@ -112,6 +112,9 @@ const (
 	MappingRabbitMQ TopicMapping = "rabbitmq"
 )
 
+// KeepsDots reports whether the mapping leaves the dots of a topic and the slashes of a routing key as they are.
+func (m TopicMapping) KeepsDots() bool { return m == MappingRabbitMQ }
+
 // TopicMappings lists them.
 var TopicMappings = []TopicMapping{MappingSwap, MappingRabbitMQ}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sas"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -33,7 +34,7 @@ func TestEncryptionKeyFile(t *testing.T) {
 	named := c
 	named.Auth.EncryptionKeyFile = filepath.Join(c.DataDir, "named")
 	fails(named, true, "no such file")
-	if err := os.WriteFile(named.Auth.EncryptionKeyFile, []byte("short\n"), privateFile); err != nil {
+	if err := os.WriteFile(named.Auth.EncryptionKeyFile, []byte("short\n"), compat.PrivateFile); err != nil {
 		t.Fatal(err)
 	}
 	fails(named, true, "fewer than 32")
@@ -41,7 +42,7 @@ func TestEncryptionKeyFile(t *testing.T) {
 	made, err1 := newEncryptionKeys(c).Read(true)
 	read, err2 := newEncryptionKeys(member).Read(true)
 	info, err3 := os.Stat(filepath.Join(c.DataDir, encryptionKeyFile))
-	if err := errors.Join(err1, err2, err3); err != nil || !bytes.Equal(made[0], read[0]) || info.Mode() != privateFile {
+	if err := errors.Join(err1, err2, err3); err != nil || !bytes.Equal(made[0], read[0]) || info.Mode() != compat.PrivateFile {
 		t.Errorf("the generated file is not private, or does not last: %v", err)
 	}
 }
@@ -116,8 +117,5 @@ func TestSelfSignedCertificateStaysWhileItFits(t *testing.T) {
 	amqp, health := netip.MustParseAddrPort("[::]:5672"), netip.MustParseAddrPort("192.0.2.7:5300")
 	if one, two := certificateFor(amqp), certificateFor(amqp, health); one == two || certificateFor(health) != two {
 		t.Error("the certificate must change for a new port, and only then")
-	}
-	if got := endpointOf([]netip.AddrPort{health, amqp}) + " " + endpointOf([]netip.AddrPort{health}); got != "localhost 192.0.2.7:5300" {
-		t.Errorf("endpoints: %s", got)
 	}
 }

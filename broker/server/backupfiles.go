@@ -10,11 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 )
 
 // generatedFiles are the certificates, keys and tokens that a broker makes for its clients. A start would replace them by others.
 var generatedFiles = []string{
-	authorityFile, authorityKeyFile, issuedFile, issuedKeyFile, selfSignedFile, selfSignedKeyFile, firstDeviceFile, firstDeviceKeyFile, firstSecretsFile,
+	authorityFile, authorityKeyFile, issuedFile, issuedKeyFile, selfSignedFile, selfSignedKeyFile, compat.FirstDeviceFile, compat.FirstDeviceKeyFile, compat.FirstSecretsFile,
 }
 
 // isKeyFile reports whether a file of the data directory is one that only an encrypted backup has.
@@ -73,7 +75,7 @@ func publishCertificates(dir string) error {
 		if !isCertificate(name) {
 			continue
 		}
-		if err := os.Chmod(filepath.Join(dir, name), publicFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Chmod(filepath.Join(dir, name), compat.PublicFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -86,7 +88,7 @@ func isCertificate(name string) bool { return filepath.Ext(name) == ".crt" }
 func copyKeyFiles(from, to string) error {
 	files, err := readFiles(from, isKeyFile)
 	for name, content := range files {
-		err = errors.Join(err, writeFile(to, name, []byte(content), privateFile))
+		err = errors.Join(err, writeFile(to, name, []byte(content), compat.PrivateFile))
 	}
 	return errors.Join(err, publishCertificates(to))
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -80,7 +81,7 @@ func (p *provisioner) generateUser(ctx context.Context) error {
 	}
 	u.Password = rand.Text()
 	dir := p.server.options.Config.DataDir
-	if err := writeFile(dir, InitialPasswordFile, []byte(u.Password+"\n"), privateFile); err != nil {
+	if err := writeFile(dir, InitialPasswordFile, []byte(u.Password+"\n"), compat.PrivateFile); err != nil {
 		return fmt.Errorf("write the password of the first user: %w", err)
 	}
 	p.server.logger.Log(ctx, max(slog.LevelWarn, p.server.level.Level()), "first user is created with a generated password", "user", u.Name,

@@ -12,7 +12,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/definitions"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/reimport"
-	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -189,29 +188,6 @@ func (p *provisioner) importDefinitions(ctx context.Context, name string, import
 	}
 	p.server.logger.Info("definitions were imported", "file", name, "created", report.Created, "updated", report.Updated, "unchanged", report.Unchanged, "skipped", len(report.Skipped))
 	return refused, nil
-}
-
-// loadDynamicSecurity imports mqtt.dynamicSecurityFile, unless the broker has imported such a file before.
-func (p *provisioner) loadDynamicSecurity(ctx context.Context) error {
-	s, name := p.server, p.server.options.Config.MQTT.DynamicSecurityFile
-	if name == "" || dynsec.HasImported(s.hub) {
-		return nil
-	}
-	objects, err := dynsec.ReadFile(name)
-	if err != nil {
-		return fmt.Errorf("mqtt.dynamicSecurityFile: %w", err)
-	}
-	return p.importWhenAvailable(ctx, func() error {
-		kept, err := dynsec.Import(ctx, s.hub, s.actor(viaConfiguration), objects)
-		if err != nil {
-			return fmt.Errorf("mqtt.dynamicSecurityFile: %s: %w", name, err)
-		}
-		for _, user := range kept {
-			s.logger.Warn("client was not imported: a user of its name exists", "file", name, "user", user)
-		}
-		s.logger.Info("dynamic security was imported, and will not be imported again", "file", name)
-		return nil
-	})
 }
 
 // Declared are the objects of a file that stays their source, such as the users of a password file. An object that the file

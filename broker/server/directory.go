@@ -20,6 +20,7 @@ import (
 	"github.com/moby/sys/atomicwriter"
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -36,23 +37,13 @@ const (
 	erasureFile   = "erasure.json"
 
 	encryptionKeyFile = "encryption.key"
-	clientEnvFile     = "client.env"
 	selfSignedFile    = "servicebus.crt"
 	selfSignedKeyFile = "servicebus.key"
 
-	authorityFile      = "authority.crt"
-	authorityKeyFile   = "authority.key"
-	issuedFile         = "server.crt"
-	issuedKeyFile      = "server.key"
-	firstSecretsFile   = "first-secrets.json"
-	firstDeviceFile    = firstDevice + ".crt"
-	firstDeviceKeyFile = firstDevice + ".key"
-)
-
-// The modes of those files.
-const (
-	privateFile fs.FileMode = 0o600
-	publicFile  fs.FileMode = 0o644 // for clients, which may run as another user
+	authorityFile    = "authority.crt"
+	authorityKeyFile = "authority.key"
+	issuedFile       = "server.crt"
+	issuedKeyFile    = "server.key"
 )
 
 // holder is the process that uses a data directory; it is the content of the lock file.
@@ -203,7 +194,7 @@ func writeRecord(dir, name string, record any) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(dir, name, append(content, '\n'), privateFile)
+	return writeFile(dir, name, append(content, '\n'), compat.PrivateFile)
 }
 
 // partialPrefix begins the name that atomicwriter gives to a file until it is whole.

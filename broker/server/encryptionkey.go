@@ -15,6 +15,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/sealing"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
@@ -87,7 +88,7 @@ func (k *encryptionKeys) Read(create bool) ([][]byte, error) {
 	}
 	key := []byte(object.NewAccessKey())
 	k.shared.Store(false)
-	return [][]byte{key}, writeFile(k.dir, encryptionKeyFile, append(slices.Clone(key), '\n'), privateFile)
+	return [][]byte{key}, writeFile(k.dir, encryptionKeyFile, append(slices.Clone(key), '\n'), compat.PrivateFile)
 }
 
 // storedLocked returns the keys of the data directory, the node's own one first.
@@ -149,7 +150,7 @@ func (k *encryptionKeys) merge(others [][]byte) ([][]byte, error) {
 		if len(keys) == 0 {
 			name = encryptionKeyFile
 		}
-		if err := writeFile(k.dir, name, append(slices.Clone(key), '\n'), privateFile); err != nil {
+		if err := writeFile(k.dir, name, append(slices.Clone(key), '\n'), compat.PrivateFile); err != nil {
 			return nil, fmt.Errorf("store an encryption key: %w", err)
 		}
 		keys = append(keys, key)

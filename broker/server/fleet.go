@@ -1,36 +1,18 @@
 package server
 
 import (
-	"cmp"
 	"context"
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 )
-
-// fleetDialects has a row for each dialect that the configuration accepts for a fleet. A row and its functions are in a file of their own.
-var fleetDialects = map[string]fleetDialect{
-	config.DialectAWSIoT:     awsIoT,
-	config.DialectWatsonIoT:  watsonIoT,
-	config.DialectAdafruitIO: adafruitIO,
-	config.DialectEMQX:       emqxDialect,
-}
-
-// A fleetDialect is how a dialect starts, and how a trial of it does.
-type fleetDialect struct {
-	new func(*fleet.Service, config.Fleet) fleet.Dialect
-
-	// hostNames returns further names for the generated certificate. It may be nil.
-	hostNames func(config.Fleet) []string
-	// begin creates the first credentials unless an earlier start has, and returns the variables of client.env.
-	begin func(context.Context, *fleetTrial) (_ []clientVariable, isFirst bool, err error)
-	// hint is a command that works with those variables.
-	hint string
-	// usesOrdinaryListeners is set if the trial needs no iot or iots listener.
-	usesOrdinaryListeners bool
-}
 
 // openFleets makes the registries of devices, with the dialects of the configured fleets. Definitions may declare objects in them.
 func (s *Server) openFleets(context.Context) error {
@@ -51,8 +33,8 @@ func (s *Server) startFleets(ctx context.Context) error {
 }
 
 func newDialect(fleets *fleet.Service, f config.Fleet) fleet.Dialect {
-	if d, ok := fleetDialects[f.Dialect]; ok {
-		return d.new(fleets, f)
+	if v := vendorOf(f.Dialect); v.NewDialect != nil {
+		return v.NewDialect(fleets, f)
 	}
 	return &deviceapi.Native{Fleets: fleets, VirtualHost: f.VirtualHost}
 }
@@ -60,24 +42,46 @@ func newDialect(fleets *fleet.Service, f config.Fleet) fleet.Dialect {
 // listenFleets opens the iot and iots listeners.
 func (s *Server) listenFleets(ctx context.Context) error {
 	all, err := s.bindAll(ctx, config.IsFleetListener)
-	if err != nil || len(all.names) == 0 && !fleetDialects[s.options.Config.Dialect].usesOrdinaryListeners {
+	if err != nil || len(all.Names) == 0 && !vendorOf(s.options.Config.Dialect).UsesOrdinaryListeners {
 		return err
 	}
 	o := listener.Fleet{API: s.deviceAPI}
-	if s.hasCertificateFor(config.FleetScheme) || s.hasCertificateFor(config.SecureFleetScheme) {
+	if s.options.Config.HasCertificateFor(config.FleetScheme) || s.options.Config.HasCertificateFor(config.SecureFleetScheme) {
 		o.Certificates = s.sockets.Certificates
 	}
 	if s.options.Config.IsFleetTrial() {
-		generated, err := s.beginFleetTrial(ctx, all.addresses, o.Certificates != nil)
-		if err != nil {
-			return all.abandon(err)
+		if err := s.beginFleetTrial(ctx, all.Addresses, &o); err != nil {
+			return all.Abandon(err)
 		}
-		o.Certificates = cmp.Or(generated, o.Certificates)
 	}
-	for i, l := range all.sockets {
-		s.onStop(s.sockets.ServeFleet(ctx, all.names[i], l, o))
+	for i, l := range all.Listeners {
+		s.onStop(s.sockets.ServeFleet(ctx, all.Names[i], l, o))
 	}
 	return nil
+}
+
+// beginFleetTrial creates what a first device needs, and gives the listeners a certificate unless they have one.
+func (s *Server) beginFleetTrial(ctx context.Context, addresses []netip.AddrPort, o *listener.Fleet) (err error) {
+	fleets, vendor := s.options.Config.AllFleets(), vendorOf(s.options.Config.Dialect)
+	t := &compat.Trial{Broker: s.broker, Addresses: addresses, Listeners: s.bound}
+	t.Fleet = fleets[slices.IndexFunc(fleets, func(f config.Fleet) bool { return f.Dialect == vendor.Dialect })]
+	if t.Dir, err = filepath.Abs(s.options.Config.DataDir); err == nil && o.Certificates == nil && len(addresses) > 0 {
+		var names []string
+		for _, f := range fleets {
+			names = append(append(names, f.HostNames...), f.Endpoint)
+		}
+		if vendor.HostNames != nil {
+			names = append(names, vendor.HostNames(t.Fleet)...)
+		}
+		if err = ensureIssued(t.Dir, addresses, names); err == nil {
+			t.Authority = filepath.Join(t.Dir, authorityFile)
+			o.Certificates, err = s.sockets.Certificates.Showing(filepath.Join(t.Dir, issuedFile), filepath.Join(t.Dir, issuedKeyFile))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("generate a certificate for the listeners of devices: %w", err)
+	}
+	return t.Run(ctx, vendor)
 }
 
 func (s *Server) documentCount() (n int) {

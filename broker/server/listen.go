@@ -2,17 +2,15 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 
@@ -39,13 +37,12 @@ func answersHealth(scheme string) bool {
 // listenAdmin opens the listeners of the admin API and of metrics, so that health is answered while the broker recovers.
 func (s *Server) listenAdmin(ctx context.Context) error { return s.listen(ctx, answersHealth) }
 
-// listenClients opens the other listeners. listenServiceBus and listenFleets open those that serve HTTP too.
+// listenClients opens the other listeners. listenVendors and listenFleets open those that serve HTTP too.
 func (s *Server) listenClients(ctx context.Context) error {
 	s.sockets.Attach(s.hub, s.frontEnds)
 	s.onStop(s.sockets.CloseSilent)
 	return s.listen(ctx, func(scheme string) bool {
-		entry := scheme + "://"
-		return !answersHealth(scheme) && scheme != config.PeerScheme && !config.IsServiceBus(entry) && !config.IsFleetListener(entry)
+		return !answersHealth(scheme) && scheme != config.PeerScheme && !config.IsDialectListener(scheme+"://")
 	})
 }
 
@@ -73,40 +70,19 @@ func (s *Server) bind(ctx context.Context, raw string) (net.Listener, error) {
 	return l, nil
 }
 
-// boundSockets are sockets that nothing serves yet, with their entries of config.Config.Listeners.
-type boundSockets struct {
-	names     []string
-	sockets   []net.Listener
-	addresses []netip.AddrPort
-}
-
 // bindAll opens the sockets of some entries of config.Config.Listeners, which are for TCP.
-func (s *Server) bindAll(ctx context.Context, which func(entry string) bool) (all boundSockets, _ error) {
+func (s *Server) bindAll(ctx context.Context, which func(entry string) bool) (all compat.Sockets, _ error) {
 	for _, name := range s.options.Config.Listeners {
 		if !which(name) {
 			continue
 		}
 		l, err := s.bind(ctx, name)
 		if err != nil {
-			return all, all.abandon(err)
+			return all, all.Abandon(err)
 		}
-		all.names, all.sockets, all.addresses = append(all.names, name), append(all.sockets, l), append(all.addresses, l.Addr().(*net.TCPAddr).AddrPort())
+		all.Names, all.Listeners, all.Addresses = append(all.Names, name), append(all.Listeners, l), append(all.Addresses, l.Addr().(*net.TCPAddr).AddrPort())
 	}
 	return all, nil
-}
-
-// abandon closes the sockets after an error, which it returns.
-func (b boundSockets) abandon(err error) error {
-	for _, l := range b.sockets {
-		err = errors.Join(err, l.Close())
-	}
-	return err
-}
-
-// hasCertificateFor reports whether the configuration has a certificate for the listeners of a scheme.
-func (s *Server) hasCertificateFor(scheme string) bool {
-	files := s.options.Config.TLS
-	return files.CertFile != "" || slices.ContainsFunc(files.Certificates, func(l config.ListenerCertificate) bool { return l.Listener == scheme })
 }
 
 func (s *Server) listen(ctx context.Context, which func(scheme string) bool) error {

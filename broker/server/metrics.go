@@ -5,9 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
-	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq/exporter"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/internal/crash"
@@ -22,7 +20,7 @@ type monitor struct {
 }
 
 func newMonitor(s *Server) *monitor {
-	m := &monitor{Registry: metrics.New(s.options.Version, s.options.Commit), server: s, hub: s.hub}
+	m := &monitor{Registry: s.broker.Metrics, server: s, hub: s.hub}
 	m.expose()
 	return m
 }
@@ -77,8 +75,6 @@ func (m *monitor) expose() {
 	m.exposeScrubber()
 	m.exposeBans()
 	m.exposeFleets()
-	m.Counter("turnstone_dynamic_security_commands_total", "Commands of dynamic security that clients have sent.", m.server.security.Commands.Load)
-	m.Counter("turnstone_dynamic_security_failures_total", "Commands of dynamic security that ended with an error.", m.server.security.Failures.Load)
 	m.Group(m.overQueues())
 	m.Group(m.byFate())
 	m.Group(m.byProtocol())
@@ -86,7 +82,6 @@ func (m *monitor) expose() {
 	m.Group(m.byAuditCategory())
 	m.Group(m.byLink())
 	m.Group(m.byRule())
-	m.Group(m.server.serviceBusRequests.Metrics())
 	for _, r := range m.server.frontEnds {
 		for _, c := range r.Counters() {
 			m.Counter(c.Name, c.Help, c.Value.Load)
@@ -319,19 +314,6 @@ func (m *monitor) byOwner() metrics.Group {
 			}
 		},
 	}
-}
-
-// newExporter returns the exporter of the metrics under RabbitMQ's names.
-func (m *monitor) newExporter() *exporter.Exporter {
-	return exporter.New(exporter.Options{
-		Hub: m.hub, Version: m.server.options.Version, Name: m.hub.Node().NodeName(), Counters: m.server.management.Counters, QueueTotals: m.queueTotals,
-		Connections: m.server.frontEnds.live,
-		Node: func() client.Node {
-			n := m.server.node()
-			n.Memory = anonymousMemory()
-			return n
-		},
-	})
 }
 
 // A scrape needs the totals of all queues twice, under our names and under RabbitMQ's. With more than maxExactQueues, one

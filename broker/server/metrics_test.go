@@ -22,7 +22,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if err := s.loadCertificates(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.openFleets(t.Context()), s.startFleets(t.Context()), s.startFrontEnds(t.Context())); err != nil {
+	if err := errors.Join(s.openFleets(t.Context()), s.describeBroker(t.Context()), s.startFleets(t.Context()), s.startFrontEnds(t.Context()), s.listenVendors(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	defer s.drain() //nolint:errcheck // it has no connection

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
-	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto/dynsec"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/cgroup"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp091"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/amqp10"
@@ -38,13 +36,15 @@ type frontEnds []listener.Route
 // startFrontEnds starts the front ends, which are shut down together.
 func (s *Server) startFrontEnds(context.Context) error {
 	s.bans = ban.New(s.hub, s.logger, s.audit.Load())
-	s.security = dynsec.New(s.hub, func(ctx context.Context, by audit.Actor, user, reason string) error {
-		return s.management.Cluster.Disconnect(ctx, by, user, reason) // it is made before clients can connect
-	})
 	o := endpoint.Options{
 		Hub: s.hub, Logger: s.logger, Version: s.options.Version, Audit: s.audit.Load(),
-		OnLeave: s.bans.CountDisconnect, OnSecurityRequest: s.security.Serve, LogInAtFleet: s.fleets.LogIn,
+		OnLeave: s.bans.CountDisconnect, LogInAtFleet: s.fleets.LogIn,
 		Shedder: &endpoint.Shedder{Excess: cgroup.SocketExcess},
+	}
+	for _, v := range vendors {
+		if v.ExtendFrontEnds != nil {
+			v.ExtendFrontEnds(s.broker, &o)
+		}
 	}
 	for _, p := range protocols {
 		s.frontEnds = append(s.frontEnds, listener.Route{Protocol: p, FrontEnd: p.New(o)})

@@ -158,8 +158,10 @@ func (c *settings) reconfigure(wanted config.Config) (pending []string) {
 	if len(live) > 0 {
 		c.server.logger.Info("configuration changed", "keys", live)
 	}
-	if slices.Contains(live, "serviceBus.emulatorKey") {
-		c.server.warnOfEmulatorKey()
+	for _, v := range vendors {
+		if v.OnReconfigure != nil {
+			v.OnReconfigure(c.server.broker, live)
+		}
 	}
 	if len(pending) > 0 {
 		c.server.logger.Warn("configuration changed in keys that wait for a restart", "keys", pending)

@@ -14,10 +14,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
+	"github.com/turnstone-mq/turnstone/broker/internal/protocol/listener"
 )
 
 const (
@@ -27,11 +29,27 @@ const (
 	selfSignedRenewal = 30 * 24 * time.Hour
 )
 
+// selfSign returns the self-signed certificate in the data directory for some listeners, and its file.
+func (s *Server) selfSign(addresses []netip.AddrPort) (_ *listener.Certificates, file string, err error) {
+	dir, err := filepath.Abs(s.options.Config.DataDir)
+	if err == nil {
+		err = ensureSelfSigned(dir, addresses)
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	file = filepath.Join(dir, selfSignedFile)
+	certificates, err := s.sockets.Certificates.Showing(file, filepath.Join(dir, selfSignedKeyFile))
+	return certificates, file, err
+}
+
 // ensureSelfSigned leaves a certificate for some listeners in a directory, with its key. A present one stays while it has their ports.
 // It is no authority, so trusting it gives its key no power over other names.
 func ensureSelfSigned(dir string, addresses []netip.AddrPort) error {
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, selfSignedFile), filepath.Join(dir, selfSignedKeyFile))
-	lacks := func(a netip.AddrPort) bool { return !slices.Contains(pair.Leaf.DNSNames, withPort("localhost", a)) }
+	lacks := func(a netip.AddrPort) bool {
+		return !slices.Contains(pair.Leaf.DNSNames, "localhost:"+compat.PortOf(a))
+	}
 	if err == nil && time.Until(pair.Leaf.NotAfter) > selfSignedRenewal && !slices.ContainsFunc(addresses, lacks) {
 		return nil
 	}
@@ -39,7 +57,7 @@ func ensureSelfSigned(dir string, addresses []netip.AddrPort) error {
 	hosts := slices.Clone(template.DNSNames)
 	for _, a := range addresses {
 		for _, host := range hosts {
-			template.DNSNames = append(template.DNSNames, withPort(host, a)) // Microsoft's Go client verifies the name with its port
+			template.DNSNames = append(template.DNSNames, host+":"+compat.PortOf(a)) // Microsoft's Go client verifies the name with its port
 		}
 	}
 	return writeCertificate(dir, selfSignedFile, selfSignedKeyFile, template, nil, nil)
@@ -62,10 +80,10 @@ func writeCertificate(dir, file, keyFile string, template, issuer *x509.Certific
 	if err != nil {
 		return err
 	}
-	if err := writeFile(dir, keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), privateFile); err != nil {
+	if err := writeFile(dir, keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), compat.PrivateFile); err != nil {
 		return err
 	}
-	return writeFile(dir, file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), publicFile)
+	return writeFile(dir, file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), compat.PublicFile)
 }
 
 // serverTemplate returns a certificate for this machine's names, and the addresses of some listeners.
@@ -86,8 +104,4 @@ func serverTemplate(addresses []netip.AddrPort) *x509.Certificate {
 		}
 	}
 	return c
-}
-
-func withPort(host string, of netip.AddrPort) string {
-	return host + ":" + strconv.Itoa(int(of.Port()))
 }

@@ -23,8 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/loginsource"
-	"github.com/turnstone-mq/turnstone/broker/internal/compat/mosquitto/dynsec"
-	"github.com/turnstone-mq/turnstone/broker/internal/compat/servicebus/atom"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/repeats"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/watchdog"
@@ -99,7 +98,7 @@ type Server struct {
 	links       *link.Service
 	fleets      *fleet.Service
 	deviceAPI   *deviceapi.Handler
-	security    *dynsec.Service
+	broker      *compat.Broker
 	admin       *httpapi.Server
 	api         switchHandler
 	metricsOnly switchHandler
@@ -118,8 +117,6 @@ type Server struct {
 	outage         atomic.Pointer[error]     // why a member cannot serve; set by watchOutages
 	caughtUp       atomic.Bool               // see hasCaughtUp
 	reloadFailures atomic.Uint64             // changed files that could not be used
-
-	serviceBusRequests atom.Requests
 }
 
 // The phases of a server.
@@ -261,10 +258,10 @@ func (s *Server) start(ctx context.Context) error {
 		s.provisioner.bootstrap,
 		s.passwords.open,
 		s.openFleets,
+		s.describeBroker,
 		s.provisioner.loadDefinitions,
 		s.provisioner.loadDeclared,
-		s.provisioner.loadDynamicSecurity,
-		s.provisioner.loadEmulatorConfig,
+		s.importVendors,
 		s.provisioner.generateUser,
 		s.startFleets,
 		s.skipVersions,
@@ -275,7 +272,7 @@ func (s *Server) start(ctx context.Context) error {
 		s.eraser.start,
 		s.serveAdmin,
 		s.listenClients,
-		s.listenServiceBus,
+		s.listenVendors,
 		s.listenFleets,
 		s.watchFiles,
 		s.startSys,

@@ -28,6 +28,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/adafruitio"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/awsiot"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/emqx"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/rabbitmq/rabbitapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/servicebus/atom"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/watsoniot"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -64,6 +65,7 @@ var visitors = []visitor{
 // TestTenantsAreApart makes every request of every HTTP API about a virtual host in which the caller has no permission.
 //
 // A table in testdata/tenants has the statuses of each route, with + for a response that has the victim's names, and ! for its contents.
+// A vendor's table is testdata/tenants.txt in its folder below internal/compat.
 // The routes come from the routers, so a new route fails until its table has it. Give the route a valid body in bodies, run the test with
 // -update, and read the new row: the checks of marks, changes and existence do not depend on the table.
 func TestTenantsAreApart(t *testing.T) {
@@ -72,12 +74,12 @@ func TestTenantsAreApart(t *testing.T) {
 		routes                func(*tenants) []string
 	}{
 		{"admin", "http", "", func(b *tenants) []string { return append(b.admin.Routes(), "GET /", linkIntoVictim) }},
-		{"rabbitmq", "http", "", func(b *tenants) []string { return b.rabbitAPI().Routes() }},
+		{"rabbitmq", "http", "", func(b *tenants) []string { return b.admin.API.(*rabbitapi.API).Routes() }},
 		{"emqx", "http", config.DialectEMQX, func(*tenants) []string { return append(emqx.Routes(), "GET /status") }},
 		{"devices", "iot", "", func(*tenants) []string { return deviceapi.NativeRoutes() }},
-		{"aws-iot", "iot", config.DialectAWSIoT, func(*tenants) []string { return awsiot.Routes() }},
-		{"watson-iot", "iot", config.DialectWatsonIoT, func(*tenants) []string { return watsoniot.Routes() }},
-		{"adafruit-io", "iot", config.DialectAdafruitIO, func(*tenants) []string { return adafruitio.Routes() }},
+		{"awsiot", "iot", config.DialectAWSIoT, func(*tenants) []string { return awsiot.Routes() }},
+		{"watsoniot", "iot", config.DialectWatsonIoT, func(*tenants) []string { return watsoniot.Routes() }},
+		{"adafruitio", "iot", config.DialectAdafruitIO, func(*tenants) []string { return adafruitio.Routes() }},
 		{"servicebus", "sb", "", func(*tenants) []string { return append(atom.Routes(), "GET /health") }},
 	} {
 		t.Run(api.name, func(t *testing.T) {
@@ -96,7 +98,11 @@ func TestTenantsAreApart(t *testing.T) {
 				request, _, _ := strings.Cut(route, "?")
 				table += request + "\n"
 			}
-			golden.Equal(t, filepath.Join("testdata", "tenants", api.name+".txt"), []byte(table))
+			file := filepath.Join("..", "internal", "compat", api.name, "testdata", "tenants.txt")
+			if api.name == "admin" || api.name == "devices" {
+				file = filepath.Join("testdata", "tenants", api.name+".txt")
+			}
+			golden.Equal(t, file, []byte(table))
 		})
 	}
 }

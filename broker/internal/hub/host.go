@@ -81,7 +81,7 @@ func (h *Hub) newHost(name string, created uint64) *VirtualHost {
 		DeadLetter: h.formats.DeadLetter, Attributes: h.formats.Attributes, ReadFields: h.formats.ReadFields, Change: h.formats.Change,
 		WithKeys: h.formats.WithKeys,
 		Closing:  h.closing, AwaitLease: h.node.AwaitLeaseUntil, Dialect: v.Dialect, Traces: &v.Traces, Payload: h.formats.Payload,
-		ActiveMQ: h.Configuration().IsActiveMQ(name), DeclareQueue: v.Queues.declareOwn, Heeds: v.Queues.heeds,
+		Conventions: h.Configuration().ConventionsOf(name), DeclareQueue: v.Queues.declareOwn, Heeds: v.Queues.heeds,
 	}
 	v.documents = document.NewStore(v.publishers, &h.documentTotals)
 	v.producers = producer.NewRegistry(v.state, h.logger)

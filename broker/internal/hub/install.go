@@ -105,7 +105,7 @@ func (r runtime) installHost(c catalog.Change) error {
 		r.hosts[c.After.Name] = v
 	}
 	v.eventDemand.set(c.After.Key, spec.Events...)
-	v.publishers.SetKeepsDots(spec.TopicMapping == object.MappingRabbitMQ)
+	v.publishers.SetKeepsDots(spec.TopicMapping.KeepsDots())
 	return nil
 }
 

@@ -223,10 +223,10 @@ func TestForwardingKeepsWhatHasNoRoute(t *testing.T) {
 	})
 }
 
-func TestActiveMQLeavesFailedMessagesAtTheirQueue(t *testing.T) {
+func TestDefaultDeadLetterQueueLeavesFailedMessagesAtTheirQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := small()
-		c.ActiveMQ.VirtualHosts = []string{"/"}
+		c.Dialect = "activemq"
 		b := open(t, vfs.NewMemory(), c)
 		b.queue("q", object.QueueSpec{Durable: true})
 		b.sendAll("q", "x")

@@ -11,15 +11,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// In a virtual host with ActiveMQ's defaults, a queue whose name belongs to a virtual topic gets an ordinary binding to that topic. It gets
+// A queue whose name belongs to a virtual topic of its virtual host gets an ordinary binding to that topic. It gets
 // it with its declaration, so that it collects messages before its first consumer.
 
 // VirtualTopicOf returns the topic whose messages a queue gets by its name, which may have wildcards; empty for none.
 func (qs *Queues) VirtualTopicOf(queue string) string {
-	if !qs.host.IsActiveMQ() {
-		return ""
-	}
-	for _, v := range qs.hub.Configuration().ActiveMQ.AllVirtualTopics() {
+	for _, v := range qs.host.Conventions().VirtualTopics {
 		words := strings.Count(v.Prefix, ".")
 		parts := strings.SplitN(queue, ".", words+1)
 		if len(parts) <= words {

@@ -88,7 +88,7 @@ func (s *Service) VirtualHosts(c *Caller, q Query) (List[client.VirtualHost], er
 		item: func(v row) client.VirtualHost {
 			out := client.VirtualHost{Name: v.Name(), Spec: v.Spec(), Totals: census.of(v.Name())}
 			out.Owner = s.hub.OwnerOf(object.Key{Kind: object.KindVirtualHost, Name: v.Name()})
-			out.ActiveMQ = s.hub.Configuration().IsActiveMQ(v.Name())
+			out.ActiveMQ = s.hub.Configuration().ConventionsOf(v.Name()).ActiveMQ
 			out.Rates, out.History = s.sampler.tracks.ofHost(v.Name(), q.History)
 			return out
 		},

@@ -2,6 +2,7 @@
 // the series USER/feeds/KEY of service/fleet/history, and each of its values is published once, in JSON, on the topic with that name.
 //
 //	adafruitio.go   logins, access to topics, refusals and the time
+//	vendor.go       the row in the server's table, and the first credentials
 //	topic.go        the names and formats of topics, and the requests over MQTT
 //	format.go       values in JSON and CSV
 //	api.go          HTTP: routes, bodies and errors
@@ -47,7 +48,7 @@ var _ interface {
 } = (*Dialect)(nil)
 
 // New returns the dialect for an entry of config.Config.AllFleets.
-func New(fleets *fleet.Service, settings config.Fleet) *Dialect {
+func New(fleets *fleet.Service, settings config.Fleet) fleet.Dialect {
 	return &Dialect{fleets: fleets, vhost: settings.VirtualHost}
 }
 

@@ -2,6 +2,7 @@
 // Things are the devices of service/fleet, certificates their credentials, and shadows their documents.
 //
 //	awsiot.go, presence.go           topics and events
+//	vendor.go                        the row in the server's table, and the first credentials
 //	shadow.go, execution.go          the requests of devices, over MQTT and HTTP
 //	provisioning.go, template.go     fleet provisioning
 //	api.go, page.go                  HTTP: signatures, operations, errors and lists
@@ -42,7 +43,7 @@ var _ interface {
 } = (*Dialect)(nil)
 
 // New returns the dialect for an entry of config.Config.AllFleets.
-func New(fleets *fleet.Service, settings config.Fleet) *Dialect {
+func New(fleets *fleet.Service, settings config.Fleet) fleet.Dialect {
 	return &Dialect{fleets: fleets, settings: settings, issuing: rate.NewLimiter(certificatesPerSecond, certificateBurst)}
 }
 

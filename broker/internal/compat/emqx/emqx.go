@@ -2,6 +2,7 @@
 // package management decides what they may do. An API key is a user.
 //
 //	emqx.go      the topics: $queue/, and the events of clients
+//	vendor.go    the row in the server's table, and the first credentials
 //	api.go       routes and errors, with request.go for bodies, pages and the catalogue
 //	message.go   publishing, and retained messages
 //	client.go    clients, subscriptions and nodes
@@ -39,7 +40,7 @@ var _ interface {
 } = (*Dialect)(nil)
 
 // NewDialect returns the dialect for an entry of config.Config.AllFleets.
-func NewDialect(fleets *fleet.Service, f config.Fleet) *Dialect {
+func NewDialect(fleets *fleet.Service, f config.Fleet) fleet.Dialect {
 	return &Dialect{deviceapi.Native{Fleets: fleets, VirtualHost: f.VirtualHost}, sync.OnceValue(fleets.Hub().Node().NodeName)}
 }
 

@@ -48,8 +48,8 @@ func entryOf(id deviceID) registry.Device {
 	return registry.Device{Name: id.name(), Type: id.Type, Attributes: map[string]string{idAttribute: id.ID}}
 }
 
-// Register adds a device with a result of registry.NewToken, and its type unless that exists. It does nothing if the device exists.
-func Register(ctx context.Context, f *fleet.Fleet, typeID, id, token string) error {
+// registerOnce adds a device with a result of registry.NewToken, and its type unless that exists. It does nothing if the device exists.
+func registerOnce(ctx context.Context, f *fleet.Fleet, typeID, id, token string) error {
 	_, err := f.Registry.Types.Create(ctx, typeID, registry.Type{Name: typeID})
 	if registry.IgnoreExisting(err) == nil {
 		_, err = register(ctx, f, newDevice{deviceID: deviceID{typeID, id}}, token)
@@ -121,7 +121,7 @@ func (in *newDevice) credential(ctx context.Context, r *registry.Registry, k cla
 	if c.Policies, c.Devices, c.Exclusive = []string{policy}, []string{in.name()}, true; err == nil {
 		_, err = r.Credentials.Create(ctx, c.ID, c)
 	}
-	return c, registry.IgnoreExisting(err) // Register repeats a token after an interruption
+	return c, registry.IgnoreExisting(err) // registerOnce repeats a token after an interruption
 }
 
 // registerBehind adds a device for which a gateway acts, and its type, unless they exist. Such a device has no token.

@@ -2,6 +2,7 @@
 // service/fleet, its details are that device's documents, and a management request is a job. An API key is a user.
 //
 //	watsoniot.go     client ids and logins
+//	vendor.go        the row in the server's table, and the first credentials
 //	topic.go         topics, their short forms for devices, and the notices of gateways
 //	monitor.go       the retained states of connections
 //	api.go           HTTP: routes, errors and lists
@@ -42,7 +43,7 @@ var _ interface {
 } = (*Dialect)(nil)
 
 // New returns the dialect for an entry of config.Config.AllFleets.
-func New(fleets *fleet.Service, settings config.Fleet) *Dialect {
+func New(fleets *fleet.Service, settings config.Fleet) fleet.Dialect {
 	return &Dialect{fleets: fleets, settings: settings}
 }
 

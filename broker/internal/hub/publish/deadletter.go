@@ -51,6 +51,7 @@ type deadLetter struct {
 	dead, forward *target // each may be nil
 	atLeastOnce   bool    // the user wants them pending, even if they go round in a cycle
 	atMostOnce    bool    // the user wants dead letters dropped that no queue takes
+	byDefault     bool    // dead is the default dead-letter queue of the virtual host
 	buries        bool    // the user wants those in the sub-queue
 
 	mu      sync.Mutex
@@ -83,13 +84,15 @@ func (h *Host) DeadLetterExchange(q *client.Queue, a object.Arguments, s *shard.
 	if s.Work != nil && s.Work.Forwards {
 		forward = targetOf(a, object.ForwardExchange, object.ForwardRoutingKey)
 	}
-	if dead == nil && h.ActiveMQ && !s.Buries && q.Spec().Durable && !q.Exclusive() && !q.IsSession() && q.Name() != DeadLetterQueue {
-		dead, s.NoDeadLetter = defaultTarget, false
+	usual := h.Conventions.DeadLetterQueue
+	byDefault := dead == nil && usual != "" && !s.Buries && q.Spec().Durable && !q.Exclusive() && !q.IsSession() && q.Name() != usual
+	if byDefault {
+		dead, s.NoDeadLetter = &target{key: usual, hasKey: true}, false
 	}
 	if dead == nil && forward == nil {
 		return nil
 	}
-	d := &deadLetter{host: h, queue: q, dead: dead, forward: forward, buries: s.Buries, atMostOnce: s.AtMostOnce || bugs.DropDeadLetters}
+	d := &deadLetter{host: h, queue: q, dead: dead, byDefault: byDefault, forward: forward, buries: s.Buries, atMostOnce: s.AtMostOnce || bugs.DropDeadLetters}
 	strategy, _, _ := a.Text(object.DeadLetterStrategy)
 	d.atLeastOnce = strategy == object.AtLeastOnce
 	s.CountsPending = d.atLeastOnce || s.Buries || forward != nil
@@ -100,7 +103,7 @@ func (d *deadLetter) targetFor(why queue.DeathReason) *target {
 	if why == queue.Forwarded {
 		return d.forward
 	}
-	if d.dead == defaultTarget && !takesByDefault(why) {
+	if d.byDefault && !takesByDefault(why) {
 		return nil
 	}
 	return d.dead
@@ -213,8 +216,8 @@ func (h *Host) awaitTurn(bytes int64) (done func()) {
 // consumers of the queue, which free space, may be waiting for expired messages to leave its head.
 func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) {
 	err := d.host.AwaitLease(nil)
-	if err == nil && d.dead == defaultTarget && slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return l.Durable }) {
-		_, err = d.host.DeclareQueue(DeadLetterQueue)
+	if err == nil && d.byDefault && slices.ContainsFunc(letters, func(l deadletter.Letter) bool { return l.Durable }) {
+		_, err = d.host.DeclareQueue(d.dead.key)
 	}
 	if err != nil {
 		postpone(letters, err)
@@ -230,7 +233,7 @@ func (d *deadLetter) send(letters []deadletter.Letter, bytes int64, moves bool) 
 	for i, m := range d.queue.Unwrap().DeadLetters().Load(letters) {
 		switch {
 		case m == nil, d.dropsByDefault(&letters[i], m):
-		case !d.Takes(letters[i].Reason): // it was pending when the settings changed, or only DeadLetterQueue could take it
+		case !d.Takes(letters[i].Reason): // it was pending when the settings changed, or only the default queue could take it
 			if d.fallsBack(&letters[i]) || letters[i].WasPending() {
 				letters[i].Err, letters[i].Final = errNoQueue, d.queue.Durable()
 			}

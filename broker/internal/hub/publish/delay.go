@@ -37,7 +37,7 @@ func (p *Publisher) delayAsHeaders(r *Route, m *message.Message, a router.Attrib
 		v, _ := a.Header(object.DelayHeader)
 		p.delayBy(m, milliseconds(v))
 	}
-	if p.host.ActiveMQ && p.delayUntil == 0 && p.access != internal && known.MayBeInProperties(m.Properties) {
+	if p.host.Conventions.SchedulesByHeaders && p.delayUntil == 0 && p.access != internal && known.MayBeInProperties(m.Properties) {
 		p.schedule(m, a)
 	}
 }

@@ -34,7 +34,7 @@ func (p *Publisher) checkHeaders(a router.Attributes) (d demands, err error) {
 			known.ScheduledCron, known.ScheduledRepeat, known.ScheduledDelay)
 	case isOtherText(delay):
 		return d, errcode.Errorf(errcode.Invalid, "the header %s must be a number of milliseconds", known.ScheduledDelay)
-	case milliseconds(delay) > 0 && !p.host.ActiveMQ:
+	case milliseconds(delay) > 0 && !p.host.Conventions.SchedulesByHeaders:
 		return d, errcode.Errorf(errcode.Invalid, "the header %s needs ActiveMQ's defaults: add vhost '%s' to activemq.virtualHosts",
 			known.ScheduledDelay, p.host.Name())
 	}

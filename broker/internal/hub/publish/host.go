@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/node"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
@@ -37,8 +38,8 @@ type Host struct {
 	// AwaitLease returns when the node may use its routes; at once, without lock or allocation, while its lease is valid. Otherwise
 	// it waits until ended is closed or for ten seconds, and fails with errcode.Unavailable.
 	AwaitLease func(ended <-chan struct{}) error
-	// ActiveMQ turns on the defaults in activemq.go.
-	ActiveMQ bool
+	// Conventions turn on the defaults in convention.go.
+	Conventions config.Conventions
 	// DeclareQueue returns the queue with a name, which it makes as a durable one if there is none.
 	DeclareQueue func(name string) (*client.Queue, error)
 	// Heeds reports whether a queue has the argument object.Scheduling or object.DuplicateWindow.

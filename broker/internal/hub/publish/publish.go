@@ -174,7 +174,7 @@ func (p *Publisher) Publish(r *Route, m *message.Message, a router.Attributes, t
 			return 0, p.refused(r, err)
 		}
 	}
-	if (r.Delays || p.host.ActiveMQ) && p.delayUntil == 0 && a != nil && !p.undelayed {
+	if (r.Delays || p.host.Conventions.SchedulesByHeaders) && p.delayUntil == 0 && a != nil && !p.undelayed {
 		p.delayAsHeaders(r, m, a)
 	}
 	if p.delayUntil != 0 {

@@ -230,7 +230,7 @@ func (p *Publisher) allowed(r *Route) error {
 		return nil
 	}
 	if err := r.source.err; err != nil {
-		if p.host.ActiveMQ && r.Exchange == "" && p.encoding != message.MQTT { // it always exists, so the error is a refusal
+		if p.host.Conventions.WritesByQueue && r.Exchange == "" && p.encoding != message.MQTT { // it always exists, so the error is a refusal
 			err = p.host.MaySendTo(p.access, r.Key)
 		}
 		if err != nil {

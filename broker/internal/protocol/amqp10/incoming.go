@@ -485,7 +485,7 @@ func (l *incoming) publish(with *hub.Publisher, payload []byte, owned bool, toke
 	} else {
 		routed, err = l.publishTo(route, with, token, r)
 	}
-	if routed == 0 && s.conn.Host.IsActiveMQ() && l.to.exchange == s.conn.Config.MQTT.Exchange {
+	if routed == 0 && s.conn.Host.Conventions().ActiveMQ && l.to.exchange == s.conn.Config.MQTT.Exchange {
 		routed = 1 // a topic of JMS accepts a message that no subscription wants
 	}
 	return routed, err

@@ -40,7 +40,7 @@ func (c *connection) admitTerminus(t *linkEnd, a *frame.Attach, size int) error 
 	if a.Source != nil && a.Role == frame.Receiver {
 		n += int64(filterFactor * len(a.Source.Filter))
 	}
-	if a.Target != nil && a.Role == frame.Sender && c.Host.IsActiveMQ() {
+	if a.Target != nil && a.Role == frame.Sender && c.Host.Conventions().ActiveMQ {
 		n += int64(partBytes * strings.Count(a.Target.Address, ","))
 	}
 	if t.Account == nil {

@@ -20,7 +20,7 @@ const maxName = 255
 // part. It gets the usual kind, which is Topic behind a first part that is a topic.
 func (s Space) Split(name string, usual Kind, parse func(part string, usual Kind) (Destination, error)) (all []Destination, err error) {
 	parts := []string{name}
-	if s.Host.IsActiveMQ() && strings.Contains(name, ",") {
+	if s.Host.Conventions().ActiveMQ && strings.Contains(name, ",") {
 		if parts = strings.SplitN(name, ",", MaxParts+1); len(parts) > MaxParts {
 			return nil, errcode.Errorf(errcode.TooMany, "a composite destination may have %d parts", MaxParts)
 		}
@@ -54,7 +54,7 @@ func (s Space) SplitQualified(name string, usual Kind) ([]Destination, error) {
 
 // BindingKey returns the key by which a topic is subscribed.
 func (s Space) BindingKey(topic string) string {
-	if !s.Host.IsActiveMQ() {
+	if !s.Host.Conventions().ActiveMQ {
 		return topic
 	}
 	return wildcard.BindingKey(topic)
@@ -62,5 +62,5 @@ func (s Space) BindingKey(topic string) string {
 
 // IsPattern reports whether a destination stands for all queues whose names match it.
 func (s Space) IsPattern(d Destination) bool {
-	return d.Kind == Queue && !d.MustExist && s.Host.IsActiveMQ() && wildcard.In(d.Name) && s.Host.Queues.VirtualTopicOf(d.Name) == ""
+	return d.Kind == Queue && !d.MustExist && s.Host.Conventions().ActiveMQ && wildcard.In(d.Name) && s.Host.Queues.VirtualTopicOf(d.Name) == ""
 }

@@ -200,5 +200,5 @@ func (c *Client) setsAside(q *hub.Queue) bool {
 	a := c.Host.Queues.PoliciesOf(q).Arguments
 	strategy, _, _ := a.Text(object.DeadLetterStrategy)
 	hasSetting := a["x-dead-letter-exchange"] != nil || a[object.DeadLetterQueue] != nil || strategy == object.AtMostOnce
-	return q.Durable() && !hasSetting && !c.Host.IsActiveMQ()
+	return q.Durable() && !hasSetting && !c.Host.Conventions().ActiveMQ
 }

@@ -28,7 +28,7 @@ func (k *consumer) AppendMessage(dst []byte, d *jms.Delivery) []byte {
 	c := k.conn
 	w := &c.dispatcher
 	to, m := &w.converter, &w.dispatch.Message
-	to.ActiveMQ = c.Host.IsActiveMQ()
+	to.ActiveMQ = c.Host.Conventions().ActiveMQ
 	to.Read(d.Message, m)
 	shown, original := d.Destinations(c.Space(), to.DiedIn)
 	if shown != w.shown {

@@ -32,7 +32,7 @@ func (c *connection) connect(f *frame.Frame) error {
 	if err := c.LogIn(string(f.Get("host")), string(f.Get("login")), string(f.Get("passcode"))); err != nil {
 		return err
 	}
-	c.version, c.activeMQ, c.heartbeat = version, c.Host.IsActiveMQ(), int32(sends/time.Second)
+	c.version, c.activeMQ, c.heartbeat = version, c.Host.Conventions().ActiveMQ, int32(sends/time.Second)
 	c.decoder.Version, c.decoder.Lenient = version, c.activeMQ
 	if id := f.Get("client-id"); len(id) > 0 && c.activeMQ { // RabbitMQ ignores it, so its clients may share one
 		if err := c.ClaimID(string(id), ""); err != nil {

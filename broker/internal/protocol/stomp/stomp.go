@@ -58,6 +58,6 @@ func New(o endpoint.Options) *Endpoint {
 func (e *Endpoint) Serve(conn net.Conn, listener string, ended func()) {
 	c := &connection{endpoint: e}
 	c.Init(e.Endpoint, c)
-	c.decoder.Lenient = e.Hub.Configuration().IsActiveMQ(object.DefaultVirtualHost) // until the client has named its own
+	c.decoder.Lenient = e.Hub.Configuration().ConventionsOf(object.DefaultVirtualHost).ActiveMQ // until the client has named its own
 	e.Run(c, conn, listener, ended)
 }

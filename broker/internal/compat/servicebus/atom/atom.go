@@ -1,5 +1,5 @@
 // Package atom serves the administration API of Azure Service Bus, whose bodies are Atom entries and feeds, and reads the Config.json of
-// Microsoft's emulator. It only translates: package namespace has the entities, and decides about them. Package server puts the Handler on
+// Microsoft's emulator. It only translates: package namespace has the entities, and decides about them. Package servicebus puts the Handler on
 // the sb listeners.
 package atom
 

@@ -14,7 +14,7 @@ import (
 
 // parse reads an address.
 func (r Resolver) parse(address string, capabilities []string) (Node, error) {
-	if !r.Host.IsActiveMQ() || strings.HasPrefix(address, "/") || !strings.Contains(address, ",") {
+	if !r.Host.Conventions().ActiveMQ || strings.HasPrefix(address, "/") || !strings.Contains(address, ",") {
 		return parseAddress(address, capabilities, r.topicExchange())
 	}
 	usual := destination.Queue
@@ -56,7 +56,7 @@ func (r Resolver) isPattern(n Node) bool {
 func (r Resolver) ResolveSource(address string, capabilities []string) (Node, error) {
 	n, err := r.Resolve(address, capabilities)
 	switch {
-	case err != nil || !r.Host.IsActiveMQ():
+	case err != nil || !r.Host.Conventions().ActiveMQ:
 		return n, err
 	case r.isPattern(n), n.Next != nil && slices.ContainsFunc(n.parts(), func(part Node) bool { return part.Kind == Queue }):
 		return n, fault.Link(frame.NotImplemented, "a link consumes from one queue, and %q names several: attach a link to each, or use OpenWire or STOMP", address)
@@ -71,7 +71,7 @@ func (r Resolver) ResolveSource(address string, capabilities []string) (Node, er
 
 // PrepareTarget creates the queues that the first message to a destination of ActiveMQ needs.
 func (r Resolver) PrepareTarget(n Node) error {
-	if !r.Host.IsActiveMQ() {
+	if !r.Host.Conventions().ActiveMQ {
 		return nil
 	}
 	for _, part := range n.parts() {

@@ -93,11 +93,11 @@ func (r Resolver) Addressee(m *frame.Message) (n Node, err error) {
 		if err := r.Host.Queues.MaySendTo(r.Access, n.Queue); err != nil {
 			return n, err
 		}
-		if !r.hasQueue(n.Queue) && !(n.create && r.Host.IsActiveMQ()) {
+		if !r.hasQueue(n.Queue) && !(n.create && r.Host.Conventions().ActiveMQ) {
 			return n, fault.Link(frame.NotFound, "no queue '%s' in vhost '%s'", n.Queue, r.Host.Name())
 		}
 	}
-	if n.Ambiguous = plain; r.Host.IsActiveMQ() {
+	if n.Ambiguous = plain; r.Host.Conventions().ActiveMQ {
 		return n, r.PrepareTarget(n)
 	}
 	return n, nil

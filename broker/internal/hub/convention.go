@@ -3,22 +3,20 @@ package hub
 import (
 	"maps"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
-// A virtual host in config.ActiveMQ.VirtualHosts has ActiveMQ's defaults for the clients of all protocols. This file gives them to its
-// queues, and publish/activemq.go to its publishers. Package destination has ActiveMQ's names.
-
-// IsActiveMQ reports whether the virtual host has the destinations and defaults of ActiveMQ. That changes only with a restart.
-func (v *VirtualHost) IsActiveMQ() bool { return v.publishers.ActiveMQ }
+// Conventions returns the defaults that the configuration gives the virtual host. The caller must not change them.
+func (v *VirtualHost) Conventions() *config.Conventions { return &v.publishers.Conventions }
 
 // groupDefaults keep the messages of a group with its first consumer.
 var groupDefaults = object.Arguments{"x-group-buckets": int64(1024), "x-group-rebalance": false}
 
 // withHostDefaults adds the defaults of the virtual host to the defaults that topic policies give a queue.
 func (qs *Queues) withHostDefaults(q *Queue, defaults object.Arguments) object.Arguments {
-	if !qs.host.IsActiveMQ() || q.Exclusive() || q.IsSession() {
+	if !qs.host.Conventions().GroupsMessages || q.Exclusive() || q.IsSession() {
 		return defaults
 	}
 	if len(defaults) == 0 {

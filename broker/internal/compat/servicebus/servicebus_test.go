@@ -1,4 +1,4 @@
-package server
+package servicebus
 
 import (
 	"net/netip"
@@ -23,5 +23,12 @@ func TestConnectionStringPrefersAPlainListener(t *testing.T) {
 		if !strings.HasPrefix(got, "Endpoint="+endpoint) || strings.Contains(got, "UseDevelopmentEmulator=true") != (mode == "plain") {
 			t.Errorf("%s: got %s, want %s", listeners, got, want)
 		}
+	}
+}
+
+func TestEndpointLeavesTheDefaultPortOut(t *testing.T) {
+	amqp, health := netip.MustParseAddrPort("[::]:5672"), netip.MustParseAddrPort("192.0.2.7:5300")
+	if got := endpointOf([]netip.AddrPort{health, amqp}) + " " + endpointOf([]netip.AddrPort{health}); got != "localhost 192.0.2.7:5300" {
+		t.Errorf("endpoints: %s", got)
 	}
 }
