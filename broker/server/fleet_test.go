@@ -69,6 +69,7 @@ func (p *pump) ask(operation, payload, response string) {
 // post posts as a user, or with an empty name as the pump.
 func (p *pump) post(user, path, body string) string {
 	r := must(http.NewRequestWithContext(p.t.Context(), http.MethodPost, "http://"+p.address("iot")+path, strings.NewReader(body)))
+	r.URL.Opaque = path // the client must not escape it anew
 	if r.Close = true; user == "" {
 		r.Header.Set("Authorization", "Bearer "+p.token)
 	} else {
@@ -98,6 +99,13 @@ func TestDocumentsAndJobsWithoutADialect(t *testing.T) {
 	p.ask("jobs/start", "", `{"execution":{"job":"j","status":"in-progress","number":1,"version":2,"document":{"do":"it"}}}`)
 	p.post("", "/devices/pump/jobs/j/report", `{"status":"succeeded"}`)
 	p.expect("jobs/changed", `{"pending":[]}`)
+}
+
+// A character that the client should have escaped, such as |, does not turn the %2F of a path into a separator.
+func TestAnEscapedSlashStaysInItsSegment(t *testing.T) {
+	p := startPump(t)
+	equal(t, "two segments", p.post("app", "/topics/a|b", ""), "{}")
+	equal(t, "one segment", p.post("app", "/topics%2Fa|b", ""), "404 Not Found")
 }
 
 func TestDevicesAndUsersKeepToTheirRights(t *testing.T) {
