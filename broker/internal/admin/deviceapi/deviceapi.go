@@ -11,13 +11,13 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
@@ -139,10 +139,7 @@ func (h *Handler) begin(in *http.Request, from auth.Credentials) (r *Request, er
 		return r, err
 	}
 	r.dialect = h.Fleets.DialectOf(r.From.VirtualHost).(Dialect)
-	for segment := range strings.SplitSeq(strings.TrimPrefix(in.URL.EscapedPath(), "/"), "/") {
-		decoded, _ := url.PathUnescape(segment) // net/http has checked the path
-		r.Path = append(r.Path, decoded)
-	}
+	r.Path = pathmux.Segments(in.URL)
 	return r, nil
 }
 

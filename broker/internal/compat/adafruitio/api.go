@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -31,45 +32,44 @@ const (
 	edits = reads | writes // the response shows what was there
 )
 
-// A route is an operation below /api/v2/USER. The first route that fits serves a request.
+// A route is an operation below /api/v2/USER.
 type route struct {
-	deviceapi.Pattern
 	needs rights
 	serve func(*call) (any, error)
 }
 
-var routes = []route{
-	{"POST inherit", 0, inherit},
-	{"GET feeds", 0, listFeeds},
-	{"POST feeds", 0, withBody("feed", createFeed)},
-	{"GET feeds/*", reads, getFeed},
-	{"PUT feeds/*", edits, withBody("feed", updateFeed)},
-	{"DELETE feeds/*", edits, deleteFeed},
-	{"GET feeds/*/details", reads, getDetails},
+var routes = pathmux.New("/api/v2/*/", map[string]route{
+	"POST inherit":        {0, inherit},
+	"GET feeds":           {0, listFeeds},
+	"POST feeds":          {0, withBody("feed", createFeed)},
+	"GET feeds/*":         {reads, getFeed},
+	"PUT feeds/*":         {edits, withBody("feed", updateFeed)},
+	"DELETE feeds/*":      {edits, deleteFeed},
+	"GET feeds/*/details": {reads, getDetails},
 
-	{"GET feeds/*/data", reads, listData},
-	{"POST feeds/*/data", writes, withBody("datum", postValue)},
-	{"POST feeds/*/data/batch", writes, withBody("data", postBatch)},
-	{"GET feeds/*/data/chart", reads, getChart},
-	{"GET feeds/*/data/retain", reads, getRetained},
-	{"GET feeds/*/data/*", reads, getValue},
-	{"PUT feeds/*/data/*", edits, updateValue},
-	{"DELETE feeds/*/data/*", edits, deleteValue},
+	"GET feeds/*/data":        {reads, listData},
+	"POST feeds/*/data":       {writes, withBody("datum", postValue)},
+	"POST feeds/*/data/batch": {writes, withBody("data", postBatch)},
+	"GET feeds/*/data/chart":  {reads, getChart},
+	"GET feeds/*/data/retain": {reads, getRetained},
+	"GET feeds/*/data/*":      {reads, getValue},
+	"PUT feeds/*/data/*":      {edits, updateValue},
+	"DELETE feeds/*/data/*":   {edits, deleteValue},
 
-	{"GET groups", 0, listGroups},
-	{"POST groups", 0, withBody("group", createGroup)},
-	{"GET groups/*", reads, getGroup},
-	{"PUT groups/*", edits, updateGroup},
-	{"DELETE groups/*", edits, deleteGroup},
-	{"GET groups/*/feeds", reads, listMembers},
-	{"POST groups/*/feeds", writes, withBody("feed", createFeed)},
-	{"POST groups/*/add", writes, changeMember(true)},
-	{"POST groups/*/remove", writes, changeMember(false)},
-	{"POST groups/*/data", writes, withBody("", postToGroup)},
-}
+	"GET groups":           {0, listGroups},
+	"POST groups":          {0, withBody("group", createGroup)},
+	"GET groups/*":         {reads, getGroup},
+	"PUT groups/*":         {edits, updateGroup},
+	"DELETE groups/*":      {edits, deleteGroup},
+	"GET groups/*/feeds":   {reads, listMembers},
+	"POST groups/*/feeds":  {writes, withBody("feed", createFeed)},
+	"POST groups/*/add":    {writes, changeMember(true)},
+	"POST groups/*/remove": {writes, changeMember(false)},
+	"POST groups/*/data":   {writes, withBody("", postToGroup)},
+})
 
 // Routes returns the method and the path of each route.
-func Routes() []string { return deviceapi.List(routes, "/api/v2/*") }
+func Routes() []string { return routes.List() }
 
 // pathOf returns the user in the path of a request, and the segments behind it. The Python library sends empty ones.
 func pathOf(r *deviceapi.Request) (user string, rest []string) {
@@ -116,7 +116,7 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 	if err := mayUse(r.Access, user); err != nil && user != "" {
 		return c.response, err
 	}
-	route, err := c.find(path)
+	m, err := c.find(path)
 	if err == nil {
 		err = d.checkOwner(c.account)
 	}
@@ -125,13 +125,12 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 	}
 	c.memory = d.fleets.Hub().Budget().Open(budget.Requests, r.Access.Account())
 	defer c.memory.Close()
-	out, err := route.serve(c)
+	out, err := m.Route.serve(c)
 	if err != nil {
 		return c.response, err
 	}
-	operation := string(route.Pattern)
-	if r.Method != http.MethodGet && !strings.HasSuffix(operation, "/data") && !strings.HasSuffix(operation, "/batch") { // values are messages
-		r.Actor.Change("feeds changed", "vhost", d.vhost, "operation", operation, "name", c.topic)
+	if r.Method != http.MethodGet && !strings.HasSuffix(m.Pattern, "/data") && !strings.HasSuffix(m.Pattern, "/batch") { // values are messages
+		r.Actor.Change("feeds changed", "vhost", d.vhost, "operation", m.Pattern, "name", c.topic)
 	}
 	if out != nil {
 		c.response.Body = deviceapi.Marshal(out)
@@ -140,7 +139,7 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 }
 
 // find returns the route of a path, if the peer has the rights for it.
-func (c *call) find(path []string) (_ *route, err error) {
+func (c *call) find(path []string) (_ *pathmux.Match[route], err error) {
 	if len(path) > 4 && path[0] == ofGroups && path[2] == ofFeeds { // a feed by its name in a group
 		key, err := c.memberNamed(keyOf(path[1]), path[3])
 		if err != nil {
@@ -152,22 +151,22 @@ func (c *call) find(path []string) (_ *route, err error) {
 	if method == http.MethodPatch {
 		method = http.MethodPut
 	}
-	route, _ := deviceapi.Find(routes, method, path)
-	if route == nil || c.user == ofTime || strings.ContainsAny(c.user, "/+#") {
+	m := routes.Find(method, append([]string{"api", "v2", c.user}, path...))
+	if m == nil || c.user == ofTime || strings.ContainsAny(c.user, "/+#") {
 		return nil, errcode.Errorf(errcode.NotFound, "Turnstone does not serve %.16s %.256s", c.request.Method, c.request.URL.Path)
 	}
 	if len(path) == 1 {
-		return route, nil
+		return m, nil
 	}
 	c.key, c.last = keyOf(path[1]), path[len(path)-1]
 	c.topic = place{user: c.user, kind: path[0], key: c.key}.canonical()
-	if err = checkKey(path[0], c.key); err == nil && route.needs&reads != 0 {
+	if err = checkKey(path[0], c.key); err == nil && m.Route.needs&reads != 0 {
 		err = c.mayRead(c.topic)
 	}
-	if err == nil && route.needs&writes != 0 {
+	if err == nil && m.Route.needs&writes != 0 {
 		err = c.mayWrite(c.topic)
 	}
-	return route, err
+	return m, err
 }
 
 // withBody returns an operation that decodes the body for a function.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/awsiot/sigv4"
@@ -63,69 +64,50 @@ func union(all ...operations) operations {
 //go:embed operations.txt
 var operationList string
 
-type operation struct {
-	api, name string
-	path      []string
-}
-
-// operationsAt has the operations by their method and the first segment of their path. Those with fewer variables come first.
-var operationsAt = sync.OnceValue(func() map[string][]operation {
-	all := make(map[string][]operation)
+// operationsOf has a table of the operations' names for each API.
+var operationsOf = sync.OnceValue(func() map[string]*pathmux.Mux[string] {
+	names := map[string]map[string]string{controlAPI: {}, dataAPI: {}, jobsAPI: {}}
 	for line := range strings.Lines(operationList) {
 		if f := strings.Fields(line); f[0] != "#" {
-			o := operation{api: f[0], name: f[1], path: strings.Split(f[3][1:], "/")}
-			all[f[2]+" "+o.path[0]] = append(all[f[2]+" "+o.path[0]], o)
+			names[f[0]][f[2]+" "+f[3][1:]] = f[1]
 		}
 	}
-	variables := func(o operation) int { return strings.Count(strings.Join(o.path, ""), "*") }
-	for _, some := range all {
-		slices.SortStableFunc(some, func(a, b operation) int { return cmp.Compare(variables(a), variables(b)) })
+	tables := make(map[string]*pathmux.Mux[string])
+	for api := range names {
+		tables[api] = pathmux.New("/", names[api])
 	}
-	return all
+	return tables
 })
 
 // Routes returns the method and the path of each operation that is served.
 func Routes() (all []string) {
-	for at, operations := range operationsAt() {
-		method, _, _ := strings.Cut(at, " ")
-		for _, o := range operations {
-			if handlers[o.api][o.name] != nil {
-				all = append(all, method+" /"+strings.Join(o.path, "/"))
-			}
+	for line := range strings.Lines(operationList) {
+		if f := strings.Fields(line); handlers[f[0]][f[1]] != nil {
+			all = append(all, f[2]+" "+f[3])
 		}
 	}
 	return all
 }
 
-// match returns the segments of a path that the operation's variables stand for.
-func (o operation) match(path []string) (args []string, ok bool) {
-	for i, segment := range o.path {
-		switch {
-		case i == len(path):
-			return nil, false
-		case segment == "**":
-			return append(args, path[i:]...), true
-		case segment == "*" && path[i] != "":
-			args = append(args, path[i])
-		case segment != path[i]:
-			return nil, false
-		}
-	}
-	return args, len(path) == len(o.path) || len(path) == len(o.path)+1 && path[len(o.path)] == ""
-}
-
-// operationOf returns the operation of a request. Two APIs have the paths of a thing's jobs, and only the signature's service tells them apart.
-func operationOf(r *deviceapi.Request) (found operation, args []string) {
-	preferred := jobsAPI
+// operationOf returns the operation of a request; an empty name for none. Two APIs have the paths of a thing's jobs, and only the
+// signature's service tells them apart.
+func operationOf(r *deviceapi.Request) (api, name string, args []string) {
+	order := []string{jobsAPI, dataAPI, controlAPI}
 	if r.Note == "iot" || r.Note == "execute-api" {
-		preferred = controlAPI
+		slices.Reverse(order)
 	}
-	for _, o := range operationsAt()[r.Method+" "+r.Path[0]] {
-		if own, ok := o.match(r.Path); ok && (found.name == "" || o.api == preferred && found.api != preferred) {
-			found, args = o, own
+	for _, api := range order {
+		m := operationsOf()[api].Find(r.Method, pathmux.TrimSlash(r.Path))
+		if m == nil || strings.HasSuffix(m.Pattern, "**") { // a topic may have empty levels, also at its end
+			m = operationsOf()[api].Find(r.Method, r.Path)
+		} else if slices.Contains(m.Args, "") {
+			continue
+		}
+		if m != nil {
+			return api, m.Route, m.Args
 		}
 	}
-	return found, args
+	return "", "", nil
 }
 
 // Prove implements deviceapi.Dialect. The ID of an access key is the name of a user, and the secret one of its shared access keys.
@@ -158,17 +140,17 @@ type call struct {
 
 // Serve implements deviceapi.Dialect.
 func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
-	o, args := operationOf(r)
-	handle := handlers[o.api][o.name]
+	api, name, args := operationOf(r)
+	handle := handlers[api][name]
 	switch {
-	case o.name == "":
+	case name == "":
 		return deviceapi.Response{}, &exception{"UnknownOperationException", http.StatusNotFound, invalid("no operation of AWS IoT Core has this method and path")}
 	case handle == nil:
-		return deviceapi.Response{}, invalid("Turnstone does not support the operation %s", o.name)
+		return deviceapi.Response{}, invalid("Turnstone does not support the operation %s", name)
 	}
-	changes := o.api == controlAPI && !slices.ContainsFunc([]string{"List", "Describe", "Get"}, func(verb string) bool { return strings.HasPrefix(o.name, verb) })
-	if o.api == controlAPI {
-		if err := cmp.Or(fleet.MayManage(r.Access, changes), maySeeRules(r.Access, o.name)); err != nil {
+	changes := api == controlAPI && !slices.ContainsFunc([]string{"List", "Describe", "Get"}, func(verb string) bool { return strings.HasPrefix(name, verb) })
+	if api == controlAPI {
+		if err := cmp.Or(fleet.MayManage(r.Access, changes), maySeeRules(r.Access, name)); err != nil {
 			return deviceapi.Response{}, err
 		}
 	}
@@ -178,7 +160,7 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 		return deviceapi.Response{}, err
 	}
 	if changes {
-		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", o.name, "names", strings.Join(c.args, " "))
+		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", name, "names", strings.Join(c.args, " "))
 	}
 	response := deviceapi.Response{Header: http.Header{"X-Amzn-Requestid": {registry.NewUID()}}, Body: []byte("{}")}
 	if text, isJSON := out.(jsondoc.Value); isJSON {

@@ -3,11 +3,13 @@ package awsiot
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/devicedoc"
 )
@@ -18,6 +20,22 @@ func TestEveryHandlerHasAnOperation(t *testing.T) {
 			if !strings.Contains(operationList, "\n"+api+" "+name+" ") {
 				t.Errorf("the %s API has no operation %s", api, name)
 			}
+		}
+	}
+}
+
+func TestEveryOperationIsFoundAtItsPath(t *testing.T) {
+	for line := range strings.Lines(operationList) {
+		f := strings.Fields(line)
+		if f[0] == "#" {
+			continue
+		}
+		r := &deviceapi.Request{Request: &http.Request{Method: f[2]}, Path: strings.Split(f[3][1:], "/")}
+		if f[0] == controlAPI {
+			r.Note = "iot"
+		}
+		if api, name, _ := operationOf(r); api != f[0] || name != f[1] {
+			t.Errorf("%s %s leads to %s of the %s API, want %s", f[2], f[3], name, api, f[1])
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package emqx
 
 import (
-	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -14,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 )
 
@@ -33,7 +33,6 @@ func NewAPI(service *management.Service, fleets []config.Fleet, mqttExchange str
 
 // A route serves a method and a path below /api/v5. Its result is the body, a reply, or nil for the status 204.
 type route struct {
-	deviceapi.Pattern
 	serve      func(*request) (any, error)
 	parameters string // of the query
 }
@@ -44,99 +43,94 @@ const (
 	rulesPath = "authorization/sources/built_in_database/rules"
 )
 
-var routes = []route{
-	{"GET nodes", listNodes, ""},
-	{"GET nodes/*", getNode, ""},
-	{"POST publish", publish, ""},
-	{"POST publish/bulk", publishBulk, ""},
-	{"GET mqtt/retainer/messages", listRetained, paged + "topic"},
-	{"DELETE mqtt/retainer/messages", clearRetained, ""},
-	{"GET mqtt/retainer/message/*", getRetained, ""},
-	{"DELETE mqtt/retainer/message/*", deleteRetained, ""},
-	{"GET clients", listClients, paged + "clientid username like_clientid like_username conn_state ip_address node proto_ver"},
-	{"GET clients/*", getClient, ""},
-	{"DELETE clients/*", kick, ""},
-	{"POST clients/kickout/bulk", kickBulk, ""},
-	{"GET clients/*/subscriptions", listSubscriptionsOf, ""},
-	{"GET subscriptions", listSubscriptions, paged + "clientid topic match_topic share_group qos"},
-	{"GET banned", listBans, paged},
-	{"POST banned", createBan, ""},
-	{"DELETE banned", clearBans, ""},
-	{"DELETE banned/*/*", deleteBan, ""},
-	{"GET " + usersPath, listUsers, paged + "like_user_id is_superuser"},
-	{"POST " + usersPath, createUser, ""},
-	{"GET " + usersPath + "/*", getUser, ""},
-	{"PUT " + usersPath + "/*", updateUser, ""},
-	{"DELETE " + usersPath + "/*", deleteUser, ""},
-	{"GET authorization/settings", getAccessSettings, ""},
-	{"PUT authorization/settings", putAccessSettings, ""},
-	{"GET authorization/sources", listAccessSources, ""},
-	{"POST authorization/sources", putAccessSource, ""},
-	{"GET authorization/sources/*", getAccessSource, ""},
-	{"PUT authorization/sources/*", putAccessSource, ""},
-	{"DELETE authorization/sources/file", deleteACLFile, ""},
-	{"DELETE " + rulesPath, clearAccessRules, ""},
-	{"GET " + rulesPath + "/all", getRulesForAll, ""},
-	{"POST " + rulesPath + "/all", putRulesForAll, ""},
-	{"DELETE " + rulesPath + "/all", deleteRulesForAll, ""},
-	{"GET " + rulesPath + "/users", listUserRules, paged + "like_username"},
-	{"POST " + rulesPath + "/users", createUserRules, ""},
-	{"GET " + rulesPath + "/users/*", getUserRules, ""},
-	{"PUT " + rulesPath + "/users/*", putUserRules, ""},
-	{"DELETE " + rulesPath + "/users/*", deleteUserRules, ""},
-	{"GET " + rulesPath + "/clients", listClientRules, paged + "like_clientid"},
-	{"POST " + rulesPath + "/clients", refuseClientRules, ""},
-	{"GET api_key", listKeys, ""},
-	{"POST api_key", createKey, ""},
-	{"GET api_key/*", getKey, ""},
-	{"DELETE api_key/*", deleteKey, ""},
-	{"GET rules", listRules, paged + "enable like_id"},
-	{"POST rules", createRule, ""},
-	{"GET rules/*", getRule, ""},
-	{"PUT rules/*", updateRule, "discard"},
-	{"DELETE rules/*", deleteRule, "discard"},
-	{"GET rules/*/metrics", getRuleMetrics, ""},
-	{"POST rule_test", testRule, ""},
-	{"GET connectors", connectors.list, ""},
-	{"POST connectors", connectors.put, ""},
-	{"GET connectors/*", connectors.get, ""},
-	{"PUT connectors/*", connectors.put, ""},
-	{"DELETE connectors/*", connectors.delete, ""},
-	{"GET actions", actions.list, ""},
-	{"POST actions", actions.put, ""},
-	{"GET actions/*", actions.get, ""},
-	{"PUT actions/*", actions.put, ""},
-	{"DELETE actions/*", actions.delete, ""},
-	{"GET trace", listTraces, ""},
-	{"POST trace", createTrace, ""},
-	{"DELETE trace", clearTraces, ""},
-	{"DELETE trace/*", deleteTrace, ""},
-	{"PUT trace/*/stop", stopTrace, ""},
-	{"GET trace/*/log", readTrace, "position bytes node"},
-	{"GET trace/*/download", downloadTrace, "node"},
-}
+var routes = pathmux.New("/api/v5/", map[string]route{
+	"GET nodes":                         {listNodes, ""},
+	"GET nodes/*":                       {getNode, ""},
+	"POST publish":                      {publish, ""},
+	"POST publish/bulk":                 {publishBulk, ""},
+	"GET mqtt/retainer/messages":        {listRetained, paged + "topic"},
+	"DELETE mqtt/retainer/messages":     {clearRetained, ""},
+	"GET mqtt/retainer/message/*":       {getRetained, ""},
+	"DELETE mqtt/retainer/message/*":    {deleteRetained, ""},
+	"GET clients":                       {listClients, paged + "clientid username like_clientid like_username conn_state ip_address node proto_ver"},
+	"GET clients/*":                     {getClient, ""},
+	"DELETE clients/*":                  {kick, ""},
+	"POST clients/kickout/bulk":         {kickBulk, ""},
+	"GET clients/*/subscriptions":       {listSubscriptionsOf, ""},
+	"GET subscriptions":                 {listSubscriptions, paged + "clientid topic match_topic share_group qos"},
+	"GET banned":                        {listBans, paged},
+	"POST banned":                       {createBan, ""},
+	"DELETE banned":                     {clearBans, ""},
+	"DELETE banned/*/*":                 {deleteBan, ""},
+	"GET " + usersPath:                  {listUsers, paged + "like_user_id is_superuser"},
+	"POST " + usersPath:                 {createUser, ""},
+	"GET " + usersPath + "/*":           {getUser, ""},
+	"PUT " + usersPath + "/*":           {updateUser, ""},
+	"DELETE " + usersPath + "/*":        {deleteUser, ""},
+	"GET authorization/settings":        {getAccessSettings, ""},
+	"PUT authorization/settings":        {putAccessSettings, ""},
+	"GET authorization/sources":         {listAccessSources, ""},
+	"POST authorization/sources":        {putAccessSource, ""},
+	"GET authorization/sources/*":       {getAccessSource, ""},
+	"PUT authorization/sources/*":       {putAccessSource, ""},
+	"DELETE authorization/sources/file": {deleteACLFile, ""},
+	"DELETE " + rulesPath:               {clearAccessRules, ""},
+	"GET " + rulesPath + "/all":         {getRulesForAll, ""},
+	"POST " + rulesPath + "/all":        {putRulesForAll, ""},
+	"DELETE " + rulesPath + "/all":      {deleteRulesForAll, ""},
+	"GET " + rulesPath + "/users":       {listUserRules, paged + "like_username"},
+	"POST " + rulesPath + "/users":      {createUserRules, ""},
+	"GET " + rulesPath + "/users/*":     {getUserRules, ""},
+	"PUT " + rulesPath + "/users/*":     {putUserRules, ""},
+	"DELETE " + rulesPath + "/users/*":  {deleteUserRules, ""},
+	"GET " + rulesPath + "/clients":     {listClientRules, paged + "like_clientid"},
+	"POST " + rulesPath + "/clients":    {refuseClientRules, ""},
+	"GET api_key":                       {listKeys, ""},
+	"POST api_key":                      {createKey, ""},
+	"GET api_key/*":                     {getKey, ""},
+	"DELETE api_key/*":                  {deleteKey, ""},
+	"GET rules":                         {listRules, paged + "enable like_id"},
+	"POST rules":                        {createRule, ""},
+	"GET rules/*":                       {getRule, ""},
+	"PUT rules/*":                       {updateRule, "discard"},
+	"DELETE rules/*":                    {deleteRule, "discard"},
+	"GET rules/*/metrics":               {getRuleMetrics, ""},
+	"POST rule_test":                    {testRule, ""},
+	"GET connectors":                    {connectors.list, ""},
+	"POST connectors":                   {connectors.put, ""},
+	"GET connectors/*":                  {connectors.get, ""},
+	"PUT connectors/*":                  {connectors.put, ""},
+	"DELETE connectors/*":               {connectors.delete, ""},
+	"GET actions":                       {actions.list, ""},
+	"POST actions":                      {actions.put, ""},
+	"GET actions/*":                     {actions.get, ""},
+	"PUT actions/*":                     {actions.put, ""},
+	"DELETE actions/*":                  {actions.delete, ""},
+	"GET trace":                         {listTraces, ""},
+	"POST trace":                        {createTrace, ""},
+	"DELETE trace":                      {clearTraces, ""},
+	"DELETE trace/*":                    {deleteTrace, ""},
+	"PUT trace/*/stop":                  {stopTrace, ""},
+	"GET trace/*/log":                   {readTrace, "position bytes node"},
+	"GET trace/*/download":              {downloadTrace, "node"},
+})
 
 // Routes returns the method and the path of each route.
-func Routes() []string { return deviceapi.List(routes, "/api/v5") }
+func Routes() []string { return routes.List() }
 
 // Serve implements httpapi.Adapter.
 func (a *API) Serve(w http.ResponseWriter, in *http.Request, c *management.Caller) error {
-	// EscapedPath ignores a RawPath with a character that the client should have escaped, and would lose every %2F with it.
-	segments := strings.Split(strings.TrimPrefix(strings.TrimSuffix(cmp.Or(in.URL.RawPath, in.URL.EscapedPath()), "/"), "/api/v5/"), "/")
-	for i, s := range segments {
-		segments[i], _ = url.PathUnescape(s) // net/http has checked the path
-	}
-	route, args := deviceapi.Find(routes, in.Method, segments)
-	if route == nil || slices.Contains(args, "") {
+	m := routes.Find(in.Method, pathmux.TrimSlash(pathmux.Segments(in.URL)))
+	if m == nil || slices.Contains(m.Args, "") {
 		return errcode.Errorf(errcode.NotFound, "Turnstone does not support %s %.200s", in.Method, in.URL.Path)
 	}
-	r := &request{API: a, Request: in, caller: c, vhost: a.VirtualHostOf(in), args: args, query: in.URL.Query()}
+	r := &request{API: a, Request: in, caller: c, vhost: a.VirtualHostOf(in), args: m.Args, query: in.URL.Query()}
 	for name := range r.query {
-		if !slices.Contains(strings.Fields(route.parameters), name) {
+		if !slices.Contains(strings.Fields(m.Route.parameters), name) {
 			return unsupported("the parameter", name)
 		}
 	}
-	result, err := route.serve(r)
+	result, err := m.Route.serve(r)
 	if err == nil {
 		respond(w, result)
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
@@ -22,7 +23,6 @@ import (
 
 // A route is an operation below /api/v0002.
 type route struct {
-	deviceapi.Pattern
 	status int
 	serve  func(*call) (any, error)
 	// byTopic has the rights on topics decide, instead of fleet.MayManage.
@@ -31,64 +31,61 @@ type route struct {
 
 const devicePath = "device/types/*/devices/*"
 
-var routes = []route{
-	{"POST " + devicePath + "/events/*", http.StatusOK, publishing(ofEvents), true},
-	{"POST application/types/*/devices/*/events/*", http.StatusOK, publishing(ofEvents), true},
-	{"POST application/types/*/devices/*/commands/*", http.StatusOK, publishing(ofCommands), true},
-	{"GET " + devicePath + "/events", http.StatusOK, lastEvents, true},
-	{"GET " + devicePath + "/events/*", http.StatusOK, lastEvents, true},
+var routes = pathmux.New("/api/v0002/", map[string]route{
+	"POST " + devicePath + "/events/*":              {http.StatusOK, publishing(ofEvents), true},
+	"POST application/types/*/devices/*/events/*":   {http.StatusOK, publishing(ofEvents), true},
+	"POST application/types/*/devices/*/commands/*": {http.StatusOK, publishing(ofCommands), true},
+	"GET " + devicePath + "/events":                 {http.StatusOK, lastEvents, true},
+	"GET " + devicePath + "/events/*":               {http.StatusOK, lastEvents, true},
 
-	{"GET device/types", http.StatusOK, listTypes, false},
-	{"POST device/types", http.StatusCreated, withBody(createType), false},
-	{"GET device/types/*", http.StatusOK, getType, false},
-	{"PUT device/types/*", http.StatusOK, withBody(updateType), false},
-	{"DELETE device/types/*", http.StatusNoContent, deleteType, false},
+	"GET device/types":      {http.StatusOK, listTypes, false},
+	"POST device/types":     {http.StatusCreated, withBody(createType), false},
+	"GET device/types/*":    {http.StatusOK, getType, false},
+	"PUT device/types/*":    {http.StatusOK, withBody(updateType), false},
+	"DELETE device/types/*": {http.StatusNoContent, deleteType, false},
 
-	{"GET device/types/*/devices", http.StatusOK, listDevices, false},
-	{"POST device/types/*/devices", http.StatusCreated, withBody(createDevice), false},
-	{"GET " + devicePath, http.StatusOK, getDevice, false},
-	{"PUT " + devicePath, http.StatusOK, withBody(updateDevice), false},
-	{"DELETE " + devicePath, http.StatusNoContent, deleteDevice, false},
-	{"GET bulk/devices", http.StatusOK, listDevices, false},
-	{"POST bulk/devices/add", http.StatusCreated, withBody(addDevices), false},
-	{"POST bulk/devices/remove", http.StatusCreated, withBody(removeDevices), false},
+	"GET device/types/*/devices":  {http.StatusOK, listDevices, false},
+	"POST device/types/*/devices": {http.StatusCreated, withBody(createDevice), false},
+	"GET " + devicePath:           {http.StatusOK, getDevice, false},
+	"PUT " + devicePath:           {http.StatusOK, withBody(updateDevice), false},
+	"DELETE " + devicePath:        {http.StatusNoContent, deleteDevice, false},
+	"GET bulk/devices":            {http.StatusOK, listDevices, false},
+	"POST bulk/devices/add":       {http.StatusCreated, withBody(addDevices), false},
+	"POST bulk/devices/remove":    {http.StatusCreated, withBody(removeDevices), false},
 
-	{"GET " + devicePath + "/mgmt", http.StatusOK, getManagement, false},
-	{"GET " + devicePath + "/location", http.StatusOK, getLocation, false},
-	{"PUT " + devicePath + "/location", http.StatusOK, withBody(putLocation), false},
-	{"GET " + devicePath + "/diag/logs", http.StatusOK, logs.list, false},
-	{"POST " + devicePath + "/diag/logs", http.StatusCreated, withBody(logs.post), false},
-	{"DELETE " + devicePath + "/diag/logs", http.StatusNoContent, logs.delete, false},
-	{"GET " + devicePath + "/diag/logs/*", http.StatusOK, logs.list, false},
-	{"DELETE " + devicePath + "/diag/logs/*", http.StatusNoContent, logs.delete, false},
-	{"GET " + devicePath + "/diag/errorCodes", http.StatusOK, errorCodes.list, false},
-	{"POST " + devicePath + "/diag/errorCodes", http.StatusCreated, withBody(errorCodes.post), false},
-	{"DELETE " + devicePath + "/diag/errorCodes", http.StatusNoContent, errorCodes.delete, false},
+	"GET " + devicePath + "/mgmt":               {http.StatusOK, getManagement, false},
+	"GET " + devicePath + "/location":           {http.StatusOK, getLocation, false},
+	"PUT " + devicePath + "/location":           {http.StatusOK, withBody(putLocation), false},
+	"GET " + devicePath + "/diag/logs":          {http.StatusOK, logs.list, false},
+	"POST " + devicePath + "/diag/logs":         {http.StatusCreated, withBody(logs.post), false},
+	"DELETE " + devicePath + "/diag/logs":       {http.StatusNoContent, logs.delete, false},
+	"GET " + devicePath + "/diag/logs/*":        {http.StatusOK, logs.list, false},
+	"DELETE " + devicePath + "/diag/logs/*":     {http.StatusNoContent, logs.delete, false},
+	"GET " + devicePath + "/diag/errorCodes":    {http.StatusOK, errorCodes.list, false},
+	"POST " + devicePath + "/diag/errorCodes":   {http.StatusCreated, withBody(errorCodes.post), false},
+	"DELETE " + devicePath + "/diag/errorCodes": {http.StatusNoContent, errorCodes.delete, false},
 
-	{"GET mgmt/requests", http.StatusOK, listRequests, false},
-	{"POST mgmt/requests", http.StatusAccepted, withBody(createRequest), false},
-	{"GET mgmt/requests/*", http.StatusOK, getRequest, false},
-	{"DELETE mgmt/requests/*", http.StatusNoContent, deleteRequest, false},
-	{"GET mgmt/requests/*/deviceStatus", http.StatusOK, listOutcomes, false},
-	{"GET mgmt/requests/*/deviceStatus/*/*", http.StatusOK, getOutcome, false},
-}
+	"GET mgmt/requests":                    {http.StatusOK, listRequests, false},
+	"POST mgmt/requests":                   {http.StatusAccepted, withBody(createRequest), false},
+	"GET mgmt/requests/*":                  {http.StatusOK, getRequest, false},
+	"DELETE mgmt/requests/*":               {http.StatusNoContent, deleteRequest, false},
+	"GET mgmt/requests/*/deviceStatus":     {http.StatusOK, listOutcomes, false},
+	"GET mgmt/requests/*/deviceStatus/*/*": {http.StatusOK, getOutcome, false},
+})
 
 // Routes returns the method and the path of each route.
-func Routes() []string { return deviceapi.List(routes, "/api/v0002") }
+func Routes() []string { return routes.List() }
 
-// match returns the route of a request, and the segments that stand for its asterisks; nil if there is none.
-func match(r *deviceapi.Request) (_ *route, args []string) {
-	path := r.Path
-	if path[len(path)-1] == "" {
-		path = path[:len(path)-1]
-	}
+// match returns the route of a request; nil if there is none.
+func match(r *deviceapi.Request) *pathmux.Match[route] {
+	path := pathmux.TrimSlash(r.Path)
 	if len(path) > 0 && path[0] == "" { // the domain ends with a slash, as in client.env
 		path = path[1:]
 	}
-	if len(path) < 2 || path[0] != "api" || path[1] != "v0002" || slices.Contains(path, "") {
-		return nil, nil
+	if slices.Contains(path, "") {
+		return nil
 	}
-	return deviceapi.Find(routes, r.Method, path[2:])
+	return routes.Find(r.Method, path)
 }
 
 // A call is a request with its route.
@@ -127,11 +124,11 @@ func (d *Dialect) Prove(r *deviceapi.Request) (endpoint.LogIn, error) {
 	user, token, _ := r.BasicAuth()
 	id := strings.ReplaceAll(user, "/", ":")
 	if user == tokenUser {
-		route, args := match(r)
-		if route == nil || !route.byTopic {
+		m := match(r)
+		if m == nil || !m.Route.byTopic {
 			return nil, errcode.Errorf(errcode.Refused, "the token of a device serves only to post its events")
 		}
-		id = d.clientID(ofDevice, deviceID{args[0], args[1]})
+		id = d.clientID(ofDevice, deviceID{m.Args[0], m.Args[1]})
 	} else if parseClient(id).class != ofGateway {
 		return nil, nil
 	}
@@ -143,23 +140,23 @@ func (d *Dialect) Prove(r *deviceapi.Request) (endpoint.LogIn, error) {
 
 // Serve implements deviceapi.Dialect.
 func (d *Dialect) Serve(r *deviceapi.Request) (response deviceapi.Response, err error) {
-	route, args := match(r)
-	if route == nil {
+	m := match(r)
+	if m == nil {
 		return response, errcode.Errorf(errcode.NotFound, "Turnstone does not serve %.16s %.256s", r.Method, r.URL.Path)
 	}
-	changes := r.Method != http.MethodGet && !route.byTopic
-	if !route.byTopic {
+	changes := r.Method != http.MethodGet && !m.Route.byTopic
+	if !m.Route.byTopic {
 		if err := fleet.MayManage(r.Access, changes); err != nil {
 			return response, err
 		}
 	}
-	c := &call{r, d, r.Context(), args, route.status}
-	out, err := route.serve(c)
+	c := &call{r, d, r.Context(), m.Args, m.Route.status}
+	out, err := m.Route.serve(c)
 	if err != nil {
 		return response, err
 	}
 	if changes {
-		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", string(route.Pattern), "names", strings.Join(c.args, " "))
+		r.Actor.Change("fleet changed", "vhost", d.settings.VirtualHost, "operation", m.Pattern, "names", strings.Join(c.args, " "))
 	}
 	if response.Status = c.status; out != nil {
 		response.Body = deviceapi.Marshal(out)

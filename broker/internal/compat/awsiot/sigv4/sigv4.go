@@ -113,7 +113,8 @@ func (s *Signature) Cover(r *http.Request, body []byte) {
 	for _, name := range s.headers {
 		headers.WriteString(name + ":" + headerValue(r, name) + "\n")
 	}
-	path := escape(r.URL.EscapedPath(), "/") // a second time; it is not normalized, since a//b is another topic than a/b
+	sent := cmp.Or(r.URL.RawPath, r.URL.EscapedPath()) // as pathmux.Segments reads it
+	path := escape(sent, "/")                          // a second time; it is not normalized, since a//b is another topic than a/b
 	scope := strings.Join([]string{s.date, s.Region, s.Service, terminator}, "/")
 	bodySum := hash(body)
 	for _, query := range s.queries(r.URL.RawQuery) {

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 )
 
 // rabbitVersion is the version by which clients choose their requests. Quorum queues have the default delivery limit of
@@ -43,13 +44,13 @@ type API struct {
 	options   Options
 	service   *management.Service
 	catalogue *catalogue
-	routes    []route
+	routes    *pathmux.Mux[handler]
 }
 
 // New returns the API of a broker.
 func New(o Options) *API {
 	a := &API{options: o, service: o.Management, catalogue: &catalogue{service: o.Management}}
-	a.routes = a.table()
+	a.routes = newMux(a.table())
 	return a
 }
 
@@ -75,9 +76,8 @@ func (a *API) IsLocal(path string) bool {
 
 // VirtualHostOf implements httpapi.API.
 func (a *API) VirtualHostOf(r *http.Request) string {
-	segments, _ := segmentsOf(r.URL) // Serve refuses a wrong path
-	for i := range a.routes {
-		if values, ok := a.routes[i].match(segments); ok {
+	for _, method := range methods { // a wrong method is refused after the login
+		if serve, values := a.find(method, r.URL); serve != nil {
 			return values["vhost"]
 		}
 	}

@@ -2,14 +2,13 @@ package rabbitapi
 
 import (
 	"cmp"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/definitions"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -21,7 +20,7 @@ type route struct {
 	get, put, post, delete handler
 }
 
-// table returns the routes. The first route that has the path and the method of a request serves it.
+// table returns the routes. A fixed segment wins over a name.
 func (a *API) table() []route {
 	c, n := a.catalogue, &nodes{&a.options, a.service}
 	operatorPolicies := policies{objects[object.PolicySpec]{c, object.KindOperatorPolicy, "name", policyOf}}
@@ -155,89 +154,66 @@ func (a *API) table() []route {
 	}
 }
 
-// Routes returns the method and the path of each route, as in "GET /api/vhosts/{vhost}". It leaves out HEAD, which is GET.
-func (a *API) Routes() (all []string) {
-	for _, rt := range a.routes {
-		for method := range rt.handlers() {
-			if method != http.MethodHead {
-				all = append(all, method+" /api/"+rt.path)
+// newMux returns the handlers of some routes by method and path.
+func newMux(routes []route) *pathmux.Mux[handler] {
+	handlers := make(map[string]handler)
+	for _, rt := range routes {
+		for method, h := range map[string]handler{http.MethodGet: rt.get, http.MethodPut: rt.put, http.MethodPost: rt.post, http.MethodDelete: rt.delete} {
+			if h != nil {
+				handlers[method+" "+rt.path] = h
 			}
 		}
 	}
-	return all
+	return pathmux.New("/api/", handlers)
 }
 
+// Routes returns the method and the path of each route, as in "GET /api/vhosts/{vhost}". It leaves out HEAD, which is GET.
+func (a *API) Routes() []string { return a.routes.List() }
+
+var methods = []string{http.MethodDelete, http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut}
+
 func (a *API) dispatch(r *request) error {
-	segments, err := segmentsOf(r.URL)
-	if err != nil {
-		return err
+	var serve handler
+	switch serve, r.path = a.find(r.Method, r.URL); {
+	case serve == nil:
+	case r.Method == http.MethodPut || r.Method == http.MethodPost:
+		return a.explainMissing(r, serve(r), "")
+	default:
+		return serve(r)
 	}
 	var allowed []string
-	for i := range a.routes {
-		values, ok := a.routes[i].match(segments)
-		if !ok {
-			continue
+	for _, method := range methods {
+		if other, _ := a.find(method, r.URL); other != nil {
+			allowed = append(allowed, method)
 		}
-		handlers := a.routes[i].handlers()
-		if serve := handlers[r.Method]; serve != nil {
-			r.path = values
-			if r.Method == http.MethodPut || r.Method == http.MethodPost {
-				return a.explainMissing(r, serve(r), "")
-			}
-			return serve(r)
-		}
-		allowed = slices.AppendSeq(allowed, maps.Keys(handlers))
 	}
 	if allowed == nil {
 		return errNotFound
 	}
-	slices.Sort(allowed)
-	methods := strings.Join(slices.Compact(allowed), ", ")
-	r.w.Header().Set("Allow", methods)
-	return &failure{code: http.StatusMethodNotAllowed, reason: "the path takes " + methods}
+	r.w.Header().Set("Allow", strings.Join(allowed, ", "))
+	return &failure{code: http.StatusMethodNotAllowed, reason: "the path takes " + strings.Join(allowed, ", ")}
 }
 
-// segmentsOf returns the decoded segments of a path below /api. It does not clean the path: "." and ".." are names.
-func segmentsOf(u *url.URL) ([]string, error) {
-	// EscapedPath ignores a RawPath with a character that the client should have escaped, and would lose every %2F with it.
-	raw := strings.TrimRight(cmp.Or(u.RawPath, u.EscapedPath()), "/")
-	segments := strings.Split(strings.TrimPrefix(raw, "/api/"), "/")
-	for i, s := range segments {
-		var err error
-		if segments[i], err = url.PathUnescape(s); err != nil {
-			return nil, badRequest("path: %v", err)
+// find returns the handler of a request, which may be nil, and the values of its route's names. Only the name of an exchange may be
+// empty; its value is then client.DefaultExchange, so a value is never empty.
+func (a *API) find(method string, u *url.URL) (handler, map[string]string) {
+	if method == http.MethodHead {
+		method = http.MethodGet
+	}
+	path := pathmux.Segments(u)
+	for path[len(path)-1] == "" && len(path) > 1 {
+		path = pathmux.TrimSlash(path)
+	}
+	m := a.routes.Find(method, path)
+	if m == nil {
+		return nil, nil
+	}
+	values := make(map[string]string)
+	for i, name := range m.Names {
+		if m.Args[i] == "" && name != "exchange" && name != "source" {
+			return nil, nil
 		}
+		values[name] = cmp.Or(m.Args[i], client.DefaultExchange)
 	}
-	return segments, nil
-}
-
-// match returns the values of the route's names in a path. Only the name of an exchange may be empty; its value is then
-// client.DefaultExchange, so a value is never empty.
-func (rt *route) match(segments []string) (values map[string]string, ok bool) {
-	if strings.Count(rt.path, "/")+1 != len(segments) {
-		return nil, false
-	}
-	values = make(map[string]string)
-	for i, part := range strings.Split(rt.path, "/") {
-		switch name := strings.Trim(part, "{}"); {
-		case name == part:
-			if part != segments[i] {
-				return nil, false
-			}
-		case name == "exchange" || name == "source":
-			values[name] = cmp.Or(segments[i], client.DefaultExchange)
-		case segments[i] == "":
-			return nil, false
-		default:
-			values[name] = segments[i]
-		}
-	}
-	return values, true
-}
-
-// handlers returns the handlers of the route by method.
-func (rt *route) handlers() map[string]handler {
-	all := map[string]handler{http.MethodGet: rt.get, http.MethodHead: rt.get, http.MethodPut: rt.put, http.MethodPost: rt.post, http.MethodDelete: rt.delete}
-	maps.DeleteFunc(all, func(_ string, h handler) bool { return h == nil })
-	return all
+	return m.Route, values
 }
