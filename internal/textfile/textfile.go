@@ -68,7 +68,23 @@ func check(text []byte) error {
 	return atLine(text, at, fmt.Errorf("byte 0x%02X is not UTF-8, so the file is in another encoding, such as Windows-1252: save it as UTF-8", text[at]))
 }
 
-// atLine adds the line of a place in a text to an error.
+// A LineError is an error at a place in a text. The line and the column count from 1.
+type LineError struct {
+	Line, Column int
+	Err          error
+}
+
+func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+func (e *LineError) Unwrap() error { return e.Err }
+
+// Position returns the line and the column of an offset in a text.
+func Position(text []byte, at int) (line, column int) {
+	before := text[:at]
+	return 1 + bytes.Count(before, []byte("\n")), 1 + utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])
+}
+
+// atLine adds a place in a text to an error.
 func atLine(text []byte, at int, err error) error {
-	return fmt.Errorf("line %d: %w", 1+bytes.Count(text[:at], []byte("\n")), err)
+	line, column := Position(text, at)
+	return &LineError{line, column, err}
 }

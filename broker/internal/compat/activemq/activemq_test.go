@@ -79,12 +79,13 @@ func TestEncodings(t *testing.T) {
 	if !strings.Contains(want, `Queue "Köln"`) || !strings.Contains(want, `User "jörg"`) {
 		t.Fatal(want)
 	}
+	const declared = `<?xml version="1.0" encoding="ISO-8859-1"?>`
 	latin1 := func(s string) string { return strings.ReplaceAll(s, "ö", "\xf6") }
 	for name, got := range map[string]string{
 		"byte-order mark": convert(func(s string) string { return "\ufeff" + s }, ""),
 		"CRLF":            convert(func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") }, ""),
 		"CR":              convert(func(s string) string { return strings.ReplaceAll(s, "\n", "\r") }, ""),
-		"Latin-1":         convert(latin1, `<?xml version="1.0" encoding="ISO-8859-1"?>`),
+		"Latin-1":         importOf(t, latin1(declared+xml), "login.config", login, "users.properties", "j\\u00f6rg=", "groups.properties", "a=jörg"),
 		"UTF-16": convert(func(s string) string {
 			b, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+s)))
 			return string(b)
@@ -96,6 +97,9 @@ func TestEncodings(t *testing.T) {
 	}
 	if got := convert(latin1, ""); !strings.Contains(got, "line 3: byte 0xF6 is not UTF-8") {
 		t.Errorf("Latin-1 without a declaration: %s", got)
+	}
+	if got := convert(latin1, declared); !strings.Contains(got, "users.properties: line 2: byte 0xF6 is not UTF-8") {
+		t.Errorf("properties in Latin-1: %s", got)
 	}
 }
 
@@ -117,7 +121,7 @@ func TestFilesThatCannotBeRead(t *testing.T) {
 
 func TestProperties(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "p")
-	text := "! no\\\n a = 1 \nb:2\nc 3\nd\\=\\ e==4\nf=5\\\r\n  #6\\\\\ng=\\u00e4\\t\\ud83d\\ude00\\q\nh\nb=7\ri=8\\"
+	text := "! no\\\n a = 1 \nb:2\nc 3\nd\\=\\ e==4\nf=5\\\r\n  #6\\\\\ng=\\u00e4\\t😀\\q\nh\nb=7\ri=8\\"
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -128,6 +132,15 @@ func TestProperties(t *testing.T) {
 	}
 	if want := []string{"a|1 ", "b|7", "c|3", "d= e|=4", `f|5#6\`, "g|ä\t😀q", "h|", "i|8"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v; want %q", got, err, want)
+	}
+}
+
+func TestPropertiesThatCannotBeRead(t *testing.T) {
+	for text, want := range map[string]string{`a=\ud83d\ude00`: `beyond \uFFFF`, "a\\\n b=1": "key on one line", "\n" + `a=C:\users`: "invalid unicode literal"} {
+		got := importOf(t, "<core/>", "login.config", "activemq { PropertiesLoginModule required; };", "users.properties", text)
+		if !strings.HasPrefix(got, "error: ") || !strings.Contains(got, "users.properties") || !strings.Contains(got, want) {
+			t.Errorf("%q: %s", text, got)
+		}
 	}
 }
 

@@ -63,7 +63,7 @@ var loginToken = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\])*"|[{
 // parseDomain returns the modules of a domain in a login.config: DOMAIN { CLASS FLAG KEY=VALUE …; …; };
 func parseDomain(text, domain string) (modules []loginModule, err error) {
 	var tokens []string
-	for _, t := range loginToken.FindAllString(lineEnds.Replace(text), -1) {
+	for _, t := range loginToken.FindAllString(text, -1) {
 		if !strings.HasPrefix(t, "//") && !strings.HasPrefix(t, "/*") {
 			tokens = append(tokens, t)
 		}
@@ -100,12 +100,11 @@ func (i *importer) jaas(at any, domain string) error {
 		i.skip(at, "there are no users: %v, with the files that it names", err)
 		return nil
 	}
-	const assumeLatin1 = true
-	text, err := readText(path, assumeLatin1)
+	text, err := readText(path)
 	if err != nil {
 		return err
 	}
-	modules, err := parseDomain(string(text), domain)
+	modules, err := parseDomain(text, domain)
 	if err != nil {
 		i.skip(at, "there are no users: %v", err)
 	}

@@ -5,79 +5,35 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
-	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/magiconair/properties"
 )
 
 // A property is an entry in a file of java.util.Properties.
 type property struct{ at, key, value string }
 
-const blanks = " \t\f"
-
-var (
-	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-	// keyAndValue splits a logical line at its first separator without a backslash.
-	keyAndValue = regexp.MustCompile(`^((?:\\.|[^\\=: \t\f])*)[ \t\f]*[=:]?[ \t\f]*(.*)$`)
-)
-
-// readProperties reads a file as Properties.load does, except that it prefers UTF-8 to Latin-1. Of equal keys, the last one counts.
-func readProperties(path string) ([]property, error) {
-	const assumeLatin1 = true
-	text, err := readText(path, assumeLatin1)
+// readProperties reads a file of java.util.Properties in UTF-8. Of equal keys, the last one counts.
+func readProperties(path string) (all []property, _ error) {
+	text, err := readText(path)
 	if err != nil {
 		return nil, err
 	}
-	var list []property
-	places := make(map[string]int)
-	lines := strings.Split(lineEnds.Replace(string(text))+"\n", "\n")
-	for n := 0; n < len(lines); n++ {
-		at, line := fmt.Sprintf("%s:%d", filepath.Base(path), n+1), strings.TrimLeft(lines[n], blanks)
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		var whole strings.Builder
-		for (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1 { // the last line is empty
-			whole.WriteString(line[:len(line)-1])
-			n++
-			line = strings.TrimLeft(lines[n], blanks)
-		}
-		parts := keyAndValue.FindStringSubmatch(whole.String() + line)
-		key, keyErr := unescape(parts[1])
-		value, valueErr := unescape(parts[2])
-		if keyErr != nil || valueErr != nil {
-			return nil, fmt.Errorf(`%s: \u needs four hexadecimal digits: write \\ for a backslash`, at)
-		}
-		if place, exists := places[key]; exists {
-			list[place] = property{at, key, value}
-		} else {
-			places[key], list = len(list), append(list, property{at, key, value})
-		}
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	file, err := loader.LoadBytes([]byte(text + "\n")) // the last line may end with a backslash
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return list, nil
-}
-
-func unescape(text string) (string, error) {
-	var units []uint16
-	for rest := []rune(text); len(rest) > 0; rest = rest[1:] {
-		r := rest[0]
-		if r == '\\' && len(rest) > 1 {
-			rest = rest[1:]
-			r = rest[0]
-			if n := strings.IndexRune("tnrf", r); n >= 0 {
-				r = rune("\t\n\r\f"[n])
-			} else if r == 'u' {
-				unit, err := strconv.ParseUint(string(rest[1:min(5, len(rest))]), 16, 16)
-				if err != nil || len(rest) < 5 {
-					return "", strconv.ErrSyntax
-				}
-				units, rest = append(units, uint16(unit)), rest[4:]
-				continue
-			}
+	for _, key := range file.Keys() {
+		value, _ := file.Get(key)
+		p := property{filepath.Base(path) + " " + key, key, value}
+		if strings.ContainsRune(key+value, utf8.RuneError) || strings.Contains(key, "\n") { // the library reads these differently from Java
+			return nil, fmt.Errorf(`%s: write a character beyond \uFFFF as it is, and a key on one line`, p.at)
 		}
-		units = utf16.AppendRune(units, r)
+		all = append(all, p)
 	}
-	return string(utf16.Decode(units)), nil
+	return all, nil
 }
 
 // list splits names at commas.

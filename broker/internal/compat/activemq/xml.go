@@ -11,7 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"golang.org/x/net/html/charset"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
@@ -134,36 +135,34 @@ func (e *element) readAll() {
 	})
 }
 
-var declaresLatin1 = regexp.MustCompile(`^<\?xml[^>]*encoding\s*=\s*["'](?i:iso-?8859-1|latin-?1)["']`)
+// declaration matches the declaration of XML in a file without a byte-order mark. Its group is the encoding.
+var declaration = regexp.MustCompile(`^<\?xml[^>]*encoding\s*=\s*["']([^"']+)`)
 
-// readText returns a file in UTF-8. A file in another encoding is read as Latin-1 if it declares that, or if Java assumes it.
-func readText(path string, assumeLatin1 bool) ([]byte, error) {
+// readText returns a file in UTF-8, with line feeds. Only a byte-order mark or a declaration of XML can name another encoding.
+func readText(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil {
-		return nil, err
+		return "", err
 	} else if !info.Mode().IsRegular() || info.Size() > maxFileBytes {
-		return nil, fmt.Errorf("%s: want a file of at most %d MiB", path, maxFileBytes>>20)
+		return "", fmt.Errorf("%s: want a file of at most %d MiB", path, maxFileBytes>>20)
 	}
 	file, err := os.ReadFile(path)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	text, err := textfile.Decode(file)
-	if err == nil {
-		return text, nil
+	if m := declaration.FindSubmatch(file); m != nil && !bytes.HasPrefix(bytes.ToUpper(m[1]), []byte("UTF")) {
+		decoded, err := charset.NewReaderLabel(string(m[1]), bytes.NewReader(file))
+		if err == nil {
+			file, err = io.ReadAll(decoded)
+		}
+		if err != nil {
+			return "", fmt.Errorf("%s: %w: save the file as UTF-8, and declare that", path, err)
+		}
 	}
-	if text == nil || bytes.IndexByte(text, 0) >= 0 || !assumeLatin1 && !declaresLatin1.Match(text) {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	var decoded []byte
-	for _, b := range text {
-		decoded = utf8.AppendRune(decoded, rune(b))
-	}
-	return decoded, nil
+	return foreign.Text(path, file)
 }
 
 func readXML(path string) (*element, error) {
-	const assumeLatin1 = false
-	text, err := readText(path, assumeLatin1)
+	text, err := readText(path)
 	if err != nil {
 		return nil, err
 	}
@@ -174,8 +173,8 @@ func readXML(path string) (*element, error) {
 	return root, nil
 }
 
-func parseXML(path string, text []byte) (*element, error) {
-	d := xml.NewDecoder(strings.NewReader(lineEnds.Replace(string(text))))
+func parseXML(path, text string) (*element, error) {
+	d := xml.NewDecoder(strings.NewReader(text))
 	d.CharsetReader = func(_ string, decoded io.Reader) (io.Reader, error) { return decoded, nil }
 	open := []*element{{}}
 	for {

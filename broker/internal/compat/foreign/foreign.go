@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // AdminListener is the listener of the admin API, which an import adds to the other broker's listeners.
@@ -39,4 +41,28 @@ func Check(path string, c config.Config) error {
 		return fmt.Errorf("%s makes a configuration that is refused: %w", path, err)
 	}
 	return nil
+}
+
+// lineEnds turns every form of a line's end into a line feed.
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// Text returns the content of the file at path in UTF-8, with line feeds.
+func Text(path string, content []byte) (string, error) {
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	return lineEnds.Replace(string(text)), nil
+}
+
+// Lines yields the place NAME:LINE and the trimmed text of each line that is neither empty nor a comment.
+func Lines(name, text string) iter.Seq2[string, string] {
+	return func(yield func(at, line string) bool) {
+		for n, line := range strings.Split(text, "\n") {
+			line = strings.TrimSpace(line)
+			if line != "" && line[0] != '#' && !yield(fmt.Sprintf("%s:%d", name, n+1), line) {
+				return
+			}
+		}
+	}
 }

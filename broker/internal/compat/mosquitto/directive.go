@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
-	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // directive is one line of a configuration: a name and its value.
@@ -33,28 +32,18 @@ type line struct {
 	at   string
 }
 
-// lineEnds turns every form of a line's end into a line feed.
-var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
-
 // readLines returns the lines of a file that are neither empty nor comments.
 func readLines(path string) ([]line, error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	text, err := textfile.Decode(file)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
+	text, err := foreign.Text(path, file)
 	var out []line
-	n := 0
-	for l := range strings.Lines(lineEnds.Replace(string(text))) {
-		n++
-		if l = strings.TrimSpace(l); len(l) > 0 && l[0] != '#' {
-			out = append(out, line{l, fmt.Sprintf("%s:%d", filepath.Base(path), n)})
-		}
+	for at, l := range foreign.Lines(filepath.Base(path), text) {
+		out = append(out, line{l, at})
 	}
-	return out, nil
+	return out, err
 }
 
 // readDirectives reads a configuration and the directory that it includes. Included files include no others.

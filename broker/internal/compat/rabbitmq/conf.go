@@ -7,11 +7,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/internal/textfile"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 )
-
-// lineEnds turns every form of a line's end into a line feed.
-var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 // readText returns the text of a file.
 func readText(path string) (string, error) {
@@ -22,21 +19,12 @@ func readText(path string) (string, error) {
 		}
 		return "", err
 	}
-	if file, err = textfile.Decode(file); err != nil {
-		return "", fmt.Errorf("%s: %w", path, err)
-	}
-	return lineEnds.Replace(string(file)), nil
+	return foreign.Text(path, file)
 }
 
 // eachLine calls a function for the lines of a text that are neither empty nor comments.
 func eachLine(path, text string, do func(at, line string) error) error {
-	n := 0
-	for line := range strings.Lines(text) {
-		n++
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
-		}
-		at := fmt.Sprintf("%s:%d", path, n)
+	for at, line := range foreign.Lines(path, text) {
 		if err := do(at, line); err != nil {
 			return fmt.Errorf("%s: %w", at, err)
 		}
@@ -119,7 +107,7 @@ func (i *importer) include(from, pattern string, depth int) error {
 // valueOf returns a value without its quotes or its comment, and with the values of the variables that it names as $(NAME).
 func (i *importer) valueOf(text string) (value string, err error) {
 	if m := quoted.FindStringSubmatch(text); m != nil {
-		value = lineEnds.Replace(m[1])
+		value = strings.ReplaceAll(m[1], "\r", "\n")
 	} else {
 		value, _, _ = strings.Cut(text, "#")
 		value = strings.TrimSpace(value)

@@ -1,7 +1,6 @@
 package atom
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,10 +9,10 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // A Config is the Config.json of Microsoft's emulator.
@@ -36,7 +35,13 @@ type configured struct {
 
 // ParseConfig checks the text of a file. Errors begin with the file's name, a line and a column. Unknown keys are logged.
 func ParseConfig(file string, text []byte, logger *slog.Logger) (*Config, error) {
-	c := &Config{file: file, text: toUTF8(text), logger: logger, paths: make(map[string]bool)}
+	text, err := textfile.JSON(text)
+	if e, ok := errors.AsType[*textfile.LineError](err); ok {
+		return nil, fmt.Errorf("%s:%d:%d: %w", file, e.Line, e.Column, e.Err)
+	} else if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	c := &Config{file: file, text: text, logger: logger, paths: make(map[string]bool)}
 	root, err := decodeJSON(c.text)
 	if err == nil {
 		err = c.addNamespace(root)
@@ -56,9 +61,8 @@ func (c *Config) locate(n *node, err error) error {
 }
 
 func (c *Config) place(n *node) string {
-	before := c.text[:min(n.offset, len(c.text))]
-	line := before[bytes.LastIndexByte(before, '\n')+1:]
-	return fmt.Sprintf("%s:%d:%d", c.file, 1+bytes.Count(before, []byte("\n")), 1+utf8.RuneCount(line))
+	line, column := textfile.Position(c.text, min(n.offset, len(c.text)))
+	return fmt.Sprintf("%s:%d:%d", c.file, line, column)
 }
 
 // object checks that a node, unless it is nil, is an object with each key once. It logs the keys that are not among the known ones.

@@ -65,8 +65,8 @@ func TestConfigErrors(t *testing.T) {
 		{`"web"`, `"RED"`, "another rule"},
 		{`"MaxDeliveryCount": 3`, `"MaxDeliveryCount": 3, "maxDeliveryCount": 4`, "twice"},
 		{`"Subscriptions": [`, `"Subscriptions": [1,`, "must be an object"},
-		{"ü", "\xfc", "Config.json:20:113: the file is neither"},
-		{"// A", "/* A", "Config.json:2:3:"},
+		{"ü", "\xfc", "Config.json:20:113: byte 0xFC is not UTF-8"},
+		{"// A", "/* A", "Config.json:2:5: the file was cut off"},
 		{"UserConfig", "Config", "no UserConfig.Namespaces"},
 		{`"Namespaces": [`, `"Namespaces": [{},`, "only one namespace"},
 	} {
