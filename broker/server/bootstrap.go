@@ -1,9 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -104,20 +104,8 @@ func (p *provisioner) createUsers(ctx context.Context, users []config.BootstrapU
 
 // applyAll applies changes, and returns the first refusal as an error.
 func (s *Server) applyAll(ctx context.Context, owner string, changes []object.Change) error {
-	return s.applyWith(ctx, owner, changes, hub.ApplyOptions{})
-}
-
-func (s *Server) applyWith(ctx context.Context, owner string, changes []object.Change, o hub.ApplyOptions) error {
-	results, err := management.ApplyAs(ctx, s.hub, s.actor(viaConfiguration), owner, changes, o)
-	if err != nil {
-		return err
-	}
-	for _, r := range results {
-		if r.Outcome == object.Refused || r.Outcome == object.Conflict {
-			return errors.New(r.Message)
-		}
-	}
-	return nil
+	results, err := management.ApplyAs(ctx, s.hub, s.actor(viaConfiguration), owner, changes, hub.ApplyOptions{})
+	return cmp.Or(err, management.RefusalIn(results))
 }
 
 // namesExistingHost reports whether a change is that of a virtual host that exists, possibly with limits or an owner.

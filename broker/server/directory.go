@@ -188,6 +188,18 @@ func makeIdentity(dir string) (string, error) {
 	return n.ID, n.write(dir)
 }
 
+// readRecord decodes a file of JSON, and reports whether the file exists.
+func readRecord(path string, record any) (exists bool, err error) {
+	content, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(content, record)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return true, fmt.Errorf("read %s: %w", path, err)
+	}
+	return err == nil, nil
+}
+
 // writeRecord puts a file of JSON into place whole, or not at all.
 func writeRecord(dir, name string, record any) error {
 	content, err := json.Marshal(record)

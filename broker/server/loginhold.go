@@ -1,11 +1,6 @@
 package server
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -16,16 +11,8 @@ func readLoginHold(configFile string) (hold *object.LoginHold, _ error) {
 	if configFile == "" {
 		return nil, nil
 	}
-	path := filepath.Join(filepath.Dir(configFile), object.LoginHoldFile)
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &hold)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
+	if _, err := readRecord(filepath.Join(filepath.Dir(configFile), object.LoginHoldFile), &hold); err != nil {
+		return nil, err
 	}
 	return hold, nil
 }

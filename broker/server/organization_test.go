@@ -33,7 +33,8 @@ func (o organization) expect(user, request, body string, status int, text string
 	method, path, _ := strings.Cut(request, " ")
 	r := must(http.NewRequestWithContext(o.t.Context(), method, "http://"+o.address("iot")+"/api/v0002/"+path, strings.NewReader(body)))
 	user, password, ok := strings.Cut(user, ":")
-	if r.Close = true; !ok {
+	r.Close = true
+	if !ok {
 		password = "pw"
 	}
 	r.SetBasicAuth(user, password)

@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -75,15 +74,8 @@ type restoreRecord struct {
 const unnamedSource = "a backup"
 
 func readRestoreRecord(dir string) (r restoreRecord, err error) {
-	b, err := os.ReadFile(filepath.Join(dir, restoreFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, &r)
-	}
-	if err != nil {
-		return r, fmt.Errorf("read record of the restore: %w: if the restore has finished, delete %s; otherwise empty the directory and restore again", err, filepath.Join(dir, restoreFile))
+	if _, err := readRecord(filepath.Join(dir, restoreFile), &r); err != nil {
+		return r, fmt.Errorf("%w: if the restore has finished, delete %s; otherwise empty the directory and restore again", err, filepath.Join(dir, restoreFile))
 	}
 	return r, nil
 }
@@ -236,7 +228,7 @@ func (s *Server) holdLinks(ctx context.Context) error {
 
 // removeUnwritten removes records that a crash kept from getting their name.
 func removeUnwritten(dir string) error {
-	names, err := filepath.Glob(filepath.Join(dir, restoreFile+".*"))
+	names, err := filepath.Glob(filepath.Join(dir, partialPrefix+restoreFile+"*"))
 	for _, name := range names {
 		err = errors.Join(err, os.Remove(name))
 	}

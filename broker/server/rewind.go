@@ -2,10 +2,7 @@ package server
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -22,16 +19,9 @@ func (r rewind) write(dir string) error { return writeRecord(dir, rewindFile, r)
 // skipVersions raises the versions of the devices' documents after a rewind. To repeat that after a crash does no harm.
 func (s *Server) skipVersions(ctx context.Context) error {
 	path := filepath.Join(s.options.Config.DataDir, rewindFile)
-	content, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	var r rewind
-	if err == nil {
-		err = json.Unmarshal(content, &r)
-	}
-	if err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
+	if exists, err := readRecord(path, &r); !exists || err != nil {
+		return err
 	}
 	for _, v := range s.hub.VirtualHosts() {
 		if v.Dialect() == nil && v.Documents().Len() == 0 {
