@@ -48,6 +48,17 @@ func (r *Request) Decode(into any) error {
 	return nil
 }
 
+// WithBody returns an operation that decodes the body of a call for a function.
+func WithBody[C interface{ Decode(into any) error }, T any](serve func(C, T) (any, error)) func(C) (any, error) {
+	return func(c C) (any, error) {
+		var in T
+		if err := c.Decode(&in); err != nil {
+			return nil, err
+		}
+		return serve(c, in)
+	}
+}
+
 // IsUndecided reports whether an error says nothing about a request, which may even have taken effect. A request over MQTT then gets neither a
 // response nor an acknowledgement, so that its client sends it again.
 func IsUndecided(err error) bool {

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -25,8 +24,8 @@ type Imported struct {
 	Config config.Config
 	// Objects are in the order in which they can be applied.
 	Objects []object.Object
-	// Skipped are the settings that were not imported. Translated settings have another form or effect. Neither has passwords.
-	Skipped, Translated []client.Skipped
+	// The report has no passwords.
+	foreign.Report
 }
 
 // Import reads a configuration and the files that belong to it. Placeholders that no file defines are looked up in the environment.
@@ -88,28 +87,15 @@ type importer struct {
 // name returns the configuration's name for reports that concern no single line of it.
 func (i *importer) name() string { return filepath.Base(i.path) }
 
-func (i *importer) skip(at any, format string, args ...any) { note(&i.out.Skipped, at, format, args) }
-
-func (i *importer) translate(at any, format string, args ...any) {
-	note(&i.out.Translated, at, format, args)
-}
-
 // refuse reports a security setting that cannot be applied, which ends the import.
 func (i *importer) refuse(e *element, name string, why any) {
 	i.errs = append(i.errs, fmt.Errorf("%s %s restricts access and cannot be applied: %v", e.place(), name, why))
 }
 
-// note adds an item to a report, once. At is a text or an element.
-func note(items *[]client.Skipped, at any, format string, args []any) {
-	if item := (client.Skipped{What: fmt.Sprint(at), Why: fmt.Sprintf(format, args...)}); !slices.Contains(*items, item) {
-		*items = append(*items, item)
-	}
-}
-
 // drop reports an element with all that it contains.
 func (i *importer) drop(e *element, format string, args ...any) {
 	e.readAll()
-	i.skip(e, format, args...)
+	i.out.Skip(e, format, args...)
 }
 
 // lock reports something that may restrict clients in an unknown way.
@@ -118,7 +104,7 @@ func (i *importer) lock(at any, why string) {
 		e.readAll()
 	}
 	i.isLocked = true
-	i.skip(at, "%s. It may restrict clients, so no one gets any rights: set them yourself, or import a copy without it", why)
+	i.out.Skip(at, "%s. It may restrict clients, so no one gets any rights: set them yourself, or import a copy without it", why)
 }
 
 // add adds an object unless it exists, and reports whether it exists now. It reports an object that the broker would refuse.
@@ -138,7 +124,7 @@ func (i *importer) add(at any, kind object.Kind, name string, spec any) bool {
 		err = errPlaceholder
 	}
 	if err != nil {
-		i.skip(at, "the %s is left out: %v", kind, err)
+		i.out.Skip(at, "the %s is left out: %v", kind, err)
 		return false
 	}
 	i.added[o.Key], i.out.Objects = true, append(i.out.Objects, o)

@@ -30,7 +30,7 @@ func (i *importer) artemis(root, core *element) error {
 	}
 	a.isVersion1 = slices.ContainsFunc(root.children, func(e *element) bool { return e.name == "jms" })
 	if a.delimiter != "." {
-		i.skip(syntax, "words are separated by dots, so of all matches only %s is imported: rename the addresses", a.rest)
+		i.out.Skip(syntax, "words are separated by dots, so of all matches only %s is imported: rename the addresses", a.rest)
 	}
 	for _, e := range core.all("acceptors", "acceptor") {
 		i.acceptor(e)
@@ -77,7 +77,7 @@ func (a *artemis) address(e *element) {
 		r, ok := a.declare(name, q)
 		p, isExact := parsePattern(name, a.one, a.rest)
 		if ok && !isExact {
-			a.skip(q, "it gets no messages: the wildcards of its address must be whole words, with %s at the end", a.rest)
+			a.out.Skip(q, "it gets no messages: the wildcards of its address must be whole words, with %s at the end", a.rest)
 		} else if ok {
 			a.bind(topicExchange, p.key(), r)
 		}
@@ -93,7 +93,7 @@ func (a *artemis) address(e *element) {
 	switch p, _ := parsePattern(name, a.one, a.rest); {
 	case len(routes) == 0, len(routes) == 1 && hasOwn && !filters:
 	case hasOwn || !p.isLiteral() || len(routes) > 1 && filters:
-		a.skip(e, "its filters and other queues are left out, so all messages stay in the queue that they are sent to: use a multicast address, or selectors")
+		a.out.Skip(e, "its filters and other queues are left out, so all messages stay in the queue that they are sent to: use a multicast address, or selectors")
 	case len(routes) == 1:
 		a.forwards[name] = &forward{at: e, routes: routes}
 	default:
@@ -113,13 +113,13 @@ func (a *artemis) declare(address string, e *element) (route, bool) {
 	if n, _ := a.number(e, "max-consumers"); e.isTrue("exclusive") || n == 1 {
 		arguments["x-single-active-consumer"] = true
 	} else if n > 1 {
-		a.skip(e, "max-consumers is left out: a queue has one active consumer, or any number")
+		a.out.Skip(e, "max-consumers is left out: a queue has one active consumer, or any number")
 	}
 	if n, _ := a.number(e, "ring-size"); n > 0 {
 		arguments["x-max-length"], arguments["x-overflow"] = n, "drop-head"
 	}
 	if e.isFalse("durable") {
-		a.translate(e, "the queue is durable")
+		a.out.Translate(e, "the queue is durable")
 	}
 	a.queues = append(a.queues, declaredQueue{address, r.queue})
 	return r, a.queue(e, r.queue, arguments)
@@ -148,7 +148,7 @@ func (a *artemis) divert(e *element) {
 		} else if kind == "MULTICAST" || kind != "ANYCAST" && a.multicast[to] && !a.anycast[to] {
 			to = a.toTopic(e, to)
 		} else if !a.anycast[to] {
-			a.translate(e, "%q is not declared, and is taken for a queue", to)
+			a.out.Translate(e, "%q is not declared, and is taken for a queue", to)
 		}
 		routes = append(routes, route{e, to, selector})
 	}
@@ -162,7 +162,7 @@ func (a *artemis) divert(e *element) {
 			a.bind(topicExchange, p.key(), r)
 		}
 		if isExclusive {
-			a.translate(e, "the queues and subscribers of %q also get its messages, as with exclusive=false", from)
+			a.out.Translate(e, "the queues and subscribers of %q also get its messages, as with exclusive=false", from)
 		}
 	}
 }

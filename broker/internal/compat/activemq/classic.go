@@ -53,7 +53,7 @@ func (i *importer) virtualDestinations(all *element) {
 		*topics = append(*topics, t)
 	}
 	if len(*topics) == 0 {
-		i.translate(all, "without a virtualTopic, the default VirtualTopic.> with the prefix Consumer.*. applies")
+		i.out.Translate(all, "without a virtualTopic, the default VirtualTopic.> with the prefix Consumer.*. applies")
 	}
 	for _, e := range all.all("compositeQueue") {
 		name := e.get("name")
@@ -73,7 +73,7 @@ func (i *importer) virtualDestinations(all *element) {
 			i.bind(topicExchange, p.key(), r)
 		}
 		if !e.isFalse("forwardOnly") {
-			i.translate(e, "users who may read the topic also get its messages, as with forwardOnly=false")
+			i.out.Translate(e, "users who may read the topic also get its messages, as with forwardOnly=false")
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (i *importer) policyMap(policies *element) {
 			if o.covers(e.pattern) && !e.covers(o.pattern) {
 				wider, hides = wider+1, hides || len(o.definition) > 0
 			} else if !e.covers(o.pattern) && e.overlaps(o.pattern) && len(e.definition) > 0 {
-				i.translate(e.at, "it overlaps with the entry at %s: check the priorities of both policies", o.at.place())
+				i.out.Translate(e.at, "it overlaps with the entry at %s: check the priorities of both policies", o.at.place())
 			}
 		}
 		if len(e.definition) == 0 && hides {
@@ -160,13 +160,13 @@ func (i *importer) policyEntry(e *element, p pattern) object.Arguments {
 				prefix = "ActiveMQ.DLQ.Queue."
 			}
 			if s.isFalse("useQueueForQueueMessages") {
-				i.translate(s, "dead letters go to a queue, and not to a topic")
+				i.out.Translate(s, "dead letters go to a queue, and not to a topic")
 			}
 			if name := prefix + p.key() + suffix; p.isLiteral() && i.queue(s, name, nil) {
 				deadLettersTo(definition, "", name)
 			} else {
 				definition["dead-letter-queue"] = true
-				i.translate(s, "the dead letters of a queue Q are in Q%s, and not in %sQ%s: change their consumers", object.DeadLetterSuffix, prefix, suffix)
+				i.out.Translate(s, "the dead letters of a queue Q are in Q%s, and not in %sQ%s: change their consumers", object.DeadLetterSuffix, prefix, suffix)
 			}
 		case "discarding":
 			discardDeadLetters(definition)
@@ -215,7 +215,7 @@ func (i *importer) classicAccess(broker *element) error {
 	case login == nil && authorization == nil:
 		return i.open(i.name())
 	case login == nil:
-		i.skip(authorization, "no plug-in for authentication is imported, so there are no users: add them, and give them roles")
+		i.out.Skip(authorization, "no plug-in for authentication is imported, so there are no users: add them, and give them roles")
 	case login.name == "simpleAuthenticationPlugin":
 		for _, e := range login.all("users", "authenticationUser") {
 			i.addUser(e, e.get("username"), e.get("password"), list(e.get("groups")))
@@ -261,7 +261,7 @@ func (i *importer) authorizationMap(plugin *element) map[string]*rights {
 	each := func(e *element, action string, add func(*rights)) {
 		for _, group := range list(e.get(action)) {
 			if hasPlaceholder(group) {
-				i.skip(e, "%s gets no rights: %v", group, errPlaceholder)
+				i.out.Skip(e, "%s gets no rights: %v", group, errPlaceholder)
 				continue
 			}
 			groups[group] = cmp.Or(groups[group], new(rights))
@@ -333,9 +333,9 @@ func (i *importer) allowVirtualTopics(at *element, group string, g *rights) {
 			case covers(g.subscribe, topics):
 			case covers(g.configure, queues):
 				g.subscribe = append(g.subscribe, rule{topics, true})
-				i.translate(at, "group %s may also subscribe to %s, since it may create and read queues of those virtual topics", group, topics.key())
+				i.out.Translate(at, "group %s may also subscribe to %s, since it may create and read queues of those virtual topics", group, topics.key())
 			default:
-				i.translate(at, "the queues %s get no messages of virtual topics until a user that may subscribe to %s has used them, which group %s may not", queues.key(), topics.key(), group)
+				i.out.Translate(at, "the queues %s get no messages of virtual topics until a user that may subscribe to %s has used them, which group %s may not", queues.key(), topics.key(), group)
 			}
 		}
 	}

@@ -86,10 +86,10 @@ func (i *importer) acceptor(e *element) {
 		scheme = served[0]
 	}
 	if len(protocols) == 0 || len(served) < len(protocols) {
-		i.skip(e, "the protocols Core and HornetQ do not exist: connect their clients by AMQP 1.0 (Qpid JMS) or OpenWire")
+		i.out.Skip(e, "the protocols Core and HornetQ do not exist: connect their clients by AMQP 1.0 (Qpid JMS) or OpenWire")
 	}
 	if len(served) > 1 && len(served) < 4 {
-		i.translate(e, "the listener serves AMQP, MQTT, OpenWire and STOMP, and not only %s", strings.Join(served, ", "))
+		i.out.Translate(e, "the listener serves AMQP, MQTT, OpenWire and STOMP, and not only %s", strings.Join(served, ", "))
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address += ":61616"
@@ -117,13 +117,13 @@ func (i *importer) listen(e *element, scheme, address string, isSecure bool, par
 	c.Listeners = append(c.Listeners, listener)
 	if isSecure {
 		c.TLS.CertFile, c.TLS.KeyFile = certFile, keyFile
-		i.skip("key store", "the broker reads PEM: export the certificate to %s and its key to %s, or change tls.certFile and tls.keyFile", certFile, keyFile)
+		i.out.Skip("key store", "the broker reads PEM: export the certificate to %s and its key to %s, or change tls.certFile and tls.keyFile", certFile, keyFile)
 		maps.DeleteFunc(parameters, func(name, _ string) bool {
 			return strings.HasPrefix(name, "keyStore") || strings.HasPrefix(name, "trustStore")
 		})
 		if isOn(take(parameters, "needClientAuth")) {
 			c.TLS.ClientCAFile, c.TLS.RequireClientCert, c.Auth.CertificateName = clientCAFile, true, config.CertificateNone
-			i.skip("trust store", "the broker reads PEM: export the authorities to %s; clients of all listeners with TLS need a certificate", clientCAFile)
+			i.out.Skip("trust store", "the broker reads PEM: export the authorities to %s; clients of all listeners with TLS need a certificate", clientCAFile)
 		}
 		if parameters["enabledProtocols"] == "TLSv1.3" {
 			c.TLS.MinVersion = strings.TrimPrefix(take(parameters, "enabledProtocols"), "TLSv")
@@ -131,7 +131,7 @@ func (i *importer) listen(e *element, scheme, address string, isSecure bool, par
 		i.restrictTLS(e, parameters)
 	}
 	if len(parameters) > 0 {
-		i.skip(e, "listeners have no options, so these are left out: %s; see the keys limits and tls", strings.Join(slices.Sorted(maps.Keys(parameters)), ", "))
+		i.out.Skip(e, "listeners have no options, so these are left out: %s; see the keys limits and tls", strings.Join(slices.Sorted(maps.Keys(parameters)), ", "))
 	}
 }
 
@@ -168,9 +168,9 @@ func (i *importer) restrictTLS(e *element, parameters map[string]string) {
 	if tls12, _ := (config.TLS{CipherSuites: suites}).Suites(); tls12 == nil { // no client of TLS 1.2 finds a suite there
 		t.MinVersion = "1.3"
 	}
-	i.translate(e, "%s applies to all listeners with TLS", name)
+	i.out.Translate(e, "%s applies to all listeners with TLS", name)
 	if len(lacking) > 0 {
-		i.translate(e, "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
+		i.out.Translate(e, "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
 	}
 }
 
@@ -186,6 +186,6 @@ func (i *importer) finishListeners() {
 			u.Scheme += "s"
 		}
 		c.Listeners = append(c.Listeners, u.String())
-		i.translate(i.name(), "the dialect activemq needs a listener for OpenWire or STOMP, so %s is added for this machine", u)
+		i.out.Translate(i.name(), "the dialect activemq needs a listener for OpenWire or STOMP, so %s is added for this machine", u)
 	}
 }

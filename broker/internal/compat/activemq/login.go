@@ -35,7 +35,7 @@ func (i *importer) addUser(at any, name, password string, groups []string) {
 		u.password = password
 	}
 	if i.users[name] = u; why != "" {
-		i.skip(at, "%s: user %q cannot log in; write the password in clear into a copy of the file, and import that", why, name)
+		i.out.Skip(at, "%s: user %q cannot log in; write the password in clear into a copy of the file, and import that", why, name)
 	}
 }
 
@@ -97,7 +97,7 @@ func parseDomain(text, domain string) (modules []loginModule, err error) {
 func (i *importer) jaas(at any, domain string) error {
 	path, err := locate(i.path, "login.config")
 	if err != nil {
-		i.skip(at, "there are no users: %v, with the files that it names", err)
+		i.out.Skip(at, "there are no users: %v, with the files that it names", err)
 		return nil
 	}
 	text, err := readText(path)
@@ -106,7 +106,7 @@ func (i *importer) jaas(at any, domain string) error {
 	}
 	modules, err := parseDomain(text, domain)
 	if err != nil {
-		i.skip(at, "there are no users: %v", err)
+		i.out.Skip(at, "there are no users: %v", err)
 	}
 	modules = slices.DeleteFunc(modules, func(m loginModule) bool { return m.class == "AuditLoginModule" })
 	hasUsers := false
@@ -123,15 +123,15 @@ func (i *importer) jaas(at any, domain string) error {
 		case m.class == "GuestLoginModule" && !isBarred && (m.flag == "sufficient" || !slices.ContainsFunc(modules[n+1:], loginModule.isMandatory)):
 			i.guest = &user{at: at, groups: []string{cmp.Or(m.option("guest.group", "guest.role"), "guests")}}
 			i.anyName = !strings.EqualFold(m.options["credentialsInvalidate"], "true")
-			i.translate(at, "guests have the rights of the user %s; a user with a wrong password is refused", anonymous)
+			i.out.Translate(at, "guests have the rights of the user %s; a user with a wrong password is refused", anonymous)
 			if i.anyName && n < len(modules)-1 {
-				i.skip(at, "it admits every client, so the later modules are left out: add their users with \"turnstone users add\"")
+				i.out.Skip(at, "it admits every client, so the later modules are left out: add their users with \"turnstone users add\"")
 				return nil
 			}
 		case m.isMandatory():
 			i.lock(at, "the module has no counterpart, but auth.sources has LDAP, tokens and certificates")
 		default:
-			i.skip(at, "the module is left out, so its users cannot log in: add them, or use auth.sources for LDAP, tokens and certificates")
+			i.out.Skip(at, "the module is left out, so its users cannot log in: add them, or use auth.sources for LDAP, tokens and certificates")
 		}
 	}
 	return nil
@@ -159,7 +159,7 @@ func (i *importer) propertyUsers(at string, m loginModule) error {
 			if u := i.users[name]; u != nil && !strings.Contains(p.key, ",") {
 				u.groups = append(u.groups, p.key)
 			} else if name != "" {
-				i.skip(p.at, "%q is no user, so it is left out of %q: check its spelling and the blanks around it", name, p.key)
+				i.out.Skip(p.at, "%q is no user, so it is left out of %q: check its spelling and the blanks around it", name, p.key)
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func (i *importer) expand(at *element, text string) string {
 			}
 			if !found && hasDefault {
 				if value, found = fallback, true; at != nil {
-					i.translate(at.place()+" ${"+name+"}", "its default is used: if the broker ran with another value, set the environment variable of that name")
+					i.out.Translate(at.place()+" ${"+name+"}", "its default is used: if the broker ran with another value, set the environment variable of that name")
 				}
 			}
 			if size += len(value); !found || size > maxExpandedBytes {
@@ -129,7 +129,7 @@ func (i *importer) loadPlaceholders(root *element) error {
 func (i *importer) propertiesAt(at any, named string) ([]property, error) {
 	path, err := locate(i.path, named)
 	if err != nil {
-		i.skip(at, "%v", err)
+		i.out.Skip(at, "%v", err)
 		return nil, nil
 	}
 	return readProperties(path)

@@ -37,7 +37,7 @@ func (i *importer) grant(rolesOf func(groups []string) []string) error {
 	a := &i.out.Config.Auth
 	if a.Anonymous = "never"; i.guest != nil && !i.isLocked {
 		if u := i.users[anonymous]; u != nil {
-			i.skip(u.at, "the name %s is reserved for clients without a name: the user is left out, so give it another name", anonymous)
+			i.out.Skip(u.at, "the name %s is reserved for clients without a name: the user is left out, so give it another name", anonymous)
 		}
 		i.users[anonymous], a.Anonymous = i.guest, "always"
 		if i.anyName {
@@ -61,7 +61,7 @@ func (i *importer) grant(rolesOf func(groups []string) []string) error {
 			permission.Roles = append(permission.Roles, object.RoleAssignment{Name: role})
 		}
 		if len(permission.Roles) == 0 {
-			i.translate(u.at, "no group of user %q has a right, so it can only connect", name)
+			i.out.Translate(u.at, "no group of user %q has a right, so it can only connect", name)
 		}
 		i.add(u.at, object.KindPermission, name, permission)
 	}
@@ -108,7 +108,7 @@ func (i *importer) parts(role string, rules []rule, further []string) (parts []s
 	alternatives, ok := expressions(rules, reserved.Prefixes)
 	fits := func(alternatives ...string) bool { return len(anchored(alternatives)) <= regular.MaxLength }
 	if !ok || slices.ContainsFunc(alternatives, func(a string) bool { return !fits(a) }) {
-		i.skip(role, "its rights on queues have too many exceptions, so some are left out: add them with \"turnstone roles set\"")
+		i.out.Skip(role, "its rights on queues have too many exceptions, so some are left out: add them with \"turnstone roles set\"")
 	}
 	var part []string
 	for _, a := range slices.Concat(alternatives, further) {
@@ -147,10 +147,10 @@ func topicRules(publish, subscribe []rule) []object.RoleRule {
 // checkGrant reports the names of a pattern for which no role can have rights.
 func (i *importer) checkGrant(at *element, p pattern, forQueues, forTopics bool) {
 	if forQueues && reserved.Is(p.key()) {
-		i.skip(at, "such names of queues are the broker's own, so no one gets rights for them: rename the queues")
+		i.out.Skip(at, "such names of queues are the broker's own, so no one gets rights for them: rename the queues")
 	}
 	if _, isExact := p.filter(); forTopics && !isExact {
-		i.skip(at, "the rules for topics cannot have +, #, %%u or %%c in a word, so no one gets rights for these topics: rename them")
+		i.out.Skip(at, "the rules for topics cannot have +, #, %%u or %%c in a word, so no one gets rights for these topics: rename them")
 	}
 }
 
@@ -160,6 +160,6 @@ func (i *importer) open(at any) error {
 		return i.grant(nil)
 	}
 	i.out.Config.Auth.Anonymous, i.out.Config.Auth.UnknownUsers = "always", anonymous
-	i.translate(at, "there is no authentication, so every client may use all queues and topics: to end that, add users and set auth.anonymous to never")
+	i.out.Translate(at, "there is no authentication, so every client may use all queues and topics: to end that, add users and set auth.anonymous to never")
 	return nil
 }

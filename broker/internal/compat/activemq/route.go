@@ -44,11 +44,11 @@ var coreIdentifier = regexp.MustCompile(`\bAMQ(Priority|Expiration|Durable|Times
 // bind adds a binding for a route, and its queue.
 func (i *importer) bind(exchange, key string, r route) {
 	if name := coreIdentifier.FindString(r.selector); name != "" {
-		i.skip(r.at, "selectors do not have %s, so %q gets no messages: bind it with a JMS selector", name, r.queue)
+		i.out.Skip(r.at, "selectors do not have %s, so %q gets no messages: bind it with a JMS selector", name, r.queue)
 		return
 	}
 	if hasPlaceholder(key + r.selector) {
-		i.skip(r.at, "%q gets no messages: %v", r.queue, errPlaceholder)
+		i.out.Skip(r.at, "%q gets no messages: %v", r.queue, errPlaceholder)
 		return
 	}
 	spec := object.BindingSpec{Source: exchange, DestinationType: object.DestinationQueue, Destination: r.queue, RoutingKey: key}
@@ -70,7 +70,7 @@ func (i *importer) finishForwards() {
 		exchange := reserved.Forward + "queue/" + name
 		if i.add(f.at, object.KindExchange, exchange, object.ExchangeSpec{Type: cmp.Or(f.exchange, object.ExchangeFanout), Durable: true}) &&
 			i.queue(f.at, name, object.Arguments{object.ForwardExchange: exchange}) {
-			i.translate(f.at, "the queue %q forwards its messages through the exchange %q; consume from the queues behind it", name, exchange)
+			i.out.Translate(f.at, "the queue %q forwards its messages through the exchange %q; consume from the queues behind it", name, exchange)
 			for _, r := range f.routes {
 				i.bind(exchange, "", r)
 			}
@@ -83,7 +83,7 @@ func (i *importer) number(e *element, name string) (int64, bool) {
 	text := e.get(name)
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil && text != "" {
-		i.skip(e, "%s is left out: want a whole number, and not %q", name, text)
+		i.out.Skip(e, "%s is left out: want a whole number, and not %q", name, text)
 	}
 	return n, err == nil
 }
@@ -101,7 +101,7 @@ func discardDeadLetters(definition object.Arguments) {
 // policy adds a policy for the queues that match a pattern and begin with none of the prefixes.
 func (i *importer) policy(at any, name string, p pattern, prefixes []string, priority int, definition object.Arguments) {
 	if alternatives, _ := expressions([]rule{{p, true}}, prefixes); len(alternatives) == 0 {
-		i.skip(at, "such names of queues are the broker's own: rename the queues")
+		i.out.Skip(at, "such names of queues are the broker's own: rename the queues")
 	} else {
 		i.add(at, object.KindPolicy, name, object.PolicySpec{Pattern: anchored(alternatives), ApplyTo: object.ApplyToQueues, Priority: priority, Definition: definition})
 	}

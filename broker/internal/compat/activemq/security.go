@@ -114,7 +114,7 @@ func (a *artemis) securitySettings() (settings []securitySetting) {
 		for _, permission := range e.all("permission") {
 			t, roles := permission.get("type"), list(permission.get("roles"))
 			if slices.ContainsFunc(roles, hasPlaceholder) {
-				a.skip(e, "a role gets no rights: %v", errPlaceholder)
+				a.out.Skip(e, "a role gets no rights: %v", errPlaceholder)
 			}
 			s.roles[t] = append(s.roles[t], slices.DeleteFunc(roles, hasPlaceholder)...)
 		}
@@ -135,7 +135,7 @@ func (a *artemis) reportPartial(e *element, s securitySetting) {
 	check := func(has string, needs []string, format string) {
 		lacking := slices.DeleteFunc(slices.Clone(s.roles[has]), func(role string) bool { return s.allows([]string{role}, needs...) })
 		if len(lacking) > 0 {
-			a.skip(e, format, strings.Join(lacking, ", "))
+			a.out.Skip(e, format, strings.Join(lacking, ", "))
 		}
 	}
 	check("browse", []string{"consume"}, "the right to browse includes consuming, so %s cannot browse: grant read if that is acceptable")
@@ -143,7 +143,7 @@ func (a *artemis) reportPartial(e *element, s securitySetting) {
 	check("createDurableQueue", configuring, "the right to create queues includes deleting them and creating addresses, so %s cannot create any: declare the queues, or grant configure")
 	check("deleteDurableQueue", []string{"createDurableQueue"}, "the right to delete queues includes creating them, so %s cannot delete any: grant configure if that is acceptable")
 	if len(s.roles["manage"])+len(s.roles["view"])+len(s.roles["edit"]) > 0 {
-		a.skip(e, "manage, view and edit grant nothing: give administrators the tag administrator or monitoring")
+		a.out.Skip(e, "manage, view and edit grant nothing: give administrators the tag administrator or monitoring")
 	}
 }
 

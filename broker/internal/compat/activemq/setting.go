@@ -47,7 +47,7 @@ func (a *artemis) addressSettings() {
 		a.policy(s.at, "addresses "+s.key(), s.pattern, nil, len(settings)-n, a.definition(settings, s.pattern))
 		for _, o := range settings[n+1:] {
 			if o.overlaps(s.pattern) && !o.covers(s.pattern) {
-				a.translate(s.at, "it is not merged with the setting at %s: write a policy for the queues that match both", o.at.place())
+				a.out.Translate(s.at, "it is not merged with the setting at %s: write a policy for the queues that match both", o.at.place())
 			}
 		}
 	}
@@ -97,12 +97,12 @@ func (a *artemis) definition(settings []addressSetting, p pattern) object.Argume
 		d["delayed-retry-type"], d["delayed-retry-min"], d["delayed-retry-max"] = object.RetryAll, delay, delay
 		if factor > 1 {
 			d["delayed-retry-max"] = max(longest, delay)
-			a.translate(m.with("redelivery-delay-multiplier"), "the delay grows by redelivery-delay with each attempt, and not by a factor")
+			a.out.Translate(m.with("redelivery-delay-multiplier"), "the delay grows by redelivery-delay with each attempt, and not by a factor")
 		}
 	}
 	if ttl, longest := number("expiry-delay", -1), number("max-expiry-delay", -1); ttl >= 0 {
 		d["message-ttl"] = ttl
-		a.translate(m.with("expiry-delay"), "expiry-delay also limits messages that have a later expiry of their own")
+		a.out.Translate(m.with("expiry-delay"), "expiry-delay also limits messages that have a later expiry of their own")
 	} else if longest >= 0 {
 		d["message-ttl"] = longest
 	}
@@ -118,7 +118,7 @@ func (a *artemis) definition(settings []addressSetting, p pattern) object.Argume
 	}
 	for _, name := range []string{"auto-create-queues", "auto-create-addresses", "auto-create-jms-queues", "auto-create-jms-topics"} {
 		if m.get(name) == "false" {
-			a.skip(m.with(name), "queues are created on first use: to prevent that, remove configure from the roles")
+			a.out.Skip(m.with(name), "queues are created on first use: to prevent that, remove configure from the roles")
 		}
 	}
 	return d
@@ -135,7 +135,7 @@ func (a *artemis) deadLetters(m merged, d object.Arguments) {
 	case expired == "":
 		d["dead-letter-expired"] = false
 	case expired != failed:
-		a.translate(at, "a queue has one destination for failed and expired messages: both go to %q, and x-death has the reason", to)
+		a.out.Translate(at, "a queue has one destination for failed and expired messages: both go to %q, and x-death has the reason", to)
 	}
 	if a.multicast[to] && !a.anycast[to] {
 		deadLettersTo(d, topicExchange, to)
@@ -157,15 +157,15 @@ func (a *artemis) limits(m merged, d object.Arguments, messages, ring int64) {
 			bytes = min(bytes, 1<<32) << (10 * (1 + strings.Index("kmg", unit)))
 		}
 	} else if size != "" {
-		a.skip(m.with("max-size-bytes"), "max-size-bytes is left out: want a size such as 10MB, and not %q", size)
+		a.out.Skip(m.with("max-size-bytes"), "max-size-bytes is left out: want a size such as 10MB, and not %q", size)
 	}
 	switch {
 	case ring > 0:
 		d["max-length"], d["overflow"] = ring, "drop-head"
-		a.translate(m.with("default-ring-size"), "the ring is the only limit, and the messages that it drops are dead letters")
+		a.out.Translate(m.with("default-ring-size"), "the ring is the only limit, and the messages that it drops are dead letters")
 	case bytes <= 0 && messages <= 0:
 	case whenFull == "PAGE":
-		a.translate(cmp.Or(m.with("max-size-bytes"), m.with("max-size-messages")), "with PAGE the size limits no queue: persistent messages are on disk")
+		a.out.Translate(cmp.Or(m.with("max-size-bytes"), m.with("max-size-messages")), "with PAGE the size limits no queue: persistent messages are on disk")
 	default:
 		if d["overflow"] = "reject-publish"; bytes > 0 {
 			d["max-length-bytes"] = bytes
@@ -173,6 +173,6 @@ func (a *artemis) limits(m merged, d object.Arguments, messages, ring int64) {
 		if messages > 0 {
 			d["max-length"] = messages
 		}
-		a.translate(m.with("address-full-policy"), "the limit of %s applies to each queue, and a full queue refuses messages", whenFull)
+		a.out.Translate(m.with("address-full-policy"), "the limit of %s applies to each queue, and a full queue refuses messages", whenFull)
 	}
 }

@@ -84,7 +84,7 @@ func (i *importer) reportUnread(root *element) {
 	visit(root)
 	for n, r := range remedies {
 		if len(items[n]) > 0 {
-			i.skip(strings.Join(items[n], ", "), "%s", r.why)
+			i.out.Skip(strings.Join(items[n], ", "), "%s", r.why)
 		}
 	}
 }

@@ -171,13 +171,35 @@ func (d *Dialect) Serve(r *deviceapi.Request) (deviceapi.Response, error) {
 	return response, nil
 }
 
-// decode reads the body, which may be empty.
-func (r *call) decode(into any) error {
+// Decode reads the body, which may be empty.
+func (r *call) Decode(into any) error {
 	if len(r.Content) == 0 {
 		return nil
 	}
-	return r.Decode(into)
+	return r.Request.Decode(into)
 }
+
+// withStored returns an adapter for the operations on the object that the path names in a table.
+func withStored[T any](table func(*call) *document.Table[T]) func(func(*call, *T) (any, error)) func(*call) (any, error) {
+	return func(serve func(*call, *T) (any, error)) func(*call) (any, error) {
+		return func(r *call) (any, error) {
+			stored, err := table(r).Get(r.ctx, r.args[0])
+			if err != nil {
+				return nil, err
+			}
+			return serve(r, stored)
+		}
+	}
+}
+
+var (
+	withThing    = withStored(func(r *call) *document.Table[registry.Device] { return &r.registry.Devices })
+	withType     = withStored(func(r *call) *document.Table[registry.Type] { return &r.registry.Types })
+	withGroup    = withStored(func(r *call) *document.Table[registry.Group] { return &r.registry.Groups })
+	withPolicy   = withStored(func(r *call) *document.Table[registry.Policy] { return &r.registry.Policies })
+	withTemplate = withStored(func(r *call) *document.Table[registry.Template] { return &r.registry.Templates })
+	withJob      = withStored(func(r *call) *document.Table[job.Job] { return &r.Fleet.Jobs.Table })
+)
 
 func (r *call) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
 

@@ -8,18 +8,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
 var certificateOperations = operations{
-	"CreateKeysAndCertificate": createKeys, "CreateCertificateFromCsr": createFromRequest,
-	"RegisterCertificate": registerCertificate, "RegisterCertificateWithoutCA": registerCertificate,
+	"CreateKeysAndCertificate": createKeys, "CreateCertificateFromCsr": deviceapi.WithBody(createFromRequest),
+	"RegisterCertificate": deviceapi.WithBody(registerCertificate), "RegisterCertificateWithoutCA": deviceapi.WithBody(registerCertificate),
 	"DescribeCertificate": describeCertificate, "UpdateCertificate": updateCertificate, "DeleteCertificate": deleteCertificate,
 	"ListCertificates": listCertificates, "AttachThingPrincipal": attachPrincipal, "DetachThingPrincipal": detachPrincipal,
-	"ListThingPrincipals": listPrincipals, "ListThingPrincipalsV2": listPrincipalsV2,
-	"ListPrincipalThings": listThingsOfPrincipal, "ListPrincipalThingsV2": listThingsOfPrincipalV2,
+	"ListThingPrincipals": listPrincipals, "ListThingPrincipalsV2": listPrincipalsV2, "ListPrincipalThings": listThingsOfPrincipal,
+	"ListPrincipalThingsV2": listThingsOfPrincipalV2,
 }
 
 const (
@@ -69,25 +70,21 @@ func createKeys(r *call) (any, error) {
 	return out, err
 }
 
-func createFromRequest(r *call) (any, error) {
-	var in struct {
-		Request string `json:"certificateSigningRequest"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type signingRequest struct {
+	Request string `json:"certificateSigningRequest"`
+}
+
+func createFromRequest(r *call, in signingRequest) (any, error) {
 	return r.addCertificate(registry.FromRequest(in.Request, r.firstStatus()))
 }
 
-func registerCertificate(r *call) (any, error) {
-	var in struct {
-		Certificate string `json:"certificatePem"`
-		Authority   string `json:"caCertificatePem"`
-		Status      string `json:"status"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type registerCertificateRequest struct {
+	Certificate string `json:"certificatePem"`
+	Authority   string `json:"caCertificatePem"`
+	Status      string `json:"status"`
+}
+
+func registerCertificate(r *call, in registerCertificateRequest) (any, error) {
 	c, err := registry.FromCertificate(in.Certificate, cmp.Or(parseStatus(in.Status), r.firstStatus()))
 	if err == nil && in.Authority != "" {
 		err = checkIssuer(c, in.Authority)

@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
 var groupOperations = operations{
-	"CreateThingGroup": createGroup, "DescribeThingGroup": describeGroup, "UpdateThingGroup": updateGroup, "DeleteThingGroup": deleteGroup,
-	"ListThingGroups": listGroups, "ListThingsInThingGroup": listMembers, "ListThingGroupsForThing": listGroupsOfThing,
-	"AddThingToThingGroup": changeMember(true), "RemoveThingFromThingGroup": changeMember(false), "UpdateThingGroupsForThing": updateGroupsOfThing,
+	"CreateThingGroup": deviceapi.WithBody(createGroup), "DescribeThingGroup": withGroup(describeGroup),
+	"UpdateThingGroup": deviceapi.WithBody(updateGroup), "DeleteThingGroup": deleteGroup, "ListThingGroups": listGroups,
+	"ListThingsInThingGroup": listMembers, "ListThingGroupsForThing": withThing(listGroupsOfThing), "AddThingToThingGroup": changeMember(true),
+	"RemoveThingFromThingGroup": changeMember(false), "UpdateThingGroupsForThing": deviceapi.WithBody(updateGroupsOfThing),
 }
 
 type groupProperties struct {
@@ -27,15 +29,13 @@ func (p groupProperties) applyTo(g *registry.Group) {
 	}
 }
 
-func createGroup(r *call) (any, error) {
-	var in struct {
-		Parent     string          `json:"parentGroupName"`
-		Properties groupProperties `json:"thingGroupProperties"`
-		Tags       tagList         `json:"tags"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type createGroupRequest struct {
+	Parent     string          `json:"parentGroupName"`
+	Properties groupProperties `json:"thingGroupProperties"`
+	Tags       tagList         `json:"tags"`
+}
+
+func createGroup(r *call, in createGroupRequest) (any, error) {
 	want := registry.Group{Name: r.args[0], Meta: in.Tags.meta(), Parent: in.Parent}
 	in.Properties.applyTo(&want)
 	g, err := createOrMatch(r, &r.registry.Groups, want.Name, want, func(g *registry.Group) bool {
@@ -51,11 +51,7 @@ func (r *call) groupReference(name string) any {
 	return fields{"groupName": name, "groupArn": r.arn(kindGroup, name)}
 }
 
-func describeGroup(r *call) (any, error) {
-	g, err := r.registry.Groups.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func describeGroup(r *call, g *registry.Group) (any, error) {
 	names, err := r.registry.AncestorsOf(g)
 	if err != nil {
 		return nil, err
@@ -71,14 +67,12 @@ func describeGroup(r *call) (any, error) {
 	}, nil
 }
 
-func updateGroup(r *call) (any, error) {
-	var in struct {
-		Properties groupProperties `json:"thingGroupProperties"`
-		Version    *uint64         `json:"expectedVersion"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type updateGroupRequest struct {
+	Properties groupProperties `json:"thingGroupProperties"`
+	Version    *uint64         `json:"expectedVersion"`
+}
+
+func updateGroup(r *call, in updateGroupRequest) (any, error) {
 	g, err := r.registry.Groups.Update(r.ctx, r.args[0], func(g *registry.Group) error {
 		in.Properties.applyTo(g)
 		return registry.CheckVersion(in.Version, g.Version)
@@ -155,11 +149,7 @@ func (r *call) firstMembers(groups []string, after string) (names []string, _ er
 	return names, nil
 }
 
-func listGroupsOfThing(r *call) (any, error) {
-	d, err := r.registry.Devices.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func listGroupsOfThing(r *call, d *registry.Device) (any, error) {
 	return pageOfNames(r, "thingGroups", d.Groups, r.groupReference)
 }
 
@@ -173,7 +163,7 @@ func changeMember(joins bool) func(*call) (any, error) {
 			// There are no dynamic groups that it could concern.
 			Override bool `json:"overrideDynamicGroups"`
 		}
-		if err := r.decode(&in); err != nil {
+		if err := r.Decode(&in); err != nil {
 			return nil, err
 		}
 		group, _ := nameIn(in.GroupARN, kindGroup) // empty without an ARN
@@ -188,16 +178,14 @@ func changeMember(joins bool) func(*call) (any, error) {
 	}
 }
 
-func updateGroupsOfThing(r *call) (any, error) {
-	var in struct {
-		Thing    string   `json:"thingName"`
-		Add      []string `json:"thingGroupsToAdd"`
-		Remove   []string `json:"thingGroupsToRemove"`
-		Override bool     `json:"overrideDynamicGroups"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type updateGroupsOfThingRequest struct {
+	Thing    string   `json:"thingName"`
+	Add      []string `json:"thingGroupsToAdd"`
+	Remove   []string `json:"thingGroupsToRemove"`
+	Override bool     `json:"overrideDynamicGroups"`
+}
+
+func updateGroupsOfThing(r *call, in updateGroupsOfThingRequest) (any, error) {
 	r.args = []string{in.Thing}
 	_, err := r.registry.Devices.Update(r.ctx, in.Thing, func(d *registry.Device) error {
 		d.Groups = slices.DeleteFunc(append(d.Groups, in.Add...), func(g string) bool { return slices.Contains(in.Remove, g) })

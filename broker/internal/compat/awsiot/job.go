@@ -6,15 +6,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
 var jobOperations = operations{
-	"CreateJob": createJob, "DescribeJob": describeJob, "GetJobDocument": getJobDocument, "UpdateJob": updateJob, "CancelJob": cancelJob,
-	"DeleteJob": deleteJob, "ListJobs": listJobs, "AssociateTargetsWithJob": addTargets,
-	"DescribeJobExecution": describeExecution, "CancelJobExecution": cancelExecution, "DeleteJobExecution": deleteExecution,
+	"CreateJob": createJob, "DescribeJob": withJob(describeJob), "GetJobDocument": withJob(getJobDocument),
+	"UpdateJob": deviceapi.WithBody(updateJob), "CancelJob": deviceapi.WithBody(cancelJob), "DeleteJob": deleteJob, "ListJobs": listJobs,
+	"AssociateTargetsWithJob": deviceapi.WithBody(addTargets), "DescribeJobExecution": describeExecution,
+	"CancelJobExecution": deviceapi.WithBody(cancelExecution), "DeleteJobExecution": deleteExecution,
 	"ListJobExecutionsForJob": listExecutionsOfJob, "ListJobExecutionsForThing": listExecutionsOfThing,
 }
 
@@ -58,7 +60,7 @@ func createJob(r *call) (_ any, err error) {
 		Timeout     timeoutConfig `json:"timeoutConfig"`
 		Tags        tagList       `json:"tags"`
 	}
-	switch err := r.decode(&in); {
+	switch err := r.Decode(&in); {
 	case err != nil:
 		return nil, err
 	case in.Source != "":
@@ -98,11 +100,7 @@ var countFields = map[job.Status]string{
 	job.TimedOut: "TimedOut", job.Canceled: "Canceled", job.Removed: "Removed",
 }
 
-func describeJob(r *call) (any, error) {
-	j, err := r.Fleet.Jobs.Table.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func describeJob(r *call, j *job.Job) (any, error) {
 	counts, err := r.Fleet.Jobs.Counts(r.ctx, j.ID)
 	details, targets := fields{}, []string{}
 	for status, n := range counts {
@@ -121,22 +119,16 @@ func describeJob(r *call) (any, error) {
 	return fields{"job": out}, err
 }
 
-func getJobDocument(r *call) (any, error) {
-	j, err := r.Fleet.Jobs.Table.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func getJobDocument(r *call, j *job.Job) (any, error) {
 	return fields{"document": j.Document}, nil
 }
 
-func updateJob(r *call) (any, error) {
-	var in struct {
-		Description string        `json:"description"`
-		Timeout     timeoutConfig `json:"timeoutConfig"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type updateJobRequest struct {
+	Description string        `json:"description"`
+	Timeout     timeoutConfig `json:"timeoutConfig"`
+}
+
+func updateJob(r *call, in updateJobRequest) (any, error) {
 	_, err := r.Fleet.Jobs.Table.Update(r.ctx, r.args[0], func(j *job.Job) error {
 		j.Description, j.TimeoutMinutes = cmp.Or(in.Description, j.Description), cmp.Or(in.Timeout.Minutes, j.TimeoutMinutes)
 		return nil
@@ -144,14 +136,12 @@ func updateJob(r *call) (any, error) {
 	return nil, err
 }
 
-func cancelJob(r *call) (any, error) {
-	var in struct {
-		Reason  string `json:"reasonCode"`
-		Comment string `json:"comment"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type cancelJobRequest struct {
+	Reason  string `json:"reasonCode"`
+	Comment string `json:"comment"`
+}
+
+func cancelJob(r *call, in cancelJobRequest) (any, error) {
 	j, err := r.Fleet.Jobs.Cancel(r.ctx, r.args[0], job.Cancellation{Reason: in.Reason, Comment: in.Comment, Force: r.flag("force")})
 	if errcode.CodeOf(err) == errcode.Precondition { // the operation has no exception for it
 		err = invalid("%v", err)
@@ -175,14 +165,12 @@ func listJobs(r *call) (any, error) {
 	})
 }
 
-func addTargets(r *call) (any, error) {
-	var in struct {
-		Targets []string `json:"targets"`
-		Comment string   `json:"comment"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type addTargetsRequest struct {
+	Targets []string `json:"targets"`
+	Comment string   `json:"comment"`
+}
+
+func addTargets(r *call, in addTargetsRequest) (any, error) {
 	things, groups, err := parseTargets(in.Targets)
 	if err != nil {
 		return nil, err
@@ -220,14 +208,12 @@ func checkNumber(e *job.Execution, number *uint64) error {
 	return nil
 }
 
-func cancelExecution(r *call) (any, error) {
-	var in struct {
-		Version *uint64           `json:"expectedVersion"`
-		Details map[string]string `json:"statusDetails"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type cancelExecutionRequest struct {
+	Version *uint64           `json:"expectedVersion"`
+	Details map[string]string `json:"statusDetails"`
+}
+
+func cancelExecution(r *call, in cancelExecutionRequest) (any, error) {
 	return nil, r.Fleet.Jobs.CancelExecution(r.ctx, r.args[0], r.args[1], r.flag("force"), in.Version, in.Details)
 }
 

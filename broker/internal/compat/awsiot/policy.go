@@ -15,13 +15,12 @@ import (
 )
 
 var policyOperations = operations{
-	"CreatePolicy": createPolicy, "GetPolicy": getPolicy, "DeletePolicy": deletePolicy, "ListPolicies": listPolicies,
-	"CreatePolicyVersion": createRevision, "GetPolicyVersion": getPolicy, "DeletePolicyVersion": deleteRevision,
-	"ListPolicyVersions": listRevisions, "SetDefaultPolicyVersion": setCurrentRevision,
-	"AttachPolicy": changeAttachment(true), "DetachPolicy": changeAttachment(false),
-	"AttachPrincipalPolicy": changeAttachment(true), "DetachPrincipalPolicy": changeAttachment(false),
-	"ListAttachedPolicies": listAttachedPolicies, "ListPrincipalPolicies": listAttachedPolicies,
-	"ListTargetsForPolicy": listTargets, "ListPolicyPrincipals": listTargets,
+	"CreatePolicy": createPolicy, "GetPolicy": withPolicy(getPolicy), "DeletePolicy": deletePolicy, "ListPolicies": listPolicies,
+	"CreatePolicyVersion": createRevision, "GetPolicyVersion": withPolicy(getPolicy), "DeletePolicyVersion": deleteRevision,
+	"ListPolicyVersions": withPolicy(listRevisions), "SetDefaultPolicyVersion": setCurrentRevision, "AttachPolicy": changeAttachment(true),
+	"DetachPolicy": changeAttachment(false), "AttachPrincipalPolicy": changeAttachment(true), "DetachPrincipalPolicy": changeAttachment(false),
+	"ListAttachedPolicies": listAttachedPolicies, "ListPrincipalPolicies": listAttachedPolicies, "ListTargetsForPolicy": listTargets,
+	"ListPolicyPrincipals": listTargets,
 }
 
 // A policyRequest has the text of a policy.
@@ -33,7 +32,7 @@ type policyRequest struct {
 }
 
 func (r *call) decodePolicy() (in policyRequest, err error) {
-	if err = r.decode(&in); err == nil {
+	if err = r.Decode(&in); err == nil {
 		in.statements, err = ParsePolicy(in.Document, r.settings)
 	}
 	return in, err
@@ -62,11 +61,7 @@ func (r *call) revision(p *registry.Policy) (*registry.Revision, error) {
 	return nil, errcode.Errorf(errcode.NotFound, "policy %q has no version %.20q", p.Name, r.args[len(r.args)-1])
 }
 
-func getPolicy(r *call) (any, error) {
-	p, err := r.registry.Policies.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func getPolicy(r *call, p *registry.Policy) (any, error) {
 	v, err := r.revision(p)
 	if err != nil {
 		return nil, err
@@ -149,11 +144,7 @@ func setCurrentRevision(r *call) (any, error) {
 	return nil, err
 }
 
-func listRevisions(r *call) (any, error) {
-	p, err := r.registry.Policies.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func listRevisions(r *call, p *registry.Policy) (any, error) {
 	var list []fields
 	for _, v := range slices.Backward(p.Revisions) {
 		list = append(list, fields{"versionId": strconv.Itoa(v.Number), "isDefaultVersion": v.Number == p.Current, "createDate": date(v.Created)})
@@ -170,7 +161,7 @@ func changeAttachment(attaches bool) func(*call) (any, error) {
 		in := struct {
 			Target string `json:"target"`
 		}{r.Header.Get("X-Amzn-Iot-Principal")}
-		if err := r.decode(&in); err != nil {
+		if err := r.Decode(&in); err != nil {
 			return nil, err
 		}
 		policy := r.args[0]

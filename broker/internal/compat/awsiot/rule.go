@@ -63,7 +63,7 @@ type topicRule struct {
 // readRule replaces a spec by the request's. The rule keeps its date, its tags, and the settings that this API does not have.
 func (r *call) readRule(s *object.RuleSpec) error {
 	var in topicRule
-	if err := r.decode(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	if in.Version != "" && in.Version != sqlVersion && in.Version != "beta" {

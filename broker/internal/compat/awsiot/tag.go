@@ -4,12 +4,15 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
-var tagOperations = operations{"ListTagsForResource": listTags, "TagResource": changeTags, "UntagResource": changeTags}
+var tagOperations = operations{
+	"ListTagsForResource": listTags, "TagResource": deviceapi.WithBody(changeTags), "UntagResource": deviceapi.WithBody(changeTags),
+}
 
 type tag struct{ Key, Value string }
 
@@ -73,15 +76,13 @@ func listTags(r *call) (any, error) {
 	return fields{"tags": list}, err
 }
 
-func changeTags(r *call) (any, error) {
-	var in struct {
-		ARN    string   `json:"resourceArn"`
-		Add    tagList  `json:"tags"`
-		Remove []string `json:"tagKeys"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type changeTagsRequest struct {
+	ARN    string   `json:"resourceArn"`
+	Add    tagList  `json:"tags"`
+	Remove []string `json:"tagKeys"`
+}
+
+func changeTags(r *call, in changeTagsRequest) (any, error) {
 	_, err := r.tagsOf(in.ARN, func(m *registry.Meta) {
 		in.Add.applyTo(m)
 		maps.DeleteFunc(m.Tags, func(key, _ string) bool { return slices.Contains(in.Remove, key) })

@@ -6,16 +6,17 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
 var templateOperations = operations{
-	"CreateProvisioningTemplate": createTemplate, "DescribeProvisioningTemplate": describeTemplate, "UpdateProvisioningTemplate": updateTemplate,
-	"DeleteProvisioningTemplate": deleteTemplate, "ListProvisioningTemplates": listTemplates,
-	"CreateProvisioningTemplateVersion": createTemplateVersion, "DescribeProvisioningTemplateVersion": describeTemplateVersion,
-	"DeleteProvisioningTemplateVersion": deleteTemplateVersion, "ListProvisioningTemplateVersions": listTemplateVersions,
-	"RegisterThing": registerThing,
+	"CreateProvisioningTemplate": deviceapi.WithBody(createTemplate), "DescribeProvisioningTemplate": withTemplate(describeTemplate),
+	"UpdateProvisioningTemplate": deviceapi.WithBody(updateTemplate), "DeleteProvisioningTemplate": deleteTemplate,
+	"ListProvisioningTemplates": listTemplates, "CreateProvisioningTemplateVersion": deviceapi.WithBody(createTemplateVersion),
+	"DescribeProvisioningTemplateVersion": withTemplate(describeTemplateVersion), "DeleteProvisioningTemplateVersion": deleteTemplateVersion,
+	"ListProvisioningTemplateVersions": withTemplate(listTemplateVersions), "RegisterThing": deviceapi.WithBody(registerThing),
 }
 
 const fleetProvisioning = "FLEET_PROVISIONING"
@@ -30,19 +31,17 @@ func addVersion(t *registry.Template, body string) error {
 	return err
 }
 
-func createTemplate(r *call) (any, error) {
-	var in struct {
-		Name        string  `json:"templateName"`
-		Description string  `json:"description"`
-		Body        string  `json:"templateBody"`
-		Enabled     bool    `json:"enabled"`
-		Role        string  `json:"provisioningRoleArn"`
-		Type        string  `json:"type"`
-		Tags        tagList `json:"tags"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type createTemplateRequest struct {
+	Name        string  `json:"templateName"`
+	Description string  `json:"description"`
+	Body        string  `json:"templateBody"`
+	Enabled     bool    `json:"enabled"`
+	Role        string  `json:"provisioningRoleArn"`
+	Type        string  `json:"type"`
+	Tags        tagList `json:"tags"`
+}
+
+func createTemplate(r *call, in createTemplateRequest) (any, error) {
 	if cmp.Or(in.Type, fleetProvisioning) != fleetProvisioning {
 		return nil, invalid("only templates of the type %s are supported", fleetProvisioning)
 	}
@@ -61,28 +60,22 @@ func (r *call) templateFields(t *registry.Template) fields {
 	}
 }
 
-func describeTemplate(r *call) (any, error) {
-	t, err := r.registry.Templates.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func describeTemplate(r *call, t *registry.Template) (any, error) {
 	v, err := t.Version(t.Current)
 	out := r.templateFields(t)
 	out["defaultVersionId"], out["templateBody"], out["provisioningRoleArn"] = v.Number, v.Body, t.Role
 	return out, err
 }
 
-func updateTemplate(r *call) (any, error) {
-	var in struct {
-		Description *string `json:"description"`
-		Enabled     *bool   `json:"enabled"`
-		Current     int     `json:"defaultVersionId"`
-		Role        string  `json:"provisioningRoleArn"`
-		RemoveHook  bool    `json:"removePreProvisioningHook"` // no template has one
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type updateTemplateRequest struct {
+	Description *string `json:"description"`
+	Enabled     *bool   `json:"enabled"`
+	Current     int     `json:"defaultVersionId"`
+	Role        string  `json:"provisioningRoleArn"`
+	RemoveHook  bool    `json:"removePreProvisioningHook"` // no template has one
+}
+
+func updateTemplate(r *call, in updateTemplateRequest) (any, error) {
 	_, err := r.registry.Templates.Update(r.ctx, r.args[0], func(t *registry.Template) error {
 		t.Description, t.Enabled = *cmp.Or(in.Description, &t.Description), *cmp.Or(in.Enabled, &t.Enabled)
 		t.Current, t.Role = cmp.Or(in.Current, t.Current), cmp.Or(in.Role, t.Role)
@@ -99,13 +92,11 @@ func listTemplates(r *call) (any, error) {
 	return page(r, "templates", listingOf(r, r.registry.Templates.All), func(t *registry.Template) (string, any) { return t.Name, r.templateFields(t) })
 }
 
-func createTemplateVersion(r *call) (any, error) {
-	var in struct {
-		Body string `json:"templateBody"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type createTemplateVersionRequest struct {
+	Body string `json:"templateBody"`
+}
+
+func createTemplateVersion(r *call, in createTemplateVersionRequest) (any, error) {
 	t, err := r.registry.Templates.Update(r.ctx, r.args[0], func(t *registry.Template) error {
 		err := addVersion(t, in.Body)
 		if r.flag("setAsDefault") {
@@ -123,11 +114,7 @@ func versionFields(t *registry.Template, v registry.TemplateVersion) fields {
 	return fields{"versionId": v.Number, "creationDate": date(v.Created), "isDefaultVersion": v.Number == t.Current}
 }
 
-func describeTemplateVersion(r *call) (any, error) {
-	t, err := r.registry.Templates.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func describeTemplateVersion(r *call, t *registry.Template) (any, error) {
 	number, _ := strconv.Atoi(r.args[1]) // zero is no version
 	v, err := t.Version(number)
 	out := versionFields(t, v)
@@ -148,11 +135,7 @@ func deleteTemplateVersion(r *call) (any, error) {
 	return nil, err
 }
 
-func listTemplateVersions(r *call) (any, error) {
-	t, err := r.registry.Templates.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func listTemplateVersions(r *call, t *registry.Template) (any, error) {
 	var list []fields
 	for _, v := range slices.Backward(t.Versions) {
 		list = append(list, versionFields(t, v))
@@ -160,14 +143,12 @@ func listTemplateVersions(r *call) (any, error) {
 	return fields{"versions": list}, nil
 }
 
-func registerThing(r *call) (any, error) {
-	var in struct {
-		Body       string            `json:"templateBody"`
-		Parameters map[string]string `json:"parameters"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type registerThingRequest struct {
+	Body       string            `json:"templateBody"`
+	Parameters map[string]string `json:"parameters"`
+}
+
+func registerThing(r *call, in registerThingRequest) (any, error) {
 	p, err := r.plan(in.Body, in.Parameters, "")
 	if err != nil {
 		return nil, err

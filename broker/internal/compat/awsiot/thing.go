@@ -8,15 +8,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
 var thingOperations = operations{
-	"DescribeEndpoint": describeEndpoint,
-	"CreateThing":      createThing, "DescribeThing": describeThing, "UpdateThing": updateThing, "DeleteThing": deleteThing, "ListThings": listThings,
-	"CreateThingType": createType, "DescribeThingType": describeType, "DeprecateThingType": deprecateType, "DeleteThingType": deleteType,
-	"ListThingTypes": listTypes,
+	"DescribeEndpoint": describeEndpoint, "CreateThing": deviceapi.WithBody(createThing), "DescribeThing": withThing(describeThing),
+	"UpdateThing": deviceapi.WithBody(updateThing), "DeleteThing": deleteThing, "ListThings": listThings,
+	"CreateThingType": deviceapi.WithBody(createType), "DescribeThingType": withType(describeType),
+	"DeprecateThingType": deviceapi.WithBody(deprecateType), "DeleteThingType": deleteType, "ListThingTypes": listTypes,
 }
 
 func describeEndpoint(r *call) (any, error) {
@@ -73,14 +74,12 @@ func inUseIsInvalid(err error) error {
 	return registry.IgnoreAbsence(err)
 }
 
-func createThing(r *call) (any, error) {
-	var in struct {
-		Type       string            `json:"thingTypeName"`
-		Attributes *attributePayload `json:"attributePayload"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type createThingRequest struct {
+	Type       string            `json:"thingTypeName"`
+	Attributes *attributePayload `json:"attributePayload"`
+}
+
+func createThing(r *call, in createThingRequest) (any, error) {
 	want := registry.Device{Name: r.args[0], Type: in.Type, Attributes: in.Attributes.applyTo(nil)}
 	d, err := createOrMatch(r, &r.registry.Devices, want.Name, want, func(d *registry.Device) bool {
 		return d.Type == want.Type && maps.Equal(d.Attributes, want.Attributes)
@@ -95,26 +94,20 @@ func (r *call) thingFields(d *registry.Device) fields {
 	return fields{"thingName": d.Name, "thingArn": r.arn(kindThing, d.Name), "thingTypeName": d.Type, "attributes": pairs(d.Attributes), "version": d.Version}
 }
 
-func describeThing(r *call) (any, error) {
-	d, err := r.registry.Devices.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func describeThing(r *call, d *registry.Device) (any, error) {
 	out := r.thingFields(d)
 	out["thingId"], out["defaultClientId"] = d.UID, d.Name
 	return out, nil
 }
 
-func updateThing(r *call) (any, error) {
-	var in struct {
-		Type       string            `json:"thingTypeName"`
-		RemoveType bool              `json:"removeThingType"`
-		Attributes *attributePayload `json:"attributePayload"`
-		Version    *uint64           `json:"expectedVersion"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type updateThingRequest struct {
+	Type       string            `json:"thingTypeName"`
+	RemoveType bool              `json:"removeThingType"`
+	Attributes *attributePayload `json:"attributePayload"`
+	Version    *uint64           `json:"expectedVersion"`
+}
+
+func updateThing(r *call, in updateThingRequest) (any, error) {
 	_, err := r.registry.Devices.Update(r.ctx, r.args[0], func(d *registry.Device) error {
 		if d.Type, d.Attributes = cmp.Or(in.Type, d.Type), in.Attributes.applyTo(d.Attributes); in.RemoveType {
 			d.Type = ""
@@ -144,17 +137,15 @@ func listThings(r *call) (any, error) {
 	})
 }
 
-func createType(r *call) (any, error) {
-	var in struct {
-		Properties struct {
-			Description string   `json:"thingTypeDescription"`
-			Attributes  []string `json:"searchableAttributes"`
-		} `json:"thingTypeProperties"`
-		Tags tagList `json:"tags"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type createTypeRequest struct {
+	Properties struct {
+		Description string   `json:"thingTypeDescription"`
+		Attributes  []string `json:"searchableAttributes"`
+	} `json:"thingTypeProperties"`
+	Tags tagList `json:"tags"`
+}
+
+func createType(r *call, in createTypeRequest) (any, error) {
 	want := registry.Type{Name: r.args[0], Meta: in.Tags.meta(), Description: in.Properties.Description, Attributes: in.Properties.Attributes}
 	t, err := createOrMatch(r, &r.registry.Types, want.Name, want, func(t *registry.Type) bool {
 		return t.Description == want.Description && slices.Equal(t.Attributes, want.Attributes)
@@ -173,21 +164,15 @@ func (r *call) typeFields(t *registry.Type) fields {
 	}
 }
 
-func describeType(r *call) (any, error) {
-	t, err := r.registry.Types.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
+func describeType(r *call, t *registry.Type) (any, error) {
 	return r.typeFields(t), nil
 }
 
-func deprecateType(r *call) (any, error) {
-	var in struct {
-		Undo bool `json:"undoDeprecate"`
-	}
-	if err := r.decode(&in); err != nil {
-		return nil, err
-	}
+type deprecateTypeRequest struct {
+	Undo bool `json:"undoDeprecate"`
+}
+
+func deprecateType(r *call, in deprecateTypeRequest) (any, error) {
 	_, err := r.registry.Types.Update(r.ctx, r.args[0], func(t *registry.Type) error {
 		if t.Deprecated = time.Now().UTC(); in.Undo {
 			t.Deprecated = time.Time{}

@@ -8,14 +8,37 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // AdminListener is the listener of the admin API, which an import adds to the other broker's listeners.
 const AdminListener = "http://127.0.0.1:15672"
+
+// A Report names the settings that an import has not applied, and the settings that it has applied with a difference.
+type Report struct{ Skipped, Translated []client.Skipped }
+
+// Skip reports a setting that is not applied. At is its place, as a text or a fmt.Stringer.
+func (r *Report) Skip(at any, format string, args ...any) {
+	r.Skipped = withItem(r.Skipped, at, fmt.Sprintf(format, args...))
+}
+
+// Translate reports a setting that has another form or effect.
+func (r *Report) Translate(at any, format string, args ...any) {
+	r.Translated = withItem(r.Translated, at, fmt.Sprintf(format, args...))
+}
+
+// withItem adds an item once, although several steps may read its setting.
+func withItem(items []client.Skipped, at any, why string) []client.Skipped {
+	if item := (client.Skipped{What: fmt.Sprint(at), Why: why}); !slices.Contains(items, item) {
+		return append(items, item)
+	}
+	return items
+}
 
 // Locate returns where a file is that a configuration names. A configuration that was copied from another machine, or out of a container, names
 // files that lie beside it here.

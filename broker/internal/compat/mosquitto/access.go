@@ -79,16 +79,16 @@ func (i *importer) admitAnonymous() {
 	switch admitted = len(open) > 0; {
 	case !admitted:
 	case len(open) < len(i.listeners) && differ(i.accessFiles):
-		i.skip("allow_anonymous", "clients without a user name are refused, since they would get the rights of other listeners: use one acl_file")
+		i.out.Skip("allow_anonymous", "clients without a user name are refused, since they would get the rights of other listeners: use one acl_file")
 		admitted = false
 	case i.users[anonymousUser] != nil:
-		i.skip("allow_anonymous", "clients without a user name are refused, since they would have the rights of user %q: rename that user", anonymousUser)
+		i.out.Skip("allow_anonymous", "clients without a user name are refused, since they would have the rights of user %q: rename that user", anonymousUser)
 		admitted = false
 	}
 	if !admitted {
 		i.out.Config.Auth.Anonymous = "never"
 		if i.anonymous == nil && len(i.passwordFiles)+len(i.securityPlugins) == 0 {
-			i.translate(i.name(), "it does not say allow_anonymous, so that clients without a user name are refused, as by Mosquitto 2; Mosquitto 1 admitted them")
+			i.out.Translate(i.name(), "it does not say allow_anonymous, so that clients without a user name are refused, as by Mosquitto 2; Mosquitto 1 admitted them")
 		}
 		return
 	}
@@ -103,7 +103,7 @@ func (i *importer) admitAnonymous() {
 	if len(i.passwordFiles) == 0 && !i.out.Config.MQTT.DynamicSecurity {
 		i.out.Config.Auth.UnknownUsers = config.UnknownUsersAnonymous
 		if len(i.accessFiles) > 0 {
-			i.translate("allow_anonymous", "without a password_file, a client with the name of no user has the rights of one without a name, and %%u does not stand for its name")
+			i.out.Translate("allow_anonymous", "without a password_file, a client with the name of no user has the rights of one without a name, and %%u does not stand for its name")
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (i *importer) admitAnonymousOn(open []*listener) {
 		return
 	}
 	c.Auth.Sources = append(c.Auth.Sources, source)
-	i.translate("allow_anonymous", "on %s, a client that sends a user name needs that user's password", strings.Join(source.Listeners, " and "))
+	i.out.Translate("allow_anonymous", "on %s, a client that sends a user name needs that user's password", strings.Join(source.Listeners, " and "))
 	hasRules := func(l *listener) bool { return l.hasRules }
 	rulesAreElsewhere := i.perListener && count(open, hasRules) == 0 && count(i.listeners, hasRules) == len(i.accessFiles)
 	if rulesAreElsewhere && len(i.accessFiles) > 0 && i.lostTopicRules == "" {
@@ -156,7 +156,7 @@ func (i *importer) userSpec(name string) object.UserSpec {
 	u := i.users[name]
 	spec := object.UserSpec{PasswordHash: u.hash, NoPassword: u.hash == ""}
 	if !u.password && name != anonymousUser && !i.out.Config.TLS.RequireClientCert {
-		i.skip(u.at, "user %q has rights and no password: set one, or the user cannot log in", name)
+		i.out.Skip(u.at, "user %q has rights and no password: set one, or the user cannot log in", name)
 	}
 	for _, d := range i.clientIDPrefixes {
 		spec.ClientIDs = append(spec.ClientIDs, d.value+"*")
@@ -171,7 +171,7 @@ func (i *importer) restrictsTopics() bool { return len(i.accessFiles) > 0 || i.l
 // with which they can connect.
 func (i *importer) permissions() {
 	if len(i.accessFiles) == 0 && i.lostTopicRules != "" && len(i.users) > 0 {
-		i.skip(i.lostTopicRules, "it may restrict topics, so no topic is allowed: write an acl_file, or remove the option, and import again")
+		i.out.Skip(i.lostTopicRules, "it may restrict topics, so no topic is allowed: write an acl_file, or remove the option, and import again")
 	}
 	for _, name := range slices.Sorted(maps.Keys(i.users)) {
 		switch {
@@ -196,7 +196,7 @@ func (i *importer) roles() {
 		switch {
 		case len(rules) == 0:
 		case strings.Contains(name, "*"):
-			i.skip(i.users[name].at, "user %q gets no rights, for * stands for any text in the users of a role: choose another name", name)
+			i.out.Skip(i.users[name].at, "user %q gets no rights, for * stands for any text in the users of a role: choose another name", name)
 		default:
 			i.add(object.KindRole, object.DefaultVirtualHost, "user "+name, object.RoleSpec{Users: []string{name}, Priority: userPriority, Topics: topicsOf(rules)})
 		}
@@ -219,7 +219,7 @@ func (i *importer) bearerRole() {
 	spec := object.RoleSpec{Users: []string{"*"}, Read: "^$"} // no name is empty: they can connect and nothing else
 	if len(i.accessFiles) == 0 {
 		spec.Write, spec.Read = exchange, exchange
-		i.translate("use_identity_as_username", "without an acl_file, the role \"certificates\" allows all topics to every device and user, also to later ones: narrow it before you restrict a user")
+		i.out.Translate("use_identity_as_username", "without an acl_file, the role \"certificates\" allows all topics to every device and user, also to later ones: narrow it before you restrict a user")
 	}
 	i.add(object.KindRole, object.DefaultVirtualHost, "certificates", spec)
 }
@@ -256,24 +256,24 @@ func (i *importer) passwords(lines []line) error {
 		name, hash, ok := strings.Cut(l.text, ":")
 		name, hash = strings.TrimSpace(name), strings.TrimSpace(hash)
 		if !ok || name == "" {
-			i.skip(l.at, "want NAME:HASH")
+			i.out.Skip(l.at, "want NAME:HASH")
 			continue
 		}
 		u := i.userOf(name, l.at)
 		if u.password {
-			i.translate(l.at, "user %q is listed again: the last password is used", name)
+			i.out.Translate(l.at, "user %q is listed again: the last password is used", name)
 		}
 		u.password, u.hash = true, ""
 		switch {
 		case strings.HasPrefix(hash, object.HashArgon2id), strings.HasPrefix(hash, "$6$"), strings.HasPrefix(hash, "$7$"):
 			var err error
 			if u.hash, err = auth.ImportMosquittoHash(hash); err != nil {
-				i.skip(l.at, "the hash is cut off or damaged: user %q has no password until you set one", name)
+				i.out.Skip(l.at, "the hash is cut off or damaged: user %q has no password until you set one", name)
 			}
 		case strings.HasPrefix(hash, "$"):
-			i.skip(l.at, "the hash is of a kind that is not known: user %q has no password until you set one", name)
+			i.out.Skip(l.at, "the hash is of a kind that is not known: user %q has no password until you set one", name)
 		default:
-			i.skip(l.at, "the password is not hashed: user %q has none until you run mosquitto_passwd -U on the file and import it again, or set one", name)
+			i.out.Skip(l.at, "the password is not hashed: user %q has none until you run mosquitto_passwd -U on the file and import it again, or set one", name)
 		}
 	}
 	return nil
@@ -308,7 +308,7 @@ func (i *importer) rules(lines []line) error {
 		case word == "pattern":
 			i.patternRules = append(i.patternRules, r)
 		case strings.Contains(r.filter, "%u") || strings.Contains(r.filter, "%c"):
-			i.skip(l.at+" "+l.text, "%%u and %%c stand for names here, and for themselves behind topic: write pattern, or another topic")
+			i.out.Skip(l.at+" "+l.text, "%%u and %%c stand for names here, and for themselves behind topic: write pattern, or another topic")
 		default:
 			*present = append(*present, r)
 		}

@@ -54,7 +54,7 @@ func (i *importer) bridgeOption(d directive) bool {
 	case !slices.Contains(bridgeOptions, d.name) && !slices.ContainsFunc(bridgePrefixes, func(p string) bool { return strings.HasPrefix(d.name, p) }):
 		return false
 	case len(i.bridges) == 0:
-		i.skip(d.place(), "it is for a bridge, and there is no connection before it")
+		i.out.Skip(d.place(), "it is for a bridge, and there is no connection before it")
 	default:
 		b := i.bridges[len(i.bridges)-1]
 		b.options = append(b.options, d)
@@ -71,7 +71,7 @@ func (i *importer) links() {
 			err = errors.New("another connection has that name")
 		}
 		if err != nil {
-			i.skip(b.connection.String(), "%v: the bridge moves no messages", err)
+			i.out.Skip(b.connection.String(), "%v: the bridge moves no messages", err)
 			continue
 		}
 		links = append(links, o)
@@ -89,7 +89,7 @@ func (i *importer) links() {
 	}
 	i.out.Objects = append(i.out.Objects, links...)
 	slices.SortStableFunc(i.out.Objects, func(a, b object.Object) int { return a.Kind.Rank() - b.Kind.Rank() })
-	i.translate(i.name(), "its bridges are links that act as %q, a user without a password; as the first user it ends guest, but not allow_anonymous", bridgeUser)
+	i.out.Translate(i.name(), "its bridges are links that act as %q, a user without a password; as the first user it ends guest, but not allow_anonymous", bridgeUser)
 }
 
 // link translates a bridge. Its error has no password.
@@ -124,7 +124,7 @@ func (i *importer) complete(b *bridge) {
 	e, scheme := &b.spec.Target, "mqtts://"
 	if !b.secure {
 		if scheme = "mqtt://"; e.TLS != (object.LinkTLS{}) {
-			i.translate(b.connection.String(), "without bridge_cafile or bridge_capath it has no TLS, as in Mosquitto")
+			i.out.Translate(b.connection.String(), "without bridge_cafile or bridge_capath it has no TLS, as in Mosquitto")
 		}
 		e.TLS = object.LinkTLS{}
 	}
@@ -134,7 +134,7 @@ func (i *importer) complete(b *bridge) {
 	if e.MQTT.ClientID == "" {
 		host, _ := os.Hostname() // without one, the id begins with the dot
 		e.MQTT.ClientID = host + "." + b.connection.word()
-		i.translate(b.connection.String(), "its client id has this machine's name, as in Mosquitto: on another machine, set remote_clientid to keep the remote session")
+		i.out.Translate(b.connection.String(), "its client id has this machine's name, as in Mosquitto: on another machine, set remote_clientid to keep the remote session")
 	}
 	if e.MQTT.StateTopic = cmp.Or(e.MQTT.StateTopic, "$SYS/broker/connection/"+e.MQTT.ClientID+"/state"); b.silent {
 		e.MQTT.StateTopic = ""
@@ -199,11 +199,11 @@ func (i *importer) applyToBridge(b *bridge, d directive) error {
 	case "notifications_local_only":
 		if i.truth(d) {
 			b.silent = true
-			i.skip(d.String(), "a link publishes its state only at the remote broker: here, \"turnstone links\" and the metrics show it")
+			i.out.Skip(d.String(), "a link publishes its state only at the remote broker: here, \"turnstone links\" and the metrics show it")
 		}
 	case "notification_topic":
 		e.MQTT.StateTopic = d.value
-		i.translate(d.String(), "a link publishes its state only at the remote broker")
+		i.out.Translate(d.String(), "a link publishes its state only at the remote broker")
 	case "keepalive_interval":
 		e.HeartbeatSeconds = i.number(d, 1, maxBridgeSeconds)
 	case "restart_timeout": // a constant, or the base and the cap of a back-off
@@ -216,14 +216,14 @@ func (i *importer) applyToBridge(b *bridge, d directive) error {
 	case "start_type":
 		b.isLazy = d.word() == "lazy"
 		if b.spec.Paused = d.word() == "manual"; b.spec.Paused {
-			i.translate(d.String(), "the link is paused")
+			i.out.Translate(d.String(), "the link is paused")
 		} else if d.word() != "automatic" {
-			i.translate(d.String(), "a link is always connected, and connects again after a failure")
+			i.out.Translate(d.String(), "a link is always connected, and connects again after a failure")
 		}
 	case "bridge_receive_maximum":
 		b.spec.MaxInFlight = i.number(d, 1, math.MaxUint16)
 	case "local_username", "local_password", "local_clientid":
-		i.translate(d.place(), "it has no effect: a link is no client here, and acts as %q", bridgeUser)
+		i.out.Translate(d.place(), "it has no effect: a link is no client here, and acts as %q", bridgeUser)
 	default:
 		return i.bridgeTLS(b, d)
 	}
@@ -235,7 +235,7 @@ func (i *importer) bridgeProtocol(e *object.LinkEnd, d directive) error {
 	case "mqttv50":
 		e.Protocol = object.LinkMQTT5
 	case "mqttv31":
-		i.translate(d.String(), "the link speaks MQTT 3.1.1")
+		i.out.Translate(d.String(), "the link speaks MQTT 3.1.1")
 	case "mqttv311":
 	default:
 		return errors.New("want mqttv31, mqttv311 or mqttv50")
@@ -281,7 +281,7 @@ func (i *importer) bridgeTLS(b *bridge, d directive) (err error) {
 	case "bridge_psk", "bridge_identity":
 		err = errors.New("there is no TLS with pre-shared keys")
 	default:
-		i.skip(d.place(), "links have no such setting: the bridge runs without it")
+		i.out.Skip(d.place(), "links have no such setting: the bridge runs without it")
 	}
 	return err
 }
@@ -372,7 +372,7 @@ func (i *importer) allowAddresses(b *bridge) {
 				*allowed = append(*allowed, network)
 			}
 		}
-		i.translate(b.connection.String(), "links.allowedNetworks lets every link reach %s", what)
+		i.out.Translate(b.connection.String(), "links.allowedNetworks lets every link reach %s", what)
 	}
 }
 

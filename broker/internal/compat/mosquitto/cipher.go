@@ -26,7 +26,7 @@ func (i *importer) useCiphers() error {
 				return fmt.Errorf("%s: %w", d, err)
 			}
 			if len(lacking) > 0 {
-				i.translate(d.String(), "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
+				i.out.Translate(d.String(), "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
 			}
 			given, places = append(given, suites), append(places, d.String())
 		}
@@ -40,14 +40,14 @@ func (i *importer) useCiphers() error {
 				return o.certificate != "" && (o.ciphers.name == version.option || o.ciphersTLS13.name == version.option)
 			}
 			if l.certificate != "" && version.own.name == "" && slices.ContainsFunc(i.listeners, isGiven) {
-				i.translate(cmp.Or(l.at, i.name()), "another listener has %s, so this listener allows only those suites too", version.option)
+				i.out.Translate(cmp.Or(l.at, i.name()), "another listener has %s, so this listener allows only those suites too", version.option)
 			}
 		}
 	}
 	isLost := func(name string) bool { return !slices.Contains(i.out.Config.TLS.CipherSuites, name) }
 	for n, suites := range given {
 		if slices.ContainsFunc(suites, isLost) {
-			i.translate(places[n], "all listeners have the same cipher suites: the suites that each of them allows")
+			i.out.Translate(places[n], "all listeners have the same cipher suites: the suites that each of them allows")
 		}
 	}
 	return nil

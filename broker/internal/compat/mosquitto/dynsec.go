@@ -17,7 +17,7 @@ func (i *importer) dynamicSecurity() error {
 	others := len(i.passwordFiles)+len(i.accessFiles)+len(i.clientIDPrefixes) > 0 || i.lostTopicRules != "" || i.nameIsClientID
 	if plugin := i.securityPlugins[0]; others || len(i.securityFiles) == 0 || differ(i.securityFiles) {
 		i.lostRestriction, i.lostTopicRules = plugin.name, plugin.name
-		i.skip(plugin.String(), "its users and rights are imported only with one plugin_opt_config_file, and without password_file, acl_file, "+
+		i.out.Skip(plugin.String(), "its users and rights are imported only with one plugin_opt_config_file, and without password_file, acl_file, "+
 			"clientid_prefixes, use_username_as_clientid, mount_point and other plug-ins")
 		return nil
 	}
@@ -34,6 +34,6 @@ func (i *importer) dynamicSecurity() error {
 	}
 	mqtt := &i.out.Config.MQTT
 	mqtt.DynamicSecurity, mqtt.DynamicSecurityFile, mqtt.Publish = true, path, config.PublishDrop
-	i.translate(d.String(), "the file is imported once, for all listeners; from then on the broker keeps the users and roles in its own data")
+	i.out.Translate(d.String(), "the file is imported once, for all listeners; from then on the broker keeps the users and roles in its own data")
 	return nil
 }

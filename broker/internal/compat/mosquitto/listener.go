@@ -58,7 +58,7 @@ func (i *importer) listenerOption(d directive) bool {
 		l.host = d.value
 	case "bind_interface":
 		l.host = "127.0.0.1"
-		i.skip(d.String(), "listeners have addresses: this one is on 127.0.0.1 until you write the address of the interface in its place")
+		i.out.Skip(d.String(), "listeners have addresses: this one is on 127.0.0.1 until you write the address of the interface in its place")
 	case "protocol":
 		l.webSocket, l.httpAPI = d.word() == "websockets", d.word() == "http_api"
 	case "psk_hint":
@@ -98,7 +98,7 @@ func (i *importer) newListener(d directive) {
 	n, err := strconv.Atoi(port)
 	switch {
 	case err != nil || n < 0 || n > 65535 || n == 0 && host == "":
-		i.skip(d.String(), "want PORT [ADDRESS], or 0 PATH")
+		i.out.Skip(d.String(), "want PORT [ADDRESS], or 0 PATH")
 	case n == 0:
 		i.listeners = append(i.listeners, &listener{at: d.String(), socket: host})
 	default:
@@ -112,7 +112,7 @@ func (i *importer) tlsVersion(d directive) {
 		i.out.Config.TLS.MinVersion = "1.3"
 	case "tlsv1.2":
 	default:
-		i.skip(d.String(), "TLS 1.2 is the oldest version: older clients cannot connect")
+		i.out.Skip(d.String(), "TLS 1.2 is the oldest version: older clients cannot connect")
 	}
 }
 
@@ -153,15 +153,15 @@ func (i *importer) listen() {
 		i.listeners = i.listeners[1:]
 	} else if !first.used {
 		first.host = "127.0.0.1"
-		i.translate(i.name(), "it names no listener, so that the broker is on 127.0.0.1 alone, as Mosquitto 2 is; Mosquitto 1 was on all addresses")
+		i.out.Translate(i.name(), "it names no listener, so that the broker is on 127.0.0.1 alone, as Mosquitto 2 is; Mosquitto 1 was on all addresses")
 	}
 	c := &i.out.Config
 	for _, l := range i.listeners {
 		switch at := cmp.Or(l.at, i.name()); {
 		case l.httpAPI:
-			i.skip(at, "there is no HTTP API of Mosquitto: the listener is left out; the admin API is at %s", foreign.AdminListener)
+			i.out.Skip(at, "there is no HTTP API of Mosquitto: the listener is left out; the admin API is at %s", foreign.AdminListener)
 		case l.preSharedKeys && l.certificate == "":
-			i.skip(at, "there is no TLS with pre-shared keys: the listener is left out; give it a certificate, and its CA to the clients")
+			i.out.Skip(at, "there is no TLS with pre-shared keys: the listener is left out; give it a certificate, and its CA to the clients")
 		default:
 			c.Listeners = append(c.Listeners, l.url())
 			i.useTLS(l, &c.TLS)
@@ -170,7 +170,7 @@ func (i *importer) listen() {
 	i.limitConnections()
 	i.identifyByCertificate()
 	if c.TLS.RequireClientCert && slices.ContainsFunc(i.listeners, func(l *listener) bool { return l.certificate != "" && !l.needsClient }) {
-		i.skip("require_certificate", "it is the same for all listeners with TLS: clients of each need a certificate")
+		i.out.Skip("require_certificate", "it is the same for all listeners with TLS: clients of each need a certificate")
 	}
 	c.Listeners = append(c.Listeners, foreign.AdminListener)
 }
@@ -183,7 +183,7 @@ func (i *importer) identifyByCertificate() {
 	case slices.ContainsFunc(i.listeners, func(l *listener) bool { return l.needsClient && !l.identity }):
 		i.out.Config.Auth.CertificateName = config.CertificateNone
 		if identity {
-			i.skip(option, "it is the same for all listeners, and one lacks it: certificates replace no password until you set auth.certificateName: common-name")
+			i.out.Skip(option, "it is the same for all listeners, and one lacks it: certificates replace no password until you set auth.certificateName: common-name")
 		}
 	case identity:
 		i.out.Config.Auth.CertificateName = config.CertificateCommonName
@@ -205,7 +205,7 @@ func (i *importer) admitBearers(option string) {
 		restriction = "per_listener_settings"
 	}
 	if restriction != "" {
-		i.skip(option, "devices that no file names are refused, since %s would not restrict them, and passwords that devices send are checked: "+
+		i.out.Skip(option, "devices that no file names are refused, since %s would not restrict them, and passwords that devices send are checked: "+
 			"add them as users, or give them a role and set auth.certificateUsers: any", restriction)
 		return
 	}
@@ -222,11 +222,11 @@ func (i *importer) limitConnections() {
 	switch {
 	case sum == 0:
 	case unlimited:
-		i.skip("max_connections", "the limit applies to all listeners together, and some had none: set limits.connections")
+		i.out.Skip("max_connections", "the limit applies to all listeners together, and some had none: set limits.connections")
 	default:
 		i.out.Config.Limits.Connections = sum
 		if len(i.listeners) > 1 {
-			i.translate("max_connections", "it is %d for all listeners together", sum)
+			i.out.Translate("max_connections", "it is %d for all listeners together", sum)
 		}
 	}
 }
@@ -239,12 +239,12 @@ func (i *importer) maxQoS() *uint8 {
 		lowest, highest = min(lowest, qos), max(highest, qos)
 	}
 	if lowest < highest {
-		i.skip("max_qos", "it is the same for all listeners: %d, the highest among them", highest)
+		i.out.Skip("max_qos", "it is the same for all listeners: %d, the highest among them", highest)
 	}
 	if highest == 2 {
 		return nil
 	}
-	i.translate("max_qos", "a message with a higher QoS is delivered with %d, where Mosquitto disconnects its publisher", highest)
+	i.out.Translate("max_qos", "a message with a higher QoS is delivered with %d, where Mosquitto disconnects its publisher", highest)
 	return &highest
 }
 
@@ -253,7 +253,7 @@ func (i *importer) useTLS(l *listener, t *config.TLS) {
 	if l.certificate == "" {
 		if l.needsClient {
 			i.lostRestriction = "require_certificate"
-			i.skip(cmp.Or(l.at, i.name()), "require_certificate needs a certfile: this listener has no TLS, and asks for no certificate")
+			i.out.Skip(cmp.Or(l.at, i.name()), "require_certificate needs a certfile: this listener has no TLS, and asks for no certificate")
 		}
 		return
 	}
@@ -270,7 +270,7 @@ func (i *importer) useTLS(l *listener, t *config.TLS) {
 		key           *string
 	}{{"cafile", l.authorities, &t.ClientCAFile}, {"crlfile", l.revoked, &t.CRLFile}} {
 		if *f.key != "" && f.value != "" && *f.key != f.value {
-			i.skip(cmp.Or(l.at, i.name()), "%s is the same for all listeners: %s counts, and %s does not", f.option, *f.key, f.value)
+			i.out.Skip(cmp.Or(l.at, i.name()), "%s is the same for all listeners: %s counts, and %s does not", f.option, *f.key, f.value)
 			i.lostRestriction = f.option
 			continue
 		}
@@ -283,7 +283,7 @@ func (i *importer) useCertificate(l *listener, t *config.TLS) {
 	shown := config.ListenerCertificate{Listener: l.scheme(), CertFile: l.certificate, KeyFile: l.key}
 	switch present, ok := i.certificates[shown.Listener]; {
 	case ok && present != shown:
-		i.skip(cmp.Or(l.at, i.name()), "listeners of one scheme show one certificate: this one shows %s, not %s", present.CertFile, l.certificate)
+		i.out.Skip(cmp.Or(l.at, i.name()), "listeners of one scheme show one certificate: this one shows %s, not %s", present.CertFile, l.certificate)
 		return
 	case ok:
 		return

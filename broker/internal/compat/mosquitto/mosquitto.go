@@ -5,7 +5,6 @@
 package mosquitto
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,9 +23,7 @@ type Imported struct {
 	Objects []object.Object
 	// Dynamic are the objects in the file of dynamic security. Clients change them, so they must be imported only once.
 	Dynamic []object.Object
-	// Skipped are the options that were not imported, Translated those with another form of the same meaning; both with the
-	// line.
-	Skipped, Translated []client.Skipped
+	foreign.Report
 	// Unapplied are the options among the skipped ones that restrict access, with a remedy. No broker starts from such a file.
 	Unapplied []client.Skipped
 }
@@ -89,17 +86,9 @@ type importer struct {
 // name returns the configuration's name for reports that concern no single line of it.
 func (i *importer) name() string { return filepath.Base(i.path) }
 
-func (i *importer) skip(at, format string, args ...any) {
-	i.out.Skipped = append(i.out.Skipped, client.Skipped{What: at, Why: fmt.Sprintf(format, args...)})
-}
-
-func (i *importer) translate(at, format string, args ...any) {
-	i.out.Translated = append(i.out.Translated, client.Skipped{What: at, Why: fmt.Sprintf(format, args...)})
-}
-
 // refuse reports an option that restricts access and has no counterpart.
 func (i *importer) refuse(d directive, remedy string) {
-	i.skip(d.place(), "%s", remedy)
+	i.out.Skip(d.place(), "%s", remedy)
 	i.out.Unapplied = append(i.out.Unapplied, client.Skipped{What: d.place(), Why: remedy})
 }
 

@@ -61,7 +61,7 @@ func (i *importer) directive(d directive) {
 	for _, w := range without {
 		if d.name == w.name || strings.HasSuffix(w.name, "_") && strings.HasPrefix(d.name, w.name) || w.consequence == "" && strings.HasPrefix(d.name, w.name+"_") {
 			if w.consequence != "" {
-				i.skip(d.String(), "%s", w.consequence)
+				i.out.Skip(d.String(), "%s", w.consequence)
 			}
 			return
 		}
@@ -70,7 +70,7 @@ func (i *importer) directive(d directive) {
 		i.refuse(d, "the option is not known, and may restrict access: correct its name, or remove it")
 		return
 	}
-	i.skip(d.String(), "the option is not known")
+	i.out.Skip(d.String(), "the option is not known")
 }
 
 // restricting matches the names of options that may decide who is admitted.
@@ -119,14 +119,14 @@ func (i *importer) limit(d directive) bool {
 // noteOverflow reports how a limit of queues differs, unless the option removes the limit.
 func (i *importer) noteOverflow(d directive, more string) {
 	if d.word() != "0" {
-		i.translate(d.String(), "a full queue drops its oldest message, and Mosquitto the newest%s", more)
+		i.out.Translate(d.String(), "a full queue drops its oldest message, and Mosquitto the newest%s", more)
 	}
 }
 
 // atLeast returns the value of an option, or the lowest that the broker takes, which it then reports.
 func (i *importer) atLeast(d directive, n, minimum int) int {
 	if n < minimum {
-		i.translate(d.String(), "it is %d, the lowest possible value", minimum)
+		i.out.Translate(d.String(), "it is %d, the lowest possible value", minimum)
 	}
 	return max(n, minimum)
 }
@@ -136,7 +136,7 @@ func (i *importer) messageSize(d directive) {
 	const maximum, present, rest = 32 << 20, 16 << 20, 64 << 10 // bytes: of a message, of packets by default, and of a packet beside its payload
 	n := i.number(d, 0, math.MaxInt)
 	if n > maximum {
-		i.skip(d.String(), "the maximum is %d bytes", maximum)
+		i.out.Skip(d.String(), "the maximum is %d bytes", maximum)
 		n = maximum
 	}
 	if i.out.Config.Limits.MessageBytes = int64(n); n > 0 {
@@ -156,7 +156,7 @@ func (i *importer) sessionExpiry(d directive) {
 	unit := units[word[last:]]
 	n, err := strconv.ParseInt(word[:last], 10, 32)
 	if unit == 0 || err != nil || n <= 0 {
-		i.skip(d.String(), "want a number and a unit, such as 14d")
+		i.out.Skip(d.String(), "want a number and a unit, such as 14d")
 		return
 	}
 	i.out.Config.MQTT.MaxSessionExpirySeconds = min(n*unit, math.MaxUint32)
@@ -175,38 +175,38 @@ func (i *importer) other(d directive) bool {
 	case "acl_file":
 		i.listeners[len(i.listeners)-1].hasRules = true
 		if len(i.accessFiles) > 0 && i.accessFiles[0].value != d.value {
-			i.skip(d.String(), "the ACL files of all listeners are joined: on each listener a user has the rights that it has on any")
+			i.out.Skip(d.String(), "the ACL files of all listeners are joined: on each listener a user has the rights that it has on any")
 		}
 		i.accessFiles = append(i.accessFiles, d)
 	case "clientid_prefixes":
 		i.clientIDPrefixes = append(i.clientIDPrefixes, d)
 	case "per_listener_settings":
 		if i.perListener = i.truth(d); i.perListener {
-			i.translate(d.String(), "allow_anonymous applies to each listener, but users and their rights are the same on all")
+			i.out.Translate(d.String(), "allow_anonymous applies to each listener, but users and their rights are the same on all")
 		}
 	case "use_identity_as_username":
 		i.listeners[len(i.listeners)-1].identity = i.truth(d)
 	case "use_username_as_clientid":
 		if i.truth(d) {
 			i.nameIsClientID = true
-			i.skip(d.String(), "client ids stay as clients send them: to bind them to users, give the users clientIds [\"%%u\"]")
+			i.out.Skip(d.String(), "client ids stay as clients send them: to bind them to users, give the users clientIds [\"%%u\"]")
 		}
 	case "allow_zero_length_clientid":
 		if !i.truth(d) {
-			i.skip(d.String(), "clients without an id get one")
+			i.out.Skip(d.String(), "clients without an id get one")
 		}
 	case "queue_qos0_messages":
 		i.queuesQoS0 = i.truth(d)
 		if i.queuesQoS0 {
-			i.skip(d.String(), "messages of QoS 0 are dropped while their subscriber is away: only bridges keep them")
+			i.out.Skip(d.String(), "messages of QoS 0 are dropped while their subscriber is away: only bridges keep them")
 		}
 	case "upgrade_outgoing_qos":
 		if i.truth(d) {
-			i.skip(d.String(), "a message never gets a higher QoS than it was published with")
+			i.out.Skip(d.String(), "a message never gets a higher QoS than it was published with")
 		}
 	case "retain_available":
 		if i.retain = !i.truth(d); i.retain {
-			i.translate(d.String(), "a message with the retain flag is delivered and not retained, where Mosquitto disconnects its publisher")
+			i.out.Translate(d.String(), "a message with the retain flag is delivered and not retained, where Mosquitto disconnects its publisher")
 		}
 	case "max_qos":
 		i.listeners[len(i.listeners)-1].maxQoS = new(uint8(i.number(d, 0, 2)))
@@ -216,7 +216,7 @@ func (i *importer) other(d directive) bool {
 		i.logType(d)
 	case "log_dest":
 		if d.word() != "stderr" && d.word() != "stdout" {
-			i.skip(d.String(), "the log goes to standard error: systemd and containers keep it")
+			i.out.Skip(d.String(), "the log goes to standard error: systemd and containers keep it")
 		}
 	default:
 		return false
@@ -229,7 +229,7 @@ func (i *importer) allowAnonymous(d directive) {
 	allowed := i.truth(d)
 	i.listeners[len(i.listeners)-1].anonymous = allowed
 	if i.anonymous != nil && *i.anonymous != allowed && !i.perListener {
-		i.skip(d.String(), "it is the same for all listeners: clients without a user name are refused")
+		i.out.Skip(d.String(), "it is the same for all listeners: clients without a user name are refused")
 		allowed = false
 	}
 	i.anonymous = &allowed
@@ -248,9 +248,9 @@ func (i *importer) logType(d directive) {
 func (i *importer) number(d directive, minimum, maximum int) int {
 	n, err := strconv.Atoi(d.word())
 	if err != nil {
-		i.skip(d.String(), "want a whole number")
+		i.out.Skip(d.String(), "want a whole number")
 	} else if n < minimum || n > maximum {
-		i.skip(d.String(), "want a number from %d to %d", minimum, maximum)
+		i.out.Skip(d.String(), "want a number from %d to %d", minimum, maximum)
 	}
 	return min(max(n, minimum), maximum)
 }
@@ -264,7 +264,7 @@ func (i *importer) truth(d directive) bool {
 		if restricting.MatchString(d.name) {
 			i.refuse(d, "want true or false")
 		} else {
-			i.skip(d.String(), "want true or false")
+			i.out.Skip(d.String(), "want true or false")
 		}
 	}
 	return false
@@ -280,13 +280,13 @@ func (i *importer) pluginOption(d directive) bool {
 			i.securityPlugins = append(i.securityPlugins, d)
 		} else if !i.filePlugin {
 			i.lostRestriction, i.lostTopicRules = d.name, d.name
-			i.skip(d.String(), "there are no plug-ins: users and rights that come from it are not imported")
+			i.out.Skip(d.String(), "there are no plug-ins: users and rights that come from it are not imported")
 		}
 	case "plugin_use":
 		if len(i.accessFiles) > 0 || len(i.passwordFiles) > 1 {
 			i.lostRestriction = d.name
 		}
-		i.skip(d.String(), "users and their rights are the same on all listeners")
+		i.out.Skip(d.String(), "users and their rights are the same on all listeners")
 	case "plugin_opt_password_file":
 		if i.filePlugin {
 			i.passwordFiles = append(i.passwordFiles, d)

@@ -62,7 +62,7 @@ func (i *importer) readArguments(variable string) error {
 			return unreadable(variable, fmt.Errorf("%s names a file: use %s for that", flag, variableFile))
 		}
 		if !strings.HasPrefix(flag, "-rabbit") && flag != "-ssl" {
-			i.skip(variable+" "+flag, "there is no Erlang machine")
+			i.out.Skip(variable+" "+flag, "there is no Erlang machine")
 			continue
 		}
 		s := scanner{rest: text[f[1]:end], line: 1}

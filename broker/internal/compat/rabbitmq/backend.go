@@ -74,7 +74,7 @@ func (b *backend) checkRest(section string) {
 		case s.taken || !s.within(section):
 		case tuning.MatchString(s.key) || backendTuning.MatchString(s.key) || strings.HasSuffix(s.key, ".crl_check") && s.value == "false":
 			s.taken = true
-			b.skip(s, "the setting has no counterpart")
+			b.out.Skip(s, "the setting has no counterpart")
 		default:
 			b.obstruct("%v has no counterpart: correct its name, or remove it", s)
 		}
@@ -117,7 +117,7 @@ func (b *backend) clientTLS(sections ...string) config.ClientTLS {
 	}
 	b.settings.take(sections...) // an empty list
 	if s := option("verify", "peer_verification"); s.text() == "verify_none" {
-		b.translate(s, "the server's certificate and name are always verified: name its authority as cacertfile")
+		b.out.Translate(s, "the server's certificate and name are always verified: name its authority as cacertfile")
 	}
 	t := config.ClientTLS{CAFile: option("cacertfile").text(), CertFile: option("certfile").text()}
 	t.KeyFile = cmp.Or(option("keyfile").text(), t.CertFile)

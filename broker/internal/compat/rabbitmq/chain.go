@@ -50,7 +50,7 @@ func (i *importer) backends() {
 func (i *importer) confineInternal(schemes []string) {
 	if !slices.Contains(schemes, "http") {
 		i.out.set("auth.defaultPasswords", config.DefaultPasswordsLoopback)
-		i.translate("auth_backends", "without the backend internal, the broker's own administrators can still use the admin API; "+
+		i.out.Translate("auth_backends", "without the backend internal, the broker's own administrators can still use the admin API; "+
 			"well-known passwords are accepted from loopback only")
 	}
 	if len(schemes) == 0 {
@@ -70,7 +70,7 @@ func (i *importer) chain(key string, schemes []string) (internal bool) {
 	for n, m := range members {
 		if internal && m.authn == backendInternal {
 			if !m.hasRights() {
-				i.skip(m.at, "the entry has no effect: an earlier entry admits the internal users")
+				i.out.Skip(m.at, "the entry has no effect: an earlier entry admits the internal users")
 			}
 			continue
 		}
@@ -86,12 +86,12 @@ func (i *importer) chain(key string, schemes []string) (internal bool) {
 			i.addSource(s)
 		}
 		if internal && m.authz == backendInternal && m.authn != backendOAuth2 {
-			i.translate(m.at, "a user whom this backend refuses cannot log in with an internal password instead, except an administrator")
+			i.out.Translate(m.at, "a user whom this backend refuses cannot log in with an internal password instead, except an administrator")
 		}
 	}
 	for _, b := range lost {
 		if why := strings.Join(b.obstacles, "; "); works {
-			i.skip(b.at, "the users of this backend cannot log in: %s", why)
+			i.out.Skip(b.at, "the users of this backend cannot log in: %s", why)
 		} else {
 			i.refuse(b.at, "%s", why)
 		}

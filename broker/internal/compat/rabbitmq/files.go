@@ -130,7 +130,7 @@ func (i *importer) read() error {
 func (i *importer) found(variable string) []string {
 	paths := i.paths(variable)
 	if named := i.variable(variable); len(paths) == 0 && named != "" {
-		i.skip(variable, "there is no file for %s", named)
+		i.out.Skip(variable, "there is no file for %s", named)
 	}
 	return paths
 }
@@ -166,7 +166,7 @@ func (i *importer) readShell() error {
 		case restrictingVariable.MatchString(line):
 			return errors.New("the line needs a shell, and may restrict access: write NAME=VALUE with a plain value")
 		default:
-			i.skip(at, "the line needs a shell")
+			i.out.Skip(at, "the line needs a shell")
 		}
 		return nil
 	})
@@ -193,7 +193,7 @@ func (i *importer) readVariables() error {
 	if host, port := i.variable(prefix+"NODE_IP_ADDRESS"), i.variable(prefix+"NODE_PORT"); host+port != "" && !i.settings.has("listeners.tcp") {
 		i.settings.put(prefix+"NODE_IP_ADDRESS, _PORT", "listeners.tcp.default", net.JoinHostPort(host, cmp.Or(port, "5672")))
 	} else if host+port != "" {
-		i.skip(prefix+"NODE_IP_ADDRESS, _PORT", "listeners.tcp has precedence")
+		i.out.Skip(prefix+"NODE_IP_ADDRESS, _PORT", "listeners.tcp has precedence")
 	}
 	i.readTLSVariables()
 	for _, name := range slices.Sorted(maps.Keys(i.unread)) {
@@ -202,7 +202,7 @@ func (i *importer) readVariables() error {
 		case strings.Contains(short, "SSL_"):
 			i.refuse(name, "write the setting into rabbitmq.conf")
 		default:
-			i.skip(name, "the variable has no counterpart")
+			i.out.Skip(name, "the variable has no counterpart")
 		}
 	}
 	return nil

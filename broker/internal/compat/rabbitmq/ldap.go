@@ -58,7 +58,7 @@ func (b *backend) ldapServers(l *config.LDAPSource) {
 		l.TLS = options
 	}
 	if startsTLS && l.StartTLS == nil {
-		b.translate(b.at, "the directory is asked over StartTLS: to send passwords as plain text, set auth_ldap.use_starttls = false")
+		b.out.Translate(b.at, "the directory is asked over StartTLS: to send passwords as plain text, set auth_ldap.use_starttls = false")
 	}
 	if len(l.Servers) == 0 {
 		b.obstruct("the directory has no server: set auth_ldap.servers.1")
@@ -97,10 +97,10 @@ func (b *backend) ldapAccount(l *config.LDAPSource) {
 		case dn == nil || password == nil || strings.HasPrefix(password.value, "encrypted:"):
 			b.obstruct("%s needs user_dn and a password that is not encrypted", key)
 		case l.BindDN != "":
-			b.translate(dn, "the account of dn_lookup_bind searches for groups too: let it read them")
+			b.out.Translate(dn, "the account of dn_lookup_bind searches for groups too: let it read them")
 		case b.Copied:
 			l.BindDN, l.BindPasswordFile = dn.value, bindPasswordFile
-			b.translate(password, "a configuration has no passwords: write this one into the file %s", bindPasswordFile)
+			b.out.Translate(password, "a configuration has no passwords: write this one into the file %s", bindPasswordFile)
 		default:
 			l.BindDN, l.BindPassword = dn.value, password.value
 		}

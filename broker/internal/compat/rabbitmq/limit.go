@@ -41,14 +41,14 @@ func (i *importer) limits() {
 		}
 		value := min(max(given, n.low), n.high)
 		if value != given && given != math.MaxInt64 {
-			i.translate(s, "it is %d, the nearest value that the broker allows", value)
+			i.out.Translate(s, "it is %d, the nearest value that the broker allows", value)
 		}
 		for _, key := range n.keys {
 			i.out.set(key, value)
 		}
 		switch {
 		case n.keys[0] == "limits.connections" && given != math.MaxInt64:
-			i.translate(s, "it counts the connections of all listeners together")
+			i.out.Translate(s, "it counts the connections of all listeners together")
 		case n.name == "max_message_size" && 2*value > config.Default().Storage.SegmentBytes:
 			i.out.set("storage.segmentBytes", 2*value) // a message must fit into half a segment
 		}
@@ -84,7 +84,7 @@ func (i *importer) memory() {
 	percent := max(int64(min(size, 1<<50))/100, 1)
 	i.out.set("limits.memoryBytes", percent*transientShare)
 	i.out.set("limits.memoryBudgetBytes", percent*budgetShare)
-	i.translate(s, "publishers wait when transient messages take %d %% of it, and clients may cause %d %%", transientShare, budgetShare)
+	i.out.Translate(s, "publishers wait when transient messages take %d %% of it, and clients may cause %d %%", transientShare, budgetShare)
 }
 
 // levels are the levels of the log by RabbitMQ's names.

@@ -32,7 +32,7 @@ func (i *importer) listen() {
 	unlessLimited := func(scheme, port string) []string {
 		addresses := i.defaults(scheme, port, i.listed != "")
 		if limited && len(addresses) > 0 {
-			i.translate("listeners.tcp", "it closes AMQP to other machines, so the default listener %s is closed too: enable its plug-in to open it", scheme)
+			i.out.Translate("listeners.tcp", "it closes AMQP to other machines, so the default listener %s is closed too: enable its plug-in to open it", scheme)
 			return nil
 		}
 		return addresses
@@ -154,7 +154,7 @@ func (i *importer) allowOrigins() {
 	}
 	if len(origins) > 0 {
 		i.out.set("webSocket.origins", origins)
-		i.translate("web_stomp.allow_origins", "the origins apply to every listener for WebSocket")
+		i.out.Translate("web_stomp.allow_origins", "the origins apply to every listener for WebSocket")
 	}
 }
 
@@ -184,7 +184,7 @@ func (i *importer) listenManagement(add func(scheme string, addresses []string, 
 func (i *importer) metricsAddresses() []string {
 	addresses := i.address("prometheus.tcp", "15692", i.defaults("metrics", "15692", i.listed != ""))
 	if s := i.settings.take("prometheus.authentication.enabled"); i.truth(s, false) {
-		i.translate(s, "the port of the metrics is closed: /metrics of the admin API serves them to users with the tag monitoring")
+		i.out.Translate(s, "the port of the metrics is closed: /metrics of the admin API serves them to users with the tag monitoring")
 		return nil
 	}
 	return addresses

@@ -56,9 +56,9 @@ func (i *importer) mechanisms() (external *setting) {
 		case "EXTERNAL":
 			external = s
 		case "ANONYMOUS":
-			i.skip(s, noAnonymous)
+			i.out.Skip(s, noAnonymous)
 		default:
-			i.skip(s, "the broker does not have this mechanism")
+			i.out.Skip(s, "the broker does not have this mechanism")
 		}
 	}
 	if len(found) > 0 && !passwords {
@@ -80,7 +80,7 @@ func (i *importer) certificateLogin(asked *setting) {
 	}
 	if !i.verifies {
 		if asked != nil {
-			i.skip(asked, "no listener asks clients for certificates")
+			i.out.Skip(asked, "no listener asks clients for certificates")
 		}
 		return
 	}
@@ -99,11 +99,11 @@ func (i *importer) certificateLogin(asked *setting) {
 		}
 	}
 	if name == "" {
-		i.skip(asked, "certificates replace no password: the user can be a certificate's common name, or its first DNS name, address of mail or URI; set ssl_cert_login_from")
+		i.out.Skip(asked, "certificates replace no password: the user can be a certificate's common name, or its first DNS name, address of mail or URI; set ssl_cert_login_from")
 		return
 	}
 	i.out.set(key, name)
-	i.translate(asked, "a certificate replaces its user's password on every listener with TLS")
+	i.out.Translate(asked, "a certificate replaces its user's password on every listener with TLS")
 }
 
 const noAnonymous = "clients need a user name: to admit others, set auth.anonymous in a configuration of the broker's own"
@@ -116,9 +116,9 @@ func (i *importer) anonymousLogin() {
 		i.out.set("auth.anonymous", "never")
 	}
 	if user != nil && user.value != none {
-		i.skip(user, noAnonymous)
+		i.out.Skip(user, noAnonymous)
 	}
 	if mqtt != nil && allowed {
-		i.skip(mqtt, noAnonymous)
+		i.out.Skip(mqtt, noAnonymous)
 	}
 }

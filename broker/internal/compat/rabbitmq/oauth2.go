@@ -37,7 +37,7 @@ func (b *backend) oauth2() (sources []config.LoginSource) {
 	case len(sources) == 1:
 		sources[0].Token.AnyAudience = true
 	default:
-		b.skip(s, "a token's audience chooses among the resource servers: put the id of one into the claim aud")
+		b.out.Skip(s, "a token's audience chooses among the resource servers: put the id of one into the claim aud")
 	}
 	b.skipUnusedProviders()
 	return sources
@@ -68,7 +68,7 @@ func (b *backend) resourceServer(section, id string) config.LoginSource {
 		t.ScopePrefix = &s.value
 	}
 	for _, s := range inherited("resource_server_type") {
-		b.skip(s, "the claim authorization_details grants nothing: give the rights as scopes")
+		b.out.Skip(s, "the claim authorization_details grants nothing: give the rights as scopes")
 	}
 	return config.LoginSource{Token: t}
 }
@@ -108,7 +108,7 @@ func (b *backend) provider(section string) *config.TokenSource {
 	for _, s := range b.settings.takeAll(section + ".signing_keys") {
 		switch id, named := strings.CutPrefix(s.key, section+".signing_keys."); {
 		case inlineKey.MatchString(id):
-			b.skip(s, "this key verifies no token: name a file with the public key as auth_oauth2.signing_keys.ID, or a shared secret as secretFile in auth.sources")
+			b.out.Skip(s, "this key verifies no token: name a file with the public key as auth_oauth2.signing_keys.ID, or a shared secret as secretFile in auth.sources")
 		case named:
 			t.Keys = append(t.Keys, config.TokenKey{ID: strings.TrimSuffix(id, ".pem_file"), File: s.value})
 		}
@@ -126,7 +126,7 @@ func (b *backend) skipUnusedProviders() {
 	for _, s := range b.settings {
 		if m := providerSetting.FindStringSubmatch(s.key); m != nil && !s.taken && !slices.Contains(b.providers, m[1]) {
 			s.taken = true
-			b.skip(s, "no resource server has this provider")
+			b.out.Skip(s, "no resource server has this provider")
 		}
 	}
 }

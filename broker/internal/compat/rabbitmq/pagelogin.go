@@ -27,7 +27,7 @@ func (i *importer) pageLogin() {
 		for _, s := range i.settings {
 			if strings.HasPrefix(s.key, pagePrefix) {
 				s.taken = true
-				i.skip(s, "the web page offers only passwords: %s", why)
+				i.out.Skip(s, "the web page offers only passwords: %s", why)
 			}
 		}
 		return
@@ -38,18 +38,18 @@ func (i *importer) pageLogin() {
 	}
 	if s := option("client_secret"); s.text() != "" {
 		p.ClientSecretFile = clientSecretFile
-		i.translate(s, "a configuration has no secrets: write this one into the file %s", clientSecretFile)
+		i.out.Translate(s, "a configuration has no secrets: write this one into the file %s", clientSecretFile)
 	}
 	discovery := source.Token.DiscoveryURL
 	for _, s := range []*setting{option("provider_url"), option("metadata_url")} {
 		if s != nil && s.value != discovery && !strings.HasPrefix(discovery, strings.TrimSuffix(s.value, "/")+"/.well-known/") {
-			i.skip(s, "the web page logs in at the issuer of its resource server")
+			i.out.Skip(s, "the web page logs in at the issuer of its resource server")
 		}
 	}
 	if s := option("disable_basic_auth"); i.truth(s, false) {
-		i.skip(s, "the web page always offers passwords too")
+		i.out.Skip(s, "the web page always offers passwords too")
 	}
-	i.translate(option("enabled"), "the redirect URI is the web page's own address: allow it for the client at the provider")
+	i.out.Translate(option("enabled"), "the redirect URI is the web page's own address: allow it for the client at the provider")
 	i.out.set("auth.pageLogin", p)
 }
 

@@ -61,7 +61,7 @@ func (i *importer) checkPlugins() {
 		case p == "rabbitmq_trust_store":
 			i.refuse(i.listed+" "+p, "there is no list of single certificates: put their authorities into ssl_options.cacertfile, and remove the plug-in")
 		case !ok:
-			i.skip(i.listed+" "+p, "the broker does not have the features of this plug-in")
+			i.out.Skip(i.listed+" "+p, "the broker does not have the features of this plug-in")
 		}
 	}
 }

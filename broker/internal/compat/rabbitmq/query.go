@@ -52,7 +52,7 @@ func (b *backend) ldapGrants(l *config.LDAPSource, base string) []config.Grant {
 	q := &queries{backend: b}
 	grants := q.access().grants(config.Grant{Roles: []string{directoryRole}})
 	if len(grants) > 0 {
-		b.translate(b.at, "the users whom RabbitMQ would allow everything have the role %q, and no rights without it: create that role in their virtual hosts", directoryRole)
+		b.out.Translate(b.at, "the users whom RabbitMQ would allow everything have the role %q, and no rights without it: create that role in their virtual hosts", directoryRole)
 	}
 	if grants = append(grants, q.tags()...); len(q.groups) == 0 {
 		return grants
@@ -62,7 +62,7 @@ func (b *backend) ldapGrants(l *config.LDAPSource, base string) []config.Grant {
 	case q.nested && !q.direct && base != "":
 		l.GroupBase, l.NestedGroups = base, true
 	case q.nested:
-		b.translate(b.at, "only direct members of groups count: write in_group_nested in all queries, and set auth_ldap.group_lookup_base")
+		b.out.Translate(b.at, "only direct members of groups count: write in_group_nested in all queries, and set auth_ldap.group_lookup_base")
 	}
 	return grants
 }
@@ -103,7 +103,7 @@ func (q *queries) tags() (grants []config.Grant) {
 		if tag, query, _ := item.pair(); slices.Contains(object.Tags, tag) {
 			grants = append(grants, q.audience(s, query).grants(config.Grant{Tags: []string{tag}})...)
 		} else {
-			q.skip(s, "tags other than %s grant nothing here", strings.Join(object.Tags, ", "))
+			q.out.Skip(s, "tags other than %s grant nothing here", strings.Join(object.Tags, ", "))
 		}
 	}
 	return grants
@@ -123,7 +123,7 @@ func (s *setting) query() term {
 
 // lose reports a query that cannot be converted.
 func (q *queries) lose(s *setting) audience {
-	q.skip(s, "a query that asks for more than membership in one of some fixed groups grants nothing: "+
+	q.out.Skip(s, "a query that asks for more than membership in one of some fixed groups grants nothing: "+
 		"write its rights as roles, and give them by grants in auth.sources")
 	return audience{}
 }

@@ -7,13 +7,12 @@ package rabbitmq
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 )
 
 // A Source is where a node's configuration comes from.
@@ -42,8 +41,7 @@ type Imported struct {
 	First config.BootstrapUser
 	// Unnamed means that First is the guest that Source.Guest asks for, and that neither a file nor a variable names it.
 	Unnamed bool
-	// Skipped are the settings that were not applied, Translated are applied with a difference.
-	Skipped, Translated []client.Skipped
+	foreign.Report
 
 	keys    map[string]any // a tree, as in the broker's file
 	sources []config.LoginSource
@@ -118,22 +116,6 @@ type importer struct {
 	verifies   bool          // a listener asks clients for certificates
 	loads      *setting      // that names definitions; nil without any
 	defined    []definedUser // the users of the definitions
-}
-
-func (i *importer) skip(what any, format string, args ...any) {
-	i.out.Skipped = withItem(i.out.Skipped, what, fmt.Sprintf(format, args...))
-}
-
-func (i *importer) translate(what any, format string, args ...any) {
-	i.out.Translated = withItem(i.out.Translated, what, fmt.Sprintf(format, args...))
-}
-
-// withItem adds an item to a report once, although several login sources may read its setting.
-func withItem(report []client.Skipped, what any, why string) []client.Skipped {
-	if item := (client.Skipped{What: fmt.Sprint(what), Why: why}); !slices.Contains(report, item) {
-		return append(report, item)
-	}
-	return report
 }
 
 // fail reports an invalid setting.

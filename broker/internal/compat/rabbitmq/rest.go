@@ -83,17 +83,17 @@ func (i *importer) rest() {
 		switch {
 		case s.taken || always[s.key] == s.value && s.value != "":
 		case sections[section] != "" && !i.enabled(sections[section]):
-			i.skip(s, "%s lacks the plug-in %s", i.listed, sections[section])
+			i.out.Skip(s, "%s lacks the plug-in %s", i.listed, sections[section])
 		case confines >= 0:
 			i.refuse(s, "%s", confining[confines].text)
 		case known >= 0:
-			i.skip(s, "%s", harmless[known].text)
+			i.out.Skip(s, "%s", harmless[known].text)
 		case strings.HasSuffix(s.key, ".depth"):
-			i.skip(s, "no listener with this setting asks clients for certificates")
+			i.out.Skip(s, "no listener with this setting asks clients for certificates")
 		case restricting.MatchString(s.key) && !tuning.MatchString(s.key):
 			i.refuse(s, "the broker does not know the setting: correct its name, or remove it")
 		default:
-			i.skip(s, "the setting has no counterpart")
+			i.out.Skip(s, "the setting has no counterpart")
 		}
 	}
 }

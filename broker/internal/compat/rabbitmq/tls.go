@@ -43,7 +43,7 @@ func (i *importer) secure(listeners []securedListener) {
 	}
 	for _, l := range unlisted {
 		if len(t.CipherSuites) > 0 {
-			i.translate(l.options, "another listener has a list of cipher suites, so the listener %s allows only those too", l.scheme)
+			i.out.Translate(l.options, "another listener has a list of cipher suites, so the listener %s allows only those too", l.scheme)
 		}
 	}
 	for _, l := range lenient {
@@ -52,13 +52,13 @@ func (i *importer) secure(listeners []securedListener) {
 		case l.scheme == "https" && !slices.ContainsFunc(listeners, func(o securedListener) bool { return o.scheme == "https" && !slices.Contains(lenient, o) }):
 			t.AdminWithoutCert = true
 		default:
-			i.translate(l.options, "another listener requires certificates of clients, so the listener %s does too", l.scheme)
+			i.out.Translate(l.options, "another listener requires certificates of clients, so the listener %s does too", l.scheme)
 		}
 	}
 	for _, name := range tlsOptions {
 		if !slices.ContainsFunc(listeners, func(l securedListener) bool { return l.options == name || name == "ssl.versions" }) {
 			for _, s := range i.settings.takeAll(name) {
-				i.skip(s, "no listener uses it")
+				i.out.Skip(s, "no listener uses it")
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (i *importer) useVersions(name string, t *config.TLS) {
 		case has("tlsv1.3") && !has("tlsv1.2"):
 			t.MinVersion = "1.3"
 		case !has("tlsv1.3") || has("tlsv1.1") || has("tlsv1"):
-			i.translate(versions[0], "the broker speaks TLS 1.2 and 1.3")
+			i.out.Translate(versions[0], "the broker speaks TLS 1.2 and 1.3")
 		}
 	}
 }
@@ -120,10 +120,10 @@ func (i *importer) useCiphers(name string, t *config.TLS) (isListed bool) {
 		t.MinVersion = "1.3"
 	}
 	if len(lacking) > 0 {
-		i.translate(name, "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
+		i.out.Translate(name, "the broker lacks these cipher suites: %s", strings.Join(lacking, ", "))
 	}
 	if slices.ContainsFunc(suites, func(s string) bool { return !slices.Contains(t.CipherSuites, s) }) {
-		i.translate(name, "all listeners have the same cipher suites: the suites that each of them allows")
+		i.out.Translate(name, "all listeners have the same cipher suites: the suites that each of them allows")
 	}
 	return true
 }
@@ -154,7 +154,7 @@ func (i *importer) verifyClients(l securedListener, t *config.TLS) (required boo
 			i.refuse(needs, "set %s.verify = %s, without which no client is asked for a certificate", l.options, verifyPeer)
 		}
 		if authorities != nil {
-			i.skip(authorities, "clients are not asked for certificates, and the broker sends only the chain in certfile: append intermediate authorities to that file")
+			i.out.Skip(authorities, "clients are not asked for certificates, and the broker sends only the chain in certfile: append intermediate authorities to that file")
 		}
 		return false
 	case verify.value != verifyPeer:

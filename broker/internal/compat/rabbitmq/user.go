@@ -41,7 +41,7 @@ func (i *importer) loadDefinitions() {
 	i.loads = s
 	i.out.set("definitions", s.value)
 	if i.Copied && !present(path) {
-		i.translate(s, "the file is not here: the broker needs it at its start")
+		i.out.Translate(s, "the file is not here: the broker needs it at its start")
 		return
 	}
 	if err := i.readUsers(path); err != nil {
@@ -88,7 +88,7 @@ func (i *importer) firstUser() {
 	unnamed := u.Name+u.Password+u.PasswordFile == "" && !inFile
 	if unnamed && (i.loads != nil || !i.Guest && host == nil && len(u.VirtualHosts) == 0) {
 		if host != nil {
-			i.skip(host, "there is no first user, whose virtual host it would be: put it into the definitions")
+			i.out.Skip(host, "there is no first user, whose virtual host it would be: put it into the definitions")
 		}
 		return
 	}
@@ -105,7 +105,7 @@ func (i *importer) firstUser() {
 	// RabbitMQ creates no first user beside definitions. The variables are this broker's too, so a password of their own counts.
 	own := i.First.PasswordFile != "" || i.First.Password != "" && !auth.IsDefaultPassword(u.Name, u.Password)
 	if len(i.defined) > 0 && !own {
-		i.translate(i.loads, "the definitions have users, so the first user %q is not created, as in RabbitMQ", u.Name)
+		i.out.Translate(i.loads, "the definitions have users, so the first user %q is not created, as in RabbitMQ", u.Name)
 		return
 	}
 	i.out.First, i.out.Unnamed = u, unnamed && i.Guest
@@ -123,7 +123,7 @@ func (i *importer) firstTags() (tags []string) {
 		case slices.Contains(object.Tags, tag):
 			tags = append(tags, tag)
 		default:
-			i.skip(s, "the tag grants nothing here")
+			i.out.Skip(s, "the tag grants nothing here")
 		}
 	}
 	return tags
@@ -148,7 +148,7 @@ func (i *importer) loopbackUsers() {
 		}
 	}
 	if len(found) == 0 && !i.freesGuest && !i.confinable(auth.GuestName) {
-		i.skip("loopback_users", "RabbitMQ confines guest to loopback by default. Here guest has a password of its own, and can log in from anywhere")
+		i.out.Skip("loopback_users", "RabbitMQ confines guest to loopback by default. Here guest has a password of its own, and can log in from anywhere")
 	}
 	first := i.out.First
 	public := auth.IsDefaultPassword(first.Name, first.Password)
@@ -164,7 +164,7 @@ func (i *importer) loopbackUsers() {
 	case public && (free || first.Name != auth.GuestName || i.First.Password != ""):
 		i.out.set(key, config.DefaultPasswordsBootstrap)
 	case free:
-		i.skip(found[0], "the configuration has no administrator, so well-known passwords are accepted from loopback only")
+		i.out.Skip(found[0], "the configuration has no administrator, so well-known passwords are accepted from loopback only")
 	}
 }
 

@@ -39,34 +39,34 @@ var routes = pathmux.New("/api/v0002/", map[string]route{
 	"GET " + devicePath + "/events/*":               {http.StatusOK, lastEvents, true},
 
 	"GET device/types":      {http.StatusOK, listTypes, false},
-	"POST device/types":     {http.StatusCreated, withBody(createType), false},
+	"POST device/types":     {http.StatusCreated, deviceapi.WithBody(createType), false},
 	"GET device/types/*":    {http.StatusOK, getType, false},
-	"PUT device/types/*":    {http.StatusOK, withBody(updateType), false},
+	"PUT device/types/*":    {http.StatusOK, deviceapi.WithBody(updateType), false},
 	"DELETE device/types/*": {http.StatusNoContent, deleteType, false},
 
 	"GET device/types/*/devices":  {http.StatusOK, listDevices, false},
-	"POST device/types/*/devices": {http.StatusCreated, withBody(createDevice), false},
+	"POST device/types/*/devices": {http.StatusCreated, deviceapi.WithBody(createDevice), false},
 	"GET " + devicePath:           {http.StatusOK, getDevice, false},
-	"PUT " + devicePath:           {http.StatusOK, withBody(updateDevice), false},
+	"PUT " + devicePath:           {http.StatusOK, deviceapi.WithBody(updateDevice), false},
 	"DELETE " + devicePath:        {http.StatusNoContent, deleteDevice, false},
 	"GET bulk/devices":            {http.StatusOK, listDevices, false},
-	"POST bulk/devices/add":       {http.StatusCreated, withBody(addDevices), false},
-	"POST bulk/devices/remove":    {http.StatusCreated, withBody(removeDevices), false},
+	"POST bulk/devices/add":       {http.StatusCreated, deviceapi.WithBody(addDevices), false},
+	"POST bulk/devices/remove":    {http.StatusCreated, deviceapi.WithBody(removeDevices), false},
 
 	"GET " + devicePath + "/mgmt":               {http.StatusOK, getManagement, false},
 	"GET " + devicePath + "/location":           {http.StatusOK, getLocation, false},
-	"PUT " + devicePath + "/location":           {http.StatusOK, withBody(putLocation), false},
+	"PUT " + devicePath + "/location":           {http.StatusOK, deviceapi.WithBody(putLocation), false},
 	"GET " + devicePath + "/diag/logs":          {http.StatusOK, logs.list, false},
-	"POST " + devicePath + "/diag/logs":         {http.StatusCreated, withBody(logs.post), false},
+	"POST " + devicePath + "/diag/logs":         {http.StatusCreated, deviceapi.WithBody(logs.post), false},
 	"DELETE " + devicePath + "/diag/logs":       {http.StatusNoContent, logs.delete, false},
 	"GET " + devicePath + "/diag/logs/*":        {http.StatusOK, logs.list, false},
 	"DELETE " + devicePath + "/diag/logs/*":     {http.StatusNoContent, logs.delete, false},
 	"GET " + devicePath + "/diag/errorCodes":    {http.StatusOK, errorCodes.list, false},
-	"POST " + devicePath + "/diag/errorCodes":   {http.StatusCreated, withBody(errorCodes.post), false},
+	"POST " + devicePath + "/diag/errorCodes":   {http.StatusCreated, deviceapi.WithBody(errorCodes.post), false},
 	"DELETE " + devicePath + "/diag/errorCodes": {http.StatusNoContent, errorCodes.delete, false},
 
 	"GET mgmt/requests":                    {http.StatusOK, listRequests, false},
-	"POST mgmt/requests":                   {http.StatusAccepted, withBody(createRequest), false},
+	"POST mgmt/requests":                   {http.StatusAccepted, deviceapi.WithBody(createRequest), false},
 	"GET mgmt/requests/*":                  {http.StatusOK, getRequest, false},
 	"DELETE mgmt/requests/*":               {http.StatusNoContent, deleteRequest, false},
 	"GET mgmt/requests/*/deviceStatus":     {http.StatusOK, listOutcomes, false},
@@ -106,17 +106,6 @@ func (c *call) arg(i int) string {
 		return ""
 	}
 	return c.args[i]
-}
-
-// withBody returns an operation that decodes the body for a function.
-func withBody[T any](serve func(*call, T) (any, error)) func(*call) (any, error) {
-	return func(c *call) (any, error) {
-		var in T
-		if err := c.Decode(&in); err != nil {
-			return nil, err
-		}
-		return serve(c, in)
-	}
 }
 
 // Prove implements deviceapi.Dialect. The user name of a device leaves it to the path which device it is. That of a gateway is g/ORG/TYPE/ID.
