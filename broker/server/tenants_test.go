@@ -65,7 +65,7 @@ var visitors = []visitor{
 // TestTenantsAreApart makes every request of every HTTP API about a virtual host in which the caller has no permission.
 //
 // A table in testdata/tenants has the statuses of each route, with + for a response that has the victim's names, and ! for its contents.
-// A vendor's table is testdata/tenants.txt in its folder below internal/compat.
+// A vendor's table is testdata/tenants/statuses.txt in its folder below internal/compat.
 // The routes come from the routers, so a new route fails until its table has it. Give the route a valid body in bodies, run the test with
 // -update, and read the new row: the checks of marks, changes and existence do not depend on the table.
 func TestTenantsAreApart(t *testing.T) {
@@ -98,7 +98,7 @@ func TestTenantsAreApart(t *testing.T) {
 				request, _, _ := strings.Cut(route, "?")
 				table += request + "\n"
 			}
-			file := filepath.Join("..", "internal", "compat", api.name, "testdata", "tenants.txt")
+			file := filepath.Join("..", "internal", "compat", api.name, "testdata", "tenants", "statuses.txt")
 			if api.name == "admin" || api.name == "devices" {
 				file = filepath.Join("testdata", "tenants", api.name+".txt")
 			}

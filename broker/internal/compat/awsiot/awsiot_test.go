@@ -82,7 +82,7 @@ func planOf(thing string, parameters map[string]string) (*plan, error) {
 		"Parameters": {"Serial": {"Type": "String"}, "Site": {"Type": "String", "Default": "north"}, "AWS::IoT::Certificate::Id": {"Type": "String"}},
 		"Mappings": {"Sites": {"north": {"Code": "N"}}},
 		"Resources": {"thing": {"Type": "AWS::IoT::Thing", "Properties": {"ThingName": %s}}, "certificate": {"Type": "AWS::IoT::Certificate"}}}`
-	return New(nil, config.Fleet{Region: "r"}).plan(fmt.Sprintf(body, thing), parameters, "id")
+	return (&Dialect{settings: config.Fleet{Region: "r"}}).plan(fmt.Sprintf(body, thing), parameters, "id")
 }
 
 func TestFunctionsOfTemplates(t *testing.T) {
