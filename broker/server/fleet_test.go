@@ -69,7 +69,7 @@ func (p *pump) ask(operation, payload, response string) {
 // post posts as a user, or with an empty name as the pump.
 func (p *pump) post(user, path, body string) string {
 	r := must(http.NewRequestWithContext(p.t.Context(), http.MethodPost, "http://"+p.address("iot")+path, strings.NewReader(body)))
-	r.URL.Opaque = path // the client must not escape it anew
+	r.URL.Opaque, _, _ = strings.Cut(path, "?") // the client must not escape it anew
 	if r.Close = true; user == "" {
 		r.Header.Set("Authorization", "Bearer "+p.token)
 	} else {
