@@ -24,7 +24,7 @@ func TestOnlyALargeAllocationNearTheLimitCollects(t *testing.T) {
 		{900 << 20, 980 << 20, true},
 	} {
 		debug.SetMemoryLimit(c.limit)
-		turn.collected = time.Time{}
+		measuring.collected = time.Time{}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		mayAllocateLocked(int64(c.bytes), 0, 0)
@@ -38,7 +38,7 @@ func TestOnlyALargeAllocationNearTheLimitCollects(t *testing.T) {
 func TestAllocationWithoutRoomWaitsOnlyBriefly(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(minBytes))
 	synctest.Test(t, func(t *testing.T) {
-		turn.collected, turn.passed = time.Time{}, time.Time{} // the bubble has its own clock
+		measuring.collected, measuring.passed = time.Time{}, time.Time{} // the bubble has its own clock
 		began := time.Now()
 		if n := cap(Bytes(minBytes)); n != minBytes || time.Since(began) != entryTimeout {
 			t.Errorf("got %d bytes after %v", n, time.Since(began))
