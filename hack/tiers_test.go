@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 const exampleTiers = `
@@ -25,9 +27,7 @@ func run(t *testing.T, args ...string) (string, int) {
 	t.Helper()
 	dir := t.TempDir()
 	tiers := filepath.Join(dir, "tiers.sh")
-	if err := os.WriteFile(tiers, []byte(exampleTiers), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, tiers, exampleTiers)
 	c := exec.CommandContext(t.Context(), "./test", args...)
 	c.Env = append(os.Environ(), "TEST_TIERS="+tiers, "TEST_LOGS="+dir, "TEST_SEED=7")
 	out, err := c.CombinedOutput()
@@ -68,10 +68,7 @@ func TestRuns(t *testing.T) {
 
 // A step that no tier names would never run, and a name without a step would be noticed only by the long tier.
 func TestTiersAndStepsAgree(t *testing.T) {
-	text, err := os.ReadFile("tiers.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testfile.Read(t, "tiers.sh")
 	var defined, named []string
 	for _, m := range regexp.MustCompile(`(?m)^step_([a-z0-9-]+)\(\) \{ ## `).FindAllStringSubmatch(string(text), -1) {
 		defined = append(defined, m[1])

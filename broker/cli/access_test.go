@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,6 +19,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // from dials as a load balancer does that passes on a connection of a client at an address; an empty one is its own.
@@ -40,11 +40,7 @@ func TestDefaultPasswordOfAnImport(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, content string) string {
 		t.Helper()
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
+		return testfile.Write(t, filepath.Join(dir, name), content)
 	}
 	definitions := write("definitions.json", `{"rabbit_version": "3.13.7", "vhosts": [{"name": "/"}],
 		"users": [{"name": "guest", "password_hash": "AQIDBEMMOXwY6PKx/JKP9PAqfsb4ozuD0Ta3pxxa9gEYBMmD", "hashing_algorithm": "rabbit_password_hashing_sha256", "tags": ["administrator"]}],
@@ -168,9 +164,7 @@ func throughHTTP(t *testing.T, to, address, method, path string) error {
 func TestImportWithoutAdministrator(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "definitions.json")
-	if err := os.WriteFile(file, []byte(`{"vhosts": [{"name": "/"}], "users": [{"name": "app", "password": "pw", "tags": ""}]}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, file, `{"vhosts": [{"name": "/"}], "users": [{"name": "app", "password": "pw", "tags": ""}]}`)
 	p := start(t, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP)
 	const first = "translated: users: they are the first of this broker"
 	out, err := command("definitions", "import", "--dry-run", "--url", "http://"+p.address("http"), file).CombinedOutput()

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // asRabbitMQ returns the command rabbitmq-server, with its files and its control socket in a new directory.
@@ -32,10 +34,7 @@ func asRabbitMQ(t *testing.T) (_ *exec.Cmd, dir string) {
 // TestRabbitMQsCommands runs the lines of testdata/rabbitctl.txt that begin with "$ ". Their words have no blanks.
 func TestRabbitMQsCommands(t *testing.T) {
 	const file = "testdata/rabbitctl.txt"
-	script, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	script := testfile.Read(t, file)
 	cmd, dir := asRabbitMQ(t)
 	writeFiles(t, dir, map[string]string{
 		"good.json": `{"queues": [{"name": "a\tb", "vhost": "/", "durable": true, "arguments": {"x-max-length": 5}}]}`,

@@ -28,6 +28,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // load publishes numbered messages to a broker, one stream a protocol, each number when the one before is confirmed.
@@ -422,22 +423,15 @@ func TestRestore(t *testing.T) {
 		t.Errorf("result %s, %v", b, err)
 	}
 
-	whole, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := testfile.Read(t, file)
 	dir = t.TempDir()
 	file += ".part"
-	if err := os.WriteFile(file, whole[:len(whole)/2], 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, file, whole[:len(whole)/2])
 	restoreTo(dir, "the backup is incomplete")
 	if left, _ := filepath.Glob(filepath.Join(dir, "*")); !slices.Equal(left, []string{filepath.Join(dir, "LOCK")}) {
 		t.Errorf("a restore that failed leaves %v", left)
 	}
-	if err := os.WriteFile(file, whole, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, file, whole)
 	restoreTo(dir, "has the backup of")
 }
 
@@ -479,10 +473,7 @@ func TestKillRestore(t *testing.T) {
 func TestKillBackup(t *testing.T) {
 	p := serveSmall(t, t.TempDir())
 	file := backupOf(t, p)
-	before, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := testfile.Read(t, file)
 	random := seed.Rand(t)
 	for after := time.Duration(1); ; after += 1 + time.Duration(random.Int64N(int64(after))) {
 		cmd := command("backup", "--url", "http://"+p.address("http"), "--user", "root:secret", file)
@@ -555,10 +546,7 @@ func TestVerifyFindsDamage(t *testing.T) {
 	}
 	runCommand(t, "restore", "--data", filepath.Join(dir, "data"), file)
 	segment := filepath.Join("journal", "0000000000000001.seg")
-	b, err := os.ReadFile(filepath.Join(dir, "data", segment))
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testfile.Read(t, filepath.Join(dir, "data", segment))
 	b[bytes.Index(b, []byte(padding))]++
 	damaged := filepath.Join(dir, "damaged")
 	f, err := os.Create(damaged)

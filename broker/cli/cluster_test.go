@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 const waitsToJoin = "waiting to join a cluster"
@@ -38,9 +39,7 @@ func newMembers(t *testing.T, names ...string) (all []*member) {
 	dir := t.TempDir()
 	certs, file := filepath.Join(dir, "certs"), filepath.Join(dir, "config.yaml")
 	expect(t, 0, "created certificates", "peer-certs", certs)
-	if err := os.WriteFile(file, []byte("storage: {shards: 2, segmentBytes: 2097152}\nlimits: {messageBytes: 65536}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, file, "storage: {shards: 2, segmentBytes: 2097152}\nlimits: {messageBytes: 65536}\n")
 	for _, name := range names {
 		m := &member{t: t, name: name, data: filepath.Join(dir, name), certs: certs, file: file}
 		for _, address := range []*string{&m.peer, &m.http, &m.amqp, &m.mqtt} {
@@ -413,9 +412,7 @@ func TestPasswordFileOfAMember(t *testing.T) {
 	for _, m := range []*member{a, b, c} {
 		m.stop()
 	}
-	if err := os.WriteFile(password, []byte("second"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, password, "second")
 	b.launch().await("ready") // without a quorum
 	c.launch()
 	b.await("the password file of an administrator has changed: its password is valid")
@@ -425,9 +422,7 @@ func TestPasswordFileOfAMember(t *testing.T) {
 // withKeys gives the node a configuration file of its own, with more keys.
 func (m *member) withKeys(keys string) *member {
 	m.file = m.data + ".yaml"
-	if err := os.WriteFile(m.file, []byte("storage: {shards: 2, segmentBytes: 2097152}\nlimits: {messageBytes: 65536}\n"+keys), 0o600); err != nil {
-		m.t.Fatal(err)
-	}
+	testfile.Write(m.t, m.file, "storage: {shards: 2, segmentBytes: 2097152}\nlimits: {messageBytes: 65536}\n"+keys)
 	return m
 }
 

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func damageFirstSegment(t *testing.T, dir string) {
@@ -28,10 +30,7 @@ func TestBackupOfDamagedData(t *testing.T) {
 	dir := t.TempDir()
 	p := serveSmall(t, dir)
 	file := backupOf(t, p)
-	earlier, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	earlier := testfile.Read(t, file)
 	damageFirstSegment(t, dir)
 	expect(t, exitDamaged, file+".damaged has a backup of damaged data", "backup", "--url", "http://"+p.address("http"), "--user", "root:secret", file)
 	if now, err := os.ReadFile(file); err != nil || !bytes.Equal(now, earlier) {

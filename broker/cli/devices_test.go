@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // connectDevice logs a device in with its token.
@@ -40,9 +41,7 @@ func awaitState(t *testing.T, api *client.Client, name string, want client.Devic
 
 func TestAddedDeviceWorksAndLeavesNoSecret(t *testing.T) {
 	audit, config, address := t.TempDir(), filepath.Join(t.TempDir(), "config.yaml"), closedport.Reserve(t)
-	if err := os.WriteFile(config, fmt.Appendf(nil, "audit: {directory: %q}\n", audit), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, config, fmt.Appendf(nil, "audit: {directory: %q}\n", audit))
 	s := newScenario(t, "--config", config, "--listen", "iot://"+address)
 	api, keys := s.api("guest", "guest"), filepath.Join(s.dir, "pump-2")
 	s.run([]string{"devices", "add", "pump-1", "--new-token"})

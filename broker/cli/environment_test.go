@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func TestFirstUserOfTheEnvironment(t *testing.T) {
@@ -95,9 +96,7 @@ func TestFileCountsBeforeVariables(t *testing.T) {
 	file, password := filepath.Join(dir, "turnstone.yaml"), filepath.Join(dir, "password")
 	text := "listeners: ['" + anyHTTP + "']\nlog: {format: json}\nauth:\n  bootstrapUsers: [{name: root, passwordFile: " + password + ", tags: [administrator]}]\n"
 	for path, content := range map[string]string{file: text, password: "secret"} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, path, content)
 	}
 	p := startWith(t, "TURNSTONE_CONFIG="+file, "TURNSTONE_DATA="+filepath.Join(dir, "data"), "TURNSTONE_LISTEN=mqtt://127.0.0.1:0",
 		"TURNSTONE_GENERATED_USER=admin", "RABBITMQ_DEFAULT_USER=guest", "RABBITMQ_DEFAULT_PASS=guest")

@@ -2,12 +2,13 @@ package cli
 
 import (
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestClientsLeaveFilesToTheLog: more clients than the process may have open files, and a log of more segments than that, leave
@@ -69,9 +70,5 @@ func TestClientsLeaveFilesToTheLog(t *testing.T) {
 // small writes a configuration with small segments.
 func small(t *testing.T) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "small.yaml")
-	if err := os.WriteFile(path, []byte("storage: {segmentBytes: 1048576}\nlimits: {messageBytes: 262144}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return testfile.Write(t, filepath.Join(t.TempDir(), "small.yaml"), "storage: {segmentBytes: 1048576}\nlimits: {messageBytes: 262144}\n")
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestImportOfMosquitto serves the import of a mosquitto.conf: its users log in with their passwords, and have the permissions of its ACL file.
@@ -17,11 +17,7 @@ func TestImportOfMosquitto(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, content string) string {
 		t.Helper()
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
+		return testfile.Write(t, filepath.Join(dir, name), content)
 	}
 	conf := write("mosquitto.conf", "listener 1883\npassword_file /mosquitto/config/passwd\nacl_file /mosquitto/config/acl\nhttp_dir /var/www\n")
 	write("acl", "user pump-7\ntopic readwrite plant/#\n")
@@ -80,9 +76,7 @@ func TestImportIntoABroker(t *testing.T) {
 		filepath.Join(dir, "passwd"): "pump-7:$6$yuZETi3Yac25r8Vj$tZ9WHAdYfxFQl5UYafBCyBF65Q8Emlta0pXDEoN0VvF9ccOYbL1gehH7vJ819/2mIzovXbHbL6+WrALZa0bVTA==\n",
 		definitions:                  `{"queues":[{"name":"q","vhost":"/","durable":true,"arguments":{}}]}`,
 	} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, path, content)
 	}
 	p := start(t, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP, "--user", "root:pw")
 	for _, args := range [][]string{{"mosquitto", conf, "--apply", "--folder", dir}, {"rabbitmq", definitions}} {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // A tagged is a broker with an audit log in its directory, and with a user for each tag.
@@ -25,9 +26,7 @@ func startWithTags(t *testing.T) *tagged {
 	}
 	users, config := filepath.Join(b.dir, "users.json"), filepath.Join(b.dir, "turnstone.yaml")
 	for path, text := range map[string]string{users: "{" + strings.Join(sections, ",") + "}", config: "definitions: " + users + "\naudit: {directory: " + b.dir + "/audit}"} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, path, text)
 	}
 	b.process = start(t, "--data", t.TempDir(), "--config", config, "--log-level", "debug", "--listen", anyHTTP, "--listen", "amqp://127.0.0.1:0")
 	return b

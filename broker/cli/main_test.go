@@ -34,6 +34,7 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // asBroker makes the test binary be the broker.
@@ -214,11 +215,7 @@ const anyHTTP = "http://127.0.0.1:0"
 func TestCommandLine(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, content string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
+		return testfile.Write(t, filepath.Join(dir, name), content)
 	}
 	good := write("good.yaml", "dataDir: /data\nlimits: {connections: 5}\n")
 	wrong := write("wrong.yaml", "listeners: ['udp://:1']\nlog: {level: loud}\n")
@@ -325,14 +322,10 @@ func TestGuestUntilThereIsAUser(t *testing.T) {
 func TestFirstUsers(t *testing.T) {
 	dir := t.TempDir()
 	password := filepath.Join(dir, "password")
-	if err := os.WriteFile(password, []byte("from-file\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, password, "from-file\n")
 	file := filepath.Join(dir, "turnstone.yaml")
 	content := fmt.Sprintf("auth: {bootstrapUsers: [{name: app, passwordFile: %s, tags: [monitoring], virtualHosts: [team]}]}\n", password)
-	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, file, content)
 	p := start(t, "--config", file, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP, "--user", "root:p:w")
 	list, err := p.api("root", "p:w").Objects(t.Context(), "", "")
 	if err != nil {
@@ -364,15 +357,11 @@ func TestAdministratorFollowsItsPasswordFile(t *testing.T) {
 	password := filepath.Join(dir, "password")
 	write := func(content string) {
 		t.Helper()
-		if err := os.WriteFile(password, []byte(content+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, password, content+"\n")
 	}
 	config := filepath.Join(dir, "turnstone.yaml")
 	content := fmt.Sprintf("auth: {bootstrapUsers: [{name: root, passwordFile: %s, tags: [administrator]}]}\n", password)
-	if err := os.WriteFile(config, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, config, content)
 	serve := func() *process {
 		t.Helper()
 		return start(t, "--config", config, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP)
@@ -428,9 +417,7 @@ func TestConfigurationReloads(t *testing.T) {
 	file := filepath.Join(dir, "turnstone.yaml")
 	write := func(content string) {
 		t.Helper()
-		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, file, content)
 	}
 	write("limits: {connections: 100}\n")
 	p := start(t, "--config", file, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP)
@@ -479,9 +466,7 @@ func TestConfigurationComesAhead(t *testing.T) {
 	file := filepath.Join(dir, "turnstone.yaml")
 	write := func(content string) {
 		t.Helper()
-		if err := os.WriteFile(file+".new", []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, file+".new", content)
 		if err := os.Rename(file+".new", file); err != nil { // the broker never reads half of it
 			t.Fatal(err)
 		}
@@ -594,9 +579,7 @@ func TestCertificatesReload(t *testing.T) {
 	if _, err := c.Objects(t.Context(), "", ""); err != nil {
 		t.Errorf("with a client certificate: %v", err)
 	}
-	if err := os.WriteFile(key, []byte("no key"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, key, "no key")
 	p.await("new TLS files cannot be used; the former ones stay in force")
 	if n := serialOf(t, address, first); n != 1 {
 		t.Errorf("with a broken key file: serial number %d, wanted 1", n)
@@ -839,9 +822,7 @@ func TestDefinitions(t *testing.T) {
 	file, config := filepath.Join(dir, "definitions.json"), filepath.Join(dir, "turnstone.yaml")
 	write := func(name, content string) {
 		t.Helper()
-		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, name, content)
 	}
 	write(file, `{"rabbit_version": "3.12.1", "vhosts": [{"name": "/"}], "queues": [
 		{"name": "orders", "vhost": "/", "durable": true, "auto_delete": false, "arguments": {"x-queue-mode": "lazy"}},

@@ -23,6 +23,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 var update = flag.Bool("update", false, "rewrite the scenarios in testdata with the actual output")
@@ -261,9 +262,7 @@ func TestContextNamesTheAuthority(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("TURNSTONE_CONTEXT_FILE", filepath.Join(dir, "contexts.yaml"))
 	ca := filepath.Join(dir, "ca.pem")
-	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: broker.Certificate().Raw}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: broker.Certificate().Raw}))
 	for _, c := range []struct {
 		args []string
 		code int

@@ -28,6 +28,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/closedport"
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 )
 
@@ -98,9 +99,7 @@ func newGarden(t *testing.T, variables ...string) *garden {
 	config := fmt.Sprintf(`{definitions: %[1]s/users.json, audit: {directory: %[1]s/audit}, storage: {shards: 1, segmentBytes: 1048576},
   limits: {messageBytes: 65536}, fleets: [{virtualHost: /, dialect: emqx}, {virtualHost: aws, dialect: aws-iot, hostNames: [aws.test]}]}`, g.dir)
 	for name, text := range map[string]string{"users.json": users, "config.yaml": config} {
-		if err := os.WriteFile(filepath.Join(g.dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, filepath.Join(g.dir, name), text)
 	}
 	g.serve(t, g.data, variables...)
 	return g
@@ -385,9 +384,7 @@ func TestOnlyAnEncryptedBackupHasTheKeys(t *testing.T) {
 	g := newGarden(t)
 	g.run(0, "", "links", "put", "hook", plantedHook)
 	path := func(name string) string { return filepath.Join(g.dir, name) }
-	if err := os.WriteFile(filepath.Join(g.data, "authority.key"), []byte("generated"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, filepath.Join(g.data, "authority.key"), "generated")
 	recipient := strings.TrimSpace(runCommand(t, "backup", "keygen", path("key")))
 	runCommand(t, "backup", "keygen", path("other"))
 	g.run(2, "something else than public keys", "backup", "--recipients-file", path("key"), path("backup"))

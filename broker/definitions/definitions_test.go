@@ -2,7 +2,6 @@ package definitions
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,14 +11,12 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func sample(t testing.TB) []byte {
 	t.Helper()
-	file, err := os.ReadFile(filepath.Join("testdata", "rabbitmq.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := testfile.Read(t, filepath.Join("testdata", "rabbitmq.json"))
 	return file
 }
 
@@ -249,10 +246,7 @@ func FuzzImport(f *testing.F) {
 // TestExportOfRabbitMQ imports rabbitmqctl 3.10.8's export of a broker with every kind of object, and compares with a text: the outcome
 // of each.
 func TestExportOfRabbitMQ(t *testing.T) {
-	file, err := os.ReadFile(filepath.Join("testdata", "rabbitmq-3.10.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := testfile.Read(t, filepath.Join("testdata", "rabbitmq-3.10.json"))
 	i, err := Import(file, "")
 	if err != nil {
 		t.Fatal(err)

@@ -4,22 +4,19 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestLinkOf translates each line of a file that begins with a component, in the virtual host v, and writes the result below it.
 func TestLinkOf(t *testing.T) {
 	const path = "testdata/links.txt"
-	file, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := testfile.Read(t, path)
 	var out bytes.Buffer
 	for line := range strings.Lines(string(file)) {
 		component, value, _ := strings.Cut(line, " ")

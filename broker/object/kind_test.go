@@ -1,17 +1,15 @@
 package object
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func TestEveryKindHasARow(t *testing.T) {
-	source, err := os.ReadFile("kind.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	source := testfile.Read(t, "kind.go")
 	var declared []Kind
 	for _, m := range regexp.MustCompile(`\bKind = "(\w+)"`).FindAllSubmatch(source, -1) {
 		declared = append(declared, Kind(m[1]))

@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"sigs.k8s.io/yaml"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 var restart = flag.Bool("restart-every-broker", false, "accept that the next version restarts every broker")
@@ -35,10 +37,7 @@ func TestUpgradeRestartsNoBroker(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := testfile.Read(t, path)
 	running := &appsv1.StatefulSet{}
 	if err := yaml.UnmarshalStrict(want, &running.Spec.Template); err != nil {
 		t.Fatal(err)

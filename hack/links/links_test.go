@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 const (
@@ -55,10 +57,7 @@ func load(t *testing.T) repository {
 		if !info.Mode().IsRegular() {
 			continue
 		}
-		data, err := os.ReadFile(path.Join(root, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := testfile.Read(t, path.Join(root, name))
 		if text := string(data); isPage(name) || isSource(name, text) {
 			r[name] = text
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func TestCitations(t *testing.T) {
@@ -54,9 +56,7 @@ func tables(t *testing.T, older, newer string, files map[string]string) ([]*tabl
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, file, text)
 	}
 	a, err := readTable(filepath.Join(dir, "statements/mqtt311.txt"), version{"MQTT 3.1.1", "MQTT-", checkNumber}, nil)
 	if err != nil {

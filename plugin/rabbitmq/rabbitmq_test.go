@@ -3,12 +3,12 @@ package rabbitmq
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 	"github.com/turnstone-mq/turnstone/plugin/manifest"
 )
 
@@ -41,10 +41,7 @@ func TestResources(t *testing.T) {
 
 // TestDefinitions translates the objects that the broker reads of the same file.
 func TestDefinitions(t *testing.T) {
-	file, err := os.ReadFile(filepath.Join("..", "..", "broker", "definitions", "testdata", "rabbitmq.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := testfile.Read(t, filepath.Join("..", "..", "broker", "definitions", "testdata", "rabbitmq.json"))
 	if !IsDefinitions(file) {
 		t.Error("definitions are not known as such")
 	}
@@ -72,10 +69,7 @@ func TestFileFormatDetection(t *testing.T) {
 }
 
 func FuzzResources(f *testing.F) {
-	text, err := os.ReadFile(filepath.Join("testdata", "resources.yaml"))
-	if err != nil {
-		f.Fatal(err)
-	}
+	text := testfile.Read(f, filepath.Join("testdata", "resources.yaml"))
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		docs, err := manifest.ReadStream("x", text)

@@ -6,15 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // copyOfManual returns the path and the text of a copy of the page of benchmarks.
 func copyOfManual(t *testing.T) (file, text string) {
 	t.Helper()
-	content, err := os.ReadFile("../../docs/reference/benchmarks.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := testfile.Read(t, "../../docs/reference/benchmarks.md")
 	file = filepath.Join(t.TempDir(), "benchmarks.md")
 	if err := os.WriteFile(file, content, 0o644); err != nil {
 		t.Fatal(err)
@@ -44,10 +43,7 @@ func TestManualGetsTheTablesOfARun(t *testing.T) {
 	if err := run(t.Context(), options{peers: allPeers, modes: allModes, from: stored, manual: file}); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testfile.Read(t, file)
 	for _, want := range []string{
 		"\nMeasured on 2027-01-02 in 3 rounds, on two cores.\n",
 		"\n| amqp-durable-256B | 20,000 | 4.00 (2.00 to 6.00) | 2.00 | 1/25.0 |",
@@ -71,10 +67,7 @@ func TestRunBesideActiveMQChangesOnlyItsOwnTables(t *testing.T) {
 	if err := errors.Join(r.writeJSON(stored), writeManualFrom(stored, file)); err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testfile.Read(t, file)
 	begins, _ := sectionMarks("activemq")
 	others, _, _ := strings.Cut(before, begins)
 	for _, want := range []string{others, "| activemq | ≤ 0.2 | **0.300** |", "\n| openwire-tx-256B | CPU s per million | 30.0 | 100 | 1/3.33 |\n"} {

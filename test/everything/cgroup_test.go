@@ -6,14 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // memoryCgroup returns the control group below which the test makes its own, and the name of the file with the memory limit.
 func memoryCgroup(t *testing.T) (dir, limitFile string) {
-	own, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := testfile.Read(t, "/proc/self/cgroup")
 	for line := range strings.Lines(string(own)) {
 		if _, path, ok := strings.Cut(strings.TrimSpace(line), ":memory:"); ok {
 			return filepath.Join("/sys/fs/cgroup/memory", path), "memory.limit_in_bytes"

@@ -2,13 +2,13 @@ package everything
 
 import (
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // A login is a user name with its password or token.
@@ -82,11 +82,7 @@ func newSetup(t *testing.T, p *plan, dir string) *setup {
 
 // file writes a file for the broker, and returns its path.
 func (s *setup) file(name, content string) string {
-	path := filepath.Join(s.dir, name)
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-	return path
+	return testfile.Write(s.t, filepath.Join(s.dir, name), content)
 }
 
 // configure sets a key of the configuration, such as "limits.connections".

@@ -17,6 +17,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
@@ -64,9 +65,7 @@ func startBroker(t *testing.T) *broker {
 	t.Setenv("GOGC", "")
 	t.Setenv("GODEBUG", "")
 	configuration := filepath.Join(dir, "turnstone.yaml")
-	if err := os.WriteFile(configuration, slices.Concat([]byte(backlogLimit), serviceBusConfiguration(), fleetConfiguration(), activeMQConfiguration()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, configuration, slices.Concat([]byte(backlogLimit), serviceBusConfiguration(), fleetConfiguration(), activeMQConfiguration()))
 	single, err := loopback.Start(t.Context(), loopback.Options{
 		Program: *program, Dir: dir, Size: 1, Standalone: true, Schemes: []string{"mqtt", "amqp", "sb", "iot", "stomp", "openwire"},
 		User: administrator, Password: password, Args: []string{"--config", configuration, "--user", administrator + ":" + password},

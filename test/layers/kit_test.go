@@ -1,11 +1,12 @@
 package layers_test
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestOnlyLoopbackBuildsAndStartsBrokers keeps one way to build the broker and one way to run it: a suite needs the package's path to
@@ -17,10 +18,7 @@ func TestOnlyLoopbackBuildsAndStartsBrokers(t *testing.T) {
 			if !f.within("test") || f.within("test/layers") {
 				continue
 			}
-			text, err := os.ReadFile(filepath.Join(root, f.path))
-			if err != nil {
-				t.Fatal(err)
-			}
+			text := testfile.Read(t, filepath.Join(root, f.path))
 			for range regexp.MustCompile(pattern).FindAll(text, -1) {
 				found = append(found, f.path)
 			}

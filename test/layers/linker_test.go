@@ -1,10 +1,11 @@
 package layers_test
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestBrokerFindsNoMethodByName: once a program can do that, the linker keeps every exported method, a seventh of the broker's size.
@@ -14,10 +15,7 @@ func TestBrokerFindsNoMethodByName(t *testing.T) {
 		if !f.within("broker") {
 			continue
 		}
-		source, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(f.path)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		source := testfile.Read(t, filepath.Join(root, filepath.FromSlash(f.path)))
 		if found := lookup.Find(source); found != nil {
 			t.Errorf("%s has %s, which finds methods by their names", f.path, found)
 		}

@@ -1,10 +1,11 @@
 package layers_test
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // With another version of one library, the tests would not see the product that is released, and would compile all of it again.
@@ -19,10 +20,7 @@ func TestBothModulesHaveTheSameVersions(t *testing.T) {
 
 // requirements returns the versions in a go.mod file, by module.
 func requirements(t *testing.T, name string) map[string]string {
-	text, err := os.ReadFile(filepath.Join(root, name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testfile.Read(t, filepath.Join(root, name))
 	versions := make(map[string]string)
 	for _, m := range regexp.MustCompile(`(?m)^\t(\S+) (v\S+)`).FindAllStringSubmatch(string(text), -1) {
 		versions[m[1]] = m[2]

@@ -5,12 +5,13 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // The scope of a panic, by how its goroutine was started. internal/crash has the policy.
@@ -201,10 +202,7 @@ func TestPanicsFailTests(t *testing.T) {
 			if !strings.HasSuffix(f.path, "_test.go") && !f.within("test") && !matches(fixtures, folder) {
 				continue
 			}
-			content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(f.path)))
-			if err != nil {
-				t.Fatal(err)
-			}
+			content := testfile.Read(t, filepath.Join(root, filepath.FromSlash(f.path)))
 			text = append(text, content...)
 		}
 		if startsBroker.Match(text) && !watches.Match(text) {

@@ -4,11 +4,12 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/types"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // control matches the names that steer the runtime or bypass its scheduler.
@@ -16,10 +17,7 @@ var control = regexp.MustCompile(`^(debug\.(Set(GCPercent|MemoryLimit|MaxThreads
 
 func TestRuntimeIsControlledOnlyInListedFiles(t *testing.T) {
 	const page = "docs/development/performance.md"
-	text, err := os.ReadFile(filepath.Join(root, page))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testfile.Read(t, filepath.Join(root, page))
 	listed := make(map[string]bool) // "FILE NAME"; true when the file has the name
 	for _, row := range regexp.MustCompile("(?m)^\\| `(\\S+\\.go)` \\|([^|]+)").FindAllStringSubmatch(string(text), -1) {
 		for _, name := range regexp.MustCompile(`\w+`).FindAllString(row[2], -1) {

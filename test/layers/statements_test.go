@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // exemptions has a line "COUNT FILE" for each file of 82005d6c that still has hidden statements. A count only falls.
@@ -21,10 +23,7 @@ var update = flag.Bool("update", false, "lower the counts in "+exemptions)
 
 // A statement at the start of an if runs always, but looks conditional. That is plain only if the condition tests its result.
 func TestIfHidesNoStatement(t *testing.T) {
-	text, err := os.ReadFile(exemptions)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testfile.Read(t, exemptions)
 	allowed := make(map[string]int)
 	for line := range strings.Lines(string(text)) {
 		var path string

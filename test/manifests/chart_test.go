@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // withPrometheus declares that the cluster has the CRDs of prometheus-operator.
@@ -119,10 +120,7 @@ func TestMonitorOfABrokerWithAnotherCertificate(t *testing.T) {
 
 func TestAlertsLeadToTheirRunbooks(t *testing.T) {
 	rules := ofKind[monitoringv1.PrometheusRule](t, helm(t, withPrometheus, "--set", "monitoring.rules.disabled={TurnstoneLoginsFail}"), "PrometheusRule")
-	tests, err := os.ReadFile("testdata/alerts_test.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	tests := testfile.Read(t, "testdata/alerts_test.yaml")
 	pages := map[string]bool{"TurnstoneLoginsFail.md": true, "README.md": true}
 	for _, g := range rules[0].Spec.Groups {
 		for _, r := range g.Rules {
@@ -279,10 +277,7 @@ func TestNewValuesCanBeMissing(t *testing.T) {
 		"image", "brokerImage", "imagePullSecrets", "replicas", "namespaces", "logLevel", "deletionTimeout", "owner", "workers", "queueStatusWrites", "resources",
 		"podAnnotations", "nodeSelector", "tolerations", "affinity", "priorityClassName", "monitoring", "dashboards", "networkPolicy",
 	}
-	text, err := os.ReadFile("../../charts/turnstone-operator/values.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testfile.Read(t, "../../charts/turnstone-operator/values.yaml")
 	var values map[string]any
 	if err := yaml.Unmarshal(text, &values); err != nil {
 		t.Fatal(err)
@@ -307,10 +302,7 @@ func TestDeletionTimeout(t *testing.T) {
 
 // The page shows the commands that users type.
 func TestDocumentedInstallation(t *testing.T) {
-	text, err := os.ReadFile("../../docs/kubernetes/install.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testfile.Read(t, "../../docs/kubernetes/install.md")
 	page := string(text)
 	_, command, _ := strings.Cut(page, "    helm install ")
 	command, _, _ = strings.Cut(command, "\n\n")

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func TestChartIsAnOptionalDependency(t *testing.T) {
@@ -16,9 +18,7 @@ func TestChartIsAnOptionalDependency(t *testing.T) {
 		t.Fatal(err)
 	}
 	const chart = "{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: turnstone-operator, version: '*', condition: turnstone-operator.enabled}]}"
-	if err := os.WriteFile(filepath.Join(parent, "Chart.yaml"), []byte(chart), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, filepath.Join(parent, "Chart.yaml"), chart)
 	template := func(enabled string) []manifest {
 		c := exec.Command("hack/tool", "helm", "template", "shop", parent, "--set", "turnstone-operator.enabled="+enabled)
 		c.Dir = root

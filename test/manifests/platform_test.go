@@ -1,7 +1,6 @@
 package manifests_test
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func TestOperatorOutlastsItsNode(t *testing.T) {
@@ -49,10 +50,7 @@ func TestSecretsMayBeDeletedOnlyWhereOwnersNeedIt(t *testing.T) {
 func TestChartHasTheAdmissionPolicyOfTheComponent(t *testing.T) {
 	chart := byID(helm(t))
 	for _, file := range []string{"policy.yaml", "binding.yaml"} {
-		text, err := os.ReadFile("../../config/components/admission-policy/" + file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testfile.Read(t, "../../config/components/admission-policy/"+file)
 		var want manifest
 		if err := yaml.Unmarshal(text, &want); err != nil {
 			t.Fatal(err)

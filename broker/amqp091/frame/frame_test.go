@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func unhex(t testing.TB, s string) []byte {
@@ -203,10 +204,7 @@ func TestGenerated(t *testing.T) {
 	if msg, err := exec.Command("go", "run", "../../../hack/amqp091methods", "methods.txt", out).CombinedOutput(); err != nil {
 		t.Fatalf("generator: %v\n%s", err, msg)
 	}
-	got, err := os.ReadFile(out)
-	if err != nil {
-		t.Fatal(err)
-	}
+	got := testfile.Read(t, out)
 	if want, err := os.ReadFile("methods_gen.go"); err != nil || !bytes.Equal(got, want) {
 		t.Error("methods_gen.go does not match methods.txt: run go generate ./broker/amqp091/frame")
 	}

@@ -5,12 +5,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // raw is a line of testdata/packets.txt: a packet as bytes, and the expected result.
@@ -25,10 +25,7 @@ type raw struct {
 // result. A line that ends with ":" names the packets that follow.
 func rawPackets(t testing.TB) (out []raw) {
 	t.Helper()
-	data, err := os.ReadFile("testdata/packets.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := testfile.Read(t, "testdata/packets.txt")
 	versions := map[string]Version{"3.1": V31, "3.1.1": V311, "5": V5}
 	name := ""
 	for line := range strings.Lines(string(data)) {

@@ -12,6 +12,7 @@ import (
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -25,9 +26,7 @@ func TestIdentityAsUsername(t *testing.T) {
 	conf := fmt.Sprintf("listener 8883 127.0.0.1\ncertfile %s\nkeyfile %s\ncafile %s\nrequire_certificate true\nuse_identity_as_username true\nacl_file acl\n",
 		path("broker.pem"), path("broker.key"), path("ca.pem"))
 	for name, text := range map[string]string{"mosquitto.conf": conf, "acl": "pattern plant/%u\n"} {
-		if err := os.WriteFile(path(name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, path(name), text)
 	}
 	run(t, process.Command().Path, "import", "mosquitto", path("mosquitto.conf"), "--folder", i.folder)
 	b := startTLS(t, "--config", path("turnstone.yaml"), "--user", "admin:secret")

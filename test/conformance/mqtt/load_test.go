@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 	"github.com/turnstone-mq/turnstone/internal/testkit/web"
 )
 
@@ -144,10 +144,7 @@ func (p *pair) pass(payload string) time.Duration {
 // resident is how many bytes of memory a process of the broker has.
 func (b *broker) resident(t *testing.T) int64 {
 	t.Helper()
-	status, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(b.PID()), "status"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	status := testfile.Read(t, filepath.Join("/proc", strconv.Itoa(b.PID()), "status"))
 	for line := range strings.Lines(string(status)) {
 		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
 			kilobytes, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)

@@ -6,10 +6,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // cloud starts a mock of STS, of an agent and of a store on a loopback address. The credentials that it grants are named like
@@ -67,9 +68,7 @@ func TestCloudIdentity(t *testing.T) {
 			t.Fatal(err)
 		}
 		list := func(token string) ([]Object, error) {
-			if err := os.WriteFile(file, []byte(token+"\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testfile.Write(t, file, token+"\n")
 			return p.List(t.Context())
 		}
 		if _, err := list("wrong"); err == nil || !strings.HasSuffix(err.Error(), "it answers AccessDenied") {

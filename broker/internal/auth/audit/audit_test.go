@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/config"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // A disk is an output that can be full, and that hangs until a channel is closed.
@@ -159,9 +160,7 @@ func TestFiles(t *testing.T) {
 		c := config.Audit{Directory: t.TempDir(), FileBytes: 64 << 10, OldFiles: 2}
 		path := func(name string) string { return filepath.Join(c.Directory, name) }
 		read := func(name string) string { text, _ := os.ReadFile(path(name)); return string(text) }
-		if err := os.WriteFile(path("changes.jsonl"), []byte(`{"torn`), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testfile.Write(t, path("changes.jsonl"), `{"torn`)
 		a := open(t, c, nil)
 		a.Change("change")
 		for range 300 {

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"encoding/json"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/feature"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func TestEveryKindHasARow(t *testing.T) {
@@ -41,10 +41,7 @@ func pathsOf(t reflect.Type, prefix string) (paths []string) {
 
 // A member of the previous release cannot decode a spec with a field that it lacks. The file lists the fields of that release.
 func TestEveryFieldIsOldOrHasALevel(t *testing.T) {
-	text, err := os.ReadFile("testdata/released.fields")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testfile.Read(t, "testdata/released.fields")
 	released := strings.Fields(string(text))
 	for kind, row := range kinds {
 		paths := pathsOf(row.spec, "")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestScenarios runs testdata/*.txt: a line `> command` and, below it, its output.
@@ -25,10 +25,7 @@ func TestScenarios(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			script, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			script := testfile.Read(t, file)
 			golden.Equal(t, file, play(string(script)))
 		})
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // FuzzScanner compares the scanner, its index and the reading of strings and floats with package encoding/json.
@@ -63,10 +63,7 @@ func FuzzStatement(f *testing.F) {
 		f.Fatal(err)
 	}
 	for _, file := range files {
-		scenarios, err := os.ReadFile(file)
-		if err != nil {
-			f.Fatal(err)
-		}
+		scenarios := testfile.Read(f, file)
 		payload := "{}"
 		for line := range strings.Lines(string(scenarios)) {
 			if command, argument, _ := strings.Cut(line, " "); command == "payload" {

@@ -3,7 +3,6 @@ package rulesql
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/template"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // Scenarios are text: commands, a line "----", their output, a blank line. Files whose names begin with "payload" use that grammar, and
@@ -132,15 +132,9 @@ func (s *scenario) fill(text string, syntax template.Syntax) string {
 }
 
 func TestEveryFunctionHasAScenarioAndIsInTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/reference/rule-sql.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	manual := testfile.Read(t, "../../../../docs/reference/rule-sql.md")
 	for g, prefix := range map[Grammar]string{Message: "message", Payload: "payload"} {
-		scenarios, err := os.ReadFile(filepath.Join("testdata", prefix+"-functions.txt"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		scenarios := testfile.Read(t, filepath.Join("testdata", prefix+"-functions.txt"))
 		for name := range functions[g] {
 			if !regexp.MustCompile(`(?i)\b` + name + `\(`).Match(scenarios) {
 				t.Errorf("%s of the %s grammar has no scenario", name, prefix)

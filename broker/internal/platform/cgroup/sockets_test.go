@@ -2,10 +2,11 @@ package cgroup
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func TestSocketMemory(t *testing.T) {
@@ -16,9 +17,7 @@ func TestSocketMemory(t *testing.T) {
 		})
 		set := func(mebibytes int64) {
 			text := fmt.Appendf(nil, "anon 1\nsock %d\nsock_throttled 7\n", mebibytes<<20)
-			if err := os.WriteFile(root+"/sys/fs/cgroup/pod/memory.stat", text, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testfile.Write(t, root+"/sys/fs/cgroup/pod/memory.stat", text)
 		}
 		var m socketMeter
 		limit, stat, _ := memoryLimit(root)

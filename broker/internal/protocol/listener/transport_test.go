@@ -23,6 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestProxyProtocol: a trusted balancer's word counts, with both versions, and its connections without a header are its
@@ -133,9 +134,7 @@ func TestStaleSocket(t *testing.T) {
 	if _, err := os.Stat(path); err == nil {
 		t.Error("a stale socket stays")
 	}
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, path, "")
 	removeStale(t.Context(), path)
 	if _, err := os.Stat(path); err != nil {
 		t.Error("a file is removed")

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 // TestScenarios plays the text files in testdata. Their lines are:
@@ -55,10 +55,7 @@ func TestScenarios(t *testing.T) {
 		t.Fatal("no scenarios", err)
 	}
 	for _, f := range files {
-		data, err := os.ReadFile(f)
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := testfile.Read(t, f)
 		for i, text := range strings.Split(string(data), "\n== ") {
 			title, body, _ := strings.Cut(text, "\n")
 			if i == 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func isDamage(err error) bool { return errors.As(err, new(*journal.DamageError)) }
@@ -21,10 +22,7 @@ func isDamage(err error) bool { return errors.As(err, new(*journal.DamageError))
 // TestShortenedSegment: at no length does the newest segment open without some of its records, even if its end was never recorded.
 func TestShortenedSegment(t *testing.T) {
 	dir, at := onDisk(t, 4096, 20, 20, 20)
-	whole, err := os.ReadFile(filepath.Join(dir, first))
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := testfile.Read(t, filepath.Join(dir, first))
 	opened := 0
 	for length := range int(at[2].Offset) + 300 {
 		disk := vfs.NewMemory()

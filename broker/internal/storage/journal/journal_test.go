@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func open(t *testing.T, fs vfs.FS, dir string, segment int64) *journal.Journal {
@@ -192,14 +193,9 @@ func onDisk(t *testing.T, segment int64, sizes ...int) (dir string, at []journal
 
 func edit(t *testing.T, file string, change func(b []byte)) {
 	t.Helper()
-	b, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := testfile.Read(t, file)
 	change(b)
-	if err := os.WriteFile(file, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testfile.Write(t, file, b)
 }
 
 // TestTornCommit cuts a commit of three records at every byte.
@@ -214,10 +210,7 @@ func TestTornCommit(t *testing.T) {
 	}
 	closed(t, j)
 	file := filepath.Join(dir, first)
-	whole, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := testfile.Read(t, file)
 	end := int(at[2].Offset) + 40 + len("three")
 	begin := int(at[0].Offset) - 56
 	for cut := begin; cut <= end; cut++ {
@@ -324,9 +317,7 @@ func TestDamageStopsTheStartAndDeletesNothing(t *testing.T) {
 			}
 		}, "the header belongs to segment 3"},
 		"an odd name": {func(t *testing.T, dir string, _ []journal.Position) {
-			if err := os.WriteFile(filepath.Join(dir, "1.seg"), nil, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testfile.Write(t, filepath.Join(dir, "1.seg"), "")
 		}, "the name is not that of a segment"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -360,10 +351,7 @@ func files(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		b, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		b := testfile.Read(t, filepath.Join(dir, name))
 		fmt.Fprintf(&all, "%s %x\n", name, b)
 	}
 	return all.String()
