@@ -27,6 +27,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
@@ -520,10 +521,7 @@ func TestPasswordFileAfterRestore(t *testing.T) {
 	expect(p, "root", "of the file")
 	expect(p, "root", "secret")
 	expect(p, "new", "of the file")
-	user, err := object.New(object.KindUser, "", "root", object.UserSpec{Password: "by API", Tags: []string{"administrator"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	user := objecttest.New(t, object.KindUser, "", "root", object.UserSpec{Password: "by API", Tags: []string{"administrator"}})
 	if _, err := p.api("new", "of the file").Apply(t.Context(), client.ApplyRequest{Changes: []object.Change{{Object: user}}}); err != nil {
 		t.Fatal(err)
 	}

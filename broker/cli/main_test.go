@@ -33,6 +33,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
@@ -301,10 +302,7 @@ func TestDirectoryIsLocked(t *testing.T) {
 func TestGuestUntilThereIsAUser(t *testing.T) {
 	p := start(t, "--data", t.TempDir(), "--listen", anyHTTP)
 	guest := p.api("guest", "guest")
-	user, err := object.New(object.KindUser, "", "root", object.UserSpec{Password: "pw", Tags: []string{"administrator"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	user := objecttest.New(t, object.KindUser, "", "root", object.UserSpec{Password: "pw", Tags: []string{"administrator"}})
 	r, err := guest.Apply(t.Context(), client.ApplyRequest{Changes: []object.Change{{Object: user}}})
 	if err != nil || r.Results[0].Outcome != object.Created {
 		t.Fatalf("apply: %+v %v", r, err)
@@ -381,10 +379,7 @@ func TestAdministratorFollowsItsPasswordFile(t *testing.T) {
 	p.await("the password file of an administrator has changed: its password is valid")
 	expect(p, true, "second", "first")
 
-	user, err := object.New(object.KindUser, "", "root", object.UserSpec{Password: "by API", Tags: []string{"administrator"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	user := objecttest.New(t, object.KindUser, "", "root", object.UserSpec{Password: "by API", Tags: []string{"administrator"}})
 	if _, err := p.api("root", "second").Apply(t.Context(), client.ApplyRequest{Owner: "another", Changes: []object.Change{{Object: user, Adopt: object.AdoptAny}}}); err != nil {
 		t.Fatal(err)
 	}
@@ -685,10 +680,7 @@ func TestObjectsSurviveEveryEnd(t *testing.T) {
 	dir := t.TempDir()
 	args := []string{"--data", dir, "--listen", anyHTTP, "--user", "root:pw"}
 	first := start(t, args...)
-	queue, err := object.New(object.KindQueue, "/", "q", object.QueueSpec{Durable: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	queue := objecttest.New(t, object.KindQueue, "/", "q", object.QueueSpec{Durable: true})
 	before, err := first.api("root", "pw").Apply(t.Context(), client.ApplyRequest{Owner: "op", Changes: []object.Change{{Object: queue}}})
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // right is one permission: a verb on the name of an exchange or a queue. NAME stands for the one that an operation is about.
@@ -385,10 +386,7 @@ func TestPermissionsOfEveryOperation(t *testing.T) {
 	api := p.api("root", "secret")
 	apply := func(kind object.Kind, vhost string, spec any) {
 		t.Helper()
-		o, err := object.New(kind, vhost, "eve", spec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := objecttest.New(t, kind, vhost, "eve", spec)
 		r, err := api.Apply(t.Context(), client.ApplyRequest{Changes: []object.Change{{Object: o}}})
 		if err != nil || r.Results[0].Outcome == object.Refused {
 			t.Fatalf("%+v: %+v, %v", o, r.Results, err)

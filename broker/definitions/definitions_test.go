@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
@@ -280,10 +281,7 @@ func TestBeyond(t *testing.T) {
 		{object.KindPolicy, "/", "p", object.PolicySpec{Pattern: "a", Definition: object.Arguments{"durability": "none", "lock-duration": int64(5000), "max-length": int64(5)}}},
 		{object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-last-value-key": "k", "x-scheduling": true}}},
 	} {
-		made, err := object.New(o.kind, o.vhost, o.name, o.spec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		made := objecttest.New(t, o.kind, o.vhost, o.name, o.spec)
 		changes = append(changes, object.Change{Object: made})
 	}
 	results, _ := apply(t, state)(changes)

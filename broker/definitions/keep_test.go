@@ -5,6 +5,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // TestKeep: a setting that only this broker has stays when a file of RabbitMQ comes, and goes when one of this broker comes that does not have it.
@@ -21,10 +22,7 @@ func TestKeep(t *testing.T) {
 			{object.KindUser, "", "u", object.UserSpec{ClientIDs: []string{"a*"}, Limits: object.UserLimits{OnExcess: object.Drop, Client: object.Rate{MessagesPerSecond: 1}}}},
 			{object.KindPermission, "/", "u", object.PermissionSpec{Topics: []object.TopicRule{{Filter: "a", Publish: true}}}},
 		} {
-			made, err := object.New(o.kind, o.vhost, o.name, o.spec)
-			if err != nil {
-				t.Fatal(err)
-			}
+			made := objecttest.New(t, o.kind, o.vhost, o.name, o.spec)
 			if r, _ := apply(t, state)([]object.Change{{Object: made}}); r[0].Outcome != object.Created {
 				t.Fatalf("%+v", r)
 			}
@@ -80,10 +78,7 @@ func TestHostOfDefinitions(t *testing.T) {
 		{"mine", `{"description":"mine","maxConnections":10}`, `metadata: virtual host "new" already exists, and keeps its own`},
 	} {
 		if test.description != "" {
-			host, err := object.New(object.KindVirtualHost, "", "new", object.VirtualHostSpec{Description: test.description})
-			if err != nil {
-				t.Fatal(err)
-			}
+			host := objecttest.New(t, object.KindVirtualHost, "", "new", object.VirtualHostSpec{Description: test.description})
 			if _, err := apply(t, state)([]object.Change{{Object: host}}); err != nil {
 				t.Fatal(err)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // TestRestrictions: RabbitMQ's restrictions hold here, and one that cannot be translated allows nothing and is named.
@@ -14,10 +15,7 @@ func TestRestrictions(t *testing.T) {
 	const hash = "H7dLR0wsOEEbzZXWLUS9iL2RjnFo/Zreoix7P7Q4tAWv53Dx"
 	state := catalog.New()
 	for _, name := range []string{"gone", "md5", "old-md5"} { // with passwords from before
-		o, err := object.New(object.KindUser, "", name, object.UserSpec{PasswordHash: object.HashRabbitSHA256 + hash})
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := objecttest.New(t, object.KindUser, "", name, object.UserSpec{PasswordHash: object.HashRabbitSHA256 + hash})
 		if _, err := apply(t, state)([]object.Change{{Object: o}}); err != nil {
 			t.Fatal(err)
 		}

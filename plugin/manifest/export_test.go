@@ -19,15 +19,13 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
 func make2(t *testing.T, kind object.Kind, vhost, name string, spec any) object.Object {
 	t.Helper()
-	o, err := object.New(kind, vhost, name, spec)
-	if err != nil {
-		t.Fatal(err)
-	}
+	o := objecttest.New(t, kind, vhost, name, spec)
 	if b, ok := spec.(object.BindingSpec); ok {
 		o.Name = b.Name()
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 var (
@@ -75,11 +76,7 @@ func quickHash(password string) (string, error) {
 
 func wish(t testing.TB, kind object.Kind, vhost, name string, spec any) object.Change {
 	t.Helper()
-	o, err := object.New(kind, vhost, name, spec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return object.Change{Object: o}
+	return object.Change{Object: objecttest.New(t, kind, vhost, name, spec)}
 }
 
 func (w *world) user(name, password string, tags ...string) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // TestPolicyListAgainstScan adds, changes and removes policies, and compares the index with a scan of all of them.
@@ -28,10 +29,7 @@ func TestPolicyListAgainstScan(t *testing.T) {
 		c := catalog.Change{Before: objects[name]}
 		if c.Before == nil || random.IntN(2) == 0 {
 			spec := object.TopicPolicySpec{Filter: path("a", "b", "ab", "", "+", "%u") + [...]string{"", "/#"}[random.IntN(2)], Priority: random.IntN(3)}
-			o, err := object.New(object.KindTopicPolicy, "/", name, spec)
-			if err != nil {
-				t.Fatal(err)
-			}
+			o := objecttest.New(t, object.KindTopicPolicy, "/", name, spec)
 			c.After = &o
 		}
 		objects[name] = c.After

@@ -14,16 +14,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 func TestVirtualHostBoundsConnections(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	set := func(limit int) {
 		t.Helper()
-		o, err := object.New(object.KindVirtualHost, "", "few", object.VirtualHostSpec{MaxConnections: limit})
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := objecttest.New(t, object.KindVirtualHost, "", "few", object.VirtualHostSpec{MaxConnections: limit})
 		if r, err := b.hub.Apply(context.Background(), "", []object.Change{{Object: o}}, hub.ApplyOptions{}); err != nil || r[0].Outcome == object.Refused {
 			t.Fatalf("apply: %v %v", r, err)
 		}
@@ -196,10 +194,7 @@ func TestRatesOfConnections(t *testing.T) {
 // A caller that gives up while its passwords are hashed must not leave that work to the plan, which blocks all other changes.
 func TestAbandonedPasswordsAreNotHashed(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
-	user, err := object.New(object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	user := objecttest.New(t, object.KindUser, "", "ann", object.UserSpec{Password: "secret"})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if results, err := b.hub.Apply(ctx, "", []object.Change{{Object: user}}, hub.ApplyOptions{}); !errors.Is(err, context.Canceled) {

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 func TestGetBesideASingleActiveConsumer(t *testing.T) {
@@ -29,10 +30,7 @@ func TestCountsNeedAPermission(t *testing.T) {
 	p.settle()
 	b.user("ann", object.UserLimits{})
 	for read, want := range map[string]int{"^$": 0, "^q$": 1} {
-		o, err := object.New(object.KindPermission, "/", "ann", object.PermissionSpec{Write: `^amq\.default$`, Read: read})
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := objecttest.New(t, object.KindPermission, "/", "ann", object.PermissionSpec{Write: `^amq\.default$`, Read: read})
 		b.apply(object.Change{Object: o}, false)
 		if got := hub.CountQueue(b.login("ann", "", "/"), q).Ready; got != want {
 			t.Errorf("with read permission %s: %d messages, want %d", read, got, want)

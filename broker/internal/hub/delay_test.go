@@ -273,17 +273,7 @@ func TestDelayedMessagesAreBounded(t *testing.T) {
 func TestDelayedMessagesGoWithTheirVirtualHost(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, fs, small())
-	host := func(d object.Deletion) {
-		t.Helper()
-		o, err := object.New(object.KindVirtualHost, "", "tenant", object.VirtualHostSpec{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := b.hub.Apply(context.Background(), "", []object.Change{{Object: o, Delete: d}}, hub.ApplyOptions{}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	host("")
+	b.tenant("")
 	tenant, err := b.hub.VirtualHost("tenant")
 	if err != nil {
 		t.Fatal(err)
@@ -297,11 +287,11 @@ func TestDelayedMessagesGoWithTheirVirtualHost(t *testing.T) {
 	p.settle()
 	backlog := func() int64 { return b.hub.Budget().Kinds()[budget.Backlog].Bytes }
 	used := backlog()
-	host(object.DeleteAlways)
+	b.tenant(object.DeleteAlways)
 	if !poll.Within(settleInterval).Every(time.Millisecond).Holds(func() bool { return !(backlog() == used) }) {
 		t.Fatal("the memory is still taken")
 	}
-	host("")
+	b.tenant("")
 	b.close()
 	b = open(t, fs, small())
 	if n := b.hub.DelayedCount(); n != 0 {

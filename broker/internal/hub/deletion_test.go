@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // apply applies one change and returns its result.
@@ -27,10 +28,7 @@ func (b *bench) apply(c object.Change, dryRun bool) object.Result {
 
 func (b *bench) want(kind object.Kind, vhost, name string, spec any) {
 	b.Helper()
-	o, err := object.New(kind, vhost, name, spec)
-	if err != nil {
-		b.Fatal(err)
-	}
+	o := objecttest.New(b, kind, vhost, name, spec)
 	if r := b.apply(object.Change{Object: o}, false); r.Outcome != object.Created {
 		b.Fatalf("%+v", r)
 	}
@@ -63,10 +61,7 @@ func TestDeletionsReportTheirLosses(t *testing.T) {
 	if _, err := b.hub.Connect(b.access); err != nil {
 		t.Fatal(err)
 	}
-	other, err := object.New(object.KindQueue, "/", "q", object.QueueSpec{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := objecttest.New(t, object.KindQueue, "/", "q", object.QueueSpec{})
 	if r := b.apply(object.Change{Object: other}, true); answer(r) != "refused Inequivalent 2/1/1/0" || len(r.Differences) != 1 || r.Differences[0].Field != "durable" {
 		t.Errorf("to recreate it: %s %v", answer(r), r.Differences)
 	}
@@ -193,10 +188,7 @@ func TestRefusedDeletionKeepsMessages(t *testing.T) {
 				p := b.publisher(message.AMQP091)
 				p.send("", "b", durable("keeps the virtual host"))
 				p.settle()
-				other, err := object.New(object.KindVirtualHost, "", "other", object.VirtualHostSpec{})
-				if err != nil {
-					t.Fatal(err)
-				}
+				other := objecttest.New(t, object.KindVirtualHost, "", "other", object.VirtualHostSpec{})
 				disk.stall()
 				go func() { // ends when the disk continues
 					results, err := b.hub.Apply(context.Background(), "operator", []object.Change{refused, {Object: other}}, hub.ApplyOptions{})

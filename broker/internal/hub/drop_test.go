@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
@@ -69,10 +70,7 @@ func (f *momentFile) Sync() error {
 // tenant makes or deletes the virtual host "tenant".
 func (b *bench) tenant(d object.Deletion) {
 	b.Helper()
-	o, err := object.New(object.KindVirtualHost, "", "tenant", object.VirtualHostSpec{})
-	if err != nil {
-		b.Fatal(err)
-	}
+	o := objecttest.New(b, object.KindVirtualHost, "", "tenant", object.VirtualHostSpec{})
 	if _, err := b.hub.Apply(context.Background(), "", []object.Change{{Object: o, Delete: d}}, hub.ApplyOptions{}); err != nil {
 		b.Fatal(err)
 	}

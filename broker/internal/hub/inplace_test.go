@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // An object changes limits, times to live and dead letters of its queue while the queue lives and holds messages. Clients
@@ -30,10 +31,7 @@ func TestQueueChangesInPlace(t *testing.T) {
 		p.settle()
 		change := func(a object.Arguments) {
 			t.Helper()
-			o, err := object.New(object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: a})
-			if err != nil {
-				t.Fatal(err)
-			}
+			o := objecttest.New(t, object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: a})
 			if r := b.apply(object.Change{Object: o}, false); r.Outcome != object.Updated {
 				t.Fatalf("change to %v: %+v", a, r)
 			}

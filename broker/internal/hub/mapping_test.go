@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // TestTopicMapping: bindings that were made for RabbitMQ get topics with dots, also after a restart, and the broker's own topics stay
@@ -15,10 +16,7 @@ import (
 func TestTopicMapping(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, fs, small())
-	host, err := object.New(object.KindVirtualHost, "", "/", object.VirtualHostSpec{TopicMapping: object.MappingRabbitMQ})
-	if err != nil {
-		t.Fatal(err)
-	}
+	host := objecttest.New(t, object.KindVirtualHost, "", "/", object.VirtualHostSpec{TopicMapping: object.MappingRabbitMQ})
 	p := b.publisher(message.MQTT)
 	b.queue("q", object.QueueSpec{Durable: true})
 	b.want(object.KindBinding, "/", "", object.BindingSpec{Source: "amq.topic", DestinationType: object.DestinationQueue, Destination: "q", RoutingKey: "plant.*.*.temp"})

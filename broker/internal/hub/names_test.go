@@ -10,6 +10,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // TestTransientNamesAreTaken: while a client has a transient queue or exchange, the catalogue creates no object of that name, which would
@@ -23,10 +24,7 @@ func TestTransientNamesAreTaken(t *testing.T) {
 	wanted := make(map[string]object.Object)
 	for name, spec := range map[string]any{"q": object.QueueSpec{Durable: true}, "x": object.ExchangeSpec{Type: object.ExchangeDirect, Durable: true}} {
 		kind := map[string]object.Kind{"q": object.KindQueue, "x": object.KindExchange}[name]
-		o, err := object.New(kind, "/", name, spec)
-		if err != nil {
-			t.Fatal(err)
-		}
+		o := objecttest.New(t, kind, "/", name, spec)
 		wanted[name] = o
 		if r := b.apply(object.Change{Object: o}, false); r.Outcome != object.Refused || r.Reason != object.ReasonUnavailable {
 			t.Errorf("%s: %+v", name, r)

@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // permit lets a user subscribe and publish to topics that match filters alone.
@@ -20,10 +21,7 @@ func (b *bench) permit(user string, filters ...string) {
 	for _, f := range filters {
 		spec.Topics = append(spec.Topics, object.TopicRule{Filter: f, Publish: true, Subscribe: true})
 	}
-	o, err := object.New(object.KindPermission, "/", user, spec)
-	if err != nil {
-		b.Fatal(err)
-	}
+	o := objecttest.New(b, object.KindPermission, "/", user, spec)
 	if r := b.apply(object.Change{Object: o}, false); r.Outcome == object.Refused {
 		b.Fatal(r.Message)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 func TestPasswordsOfOneRequest(t *testing.T) {
@@ -16,10 +17,7 @@ func TestPasswordsOfOneRequest(t *testing.T) {
 		t.Helper()
 		var changes []object.Change
 		for _, name := range []string{"ann", "bob"} {
-			o, err := object.New(object.KindUser, "", name, object.UserSpec{Password: "same"})
-			if err != nil {
-				t.Fatal(err)
-			}
+			o := objecttest.New(t, object.KindUser, "", name, object.UserSpec{Password: "same"})
 			changes = append(changes, object.Change{Object: o})
 		}
 		results, err := b.hub.Apply(context.Background(), "", changes, hub.ApplyOptions{})

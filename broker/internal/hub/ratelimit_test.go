@@ -11,6 +11,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // paced is a publisher of MQTT with a pace, of which messages with QoS 0 may be dropped.
@@ -123,10 +124,7 @@ func TestRatesOfTopicPolicies(t *testing.T) {
 	inTime(t, func(b *bench) {
 		b.user("ann", object.UserLimits{})
 		policy := func(name string, s object.TopicPolicySpec) {
-			o, err := object.New(object.KindTopicPolicy, "/", name, s)
-			if err != nil {
-				b.Fatal(err)
-			}
+			o := objecttest.New(b, object.KindTopicPolicy, "/", name, s)
 			if r, err := b.hub.Apply(b.Context(), "", []object.Change{{Object: o}}, hub.ApplyOptions{}); err != nil || r[0].Outcome == object.Refused {
 				b.Fatal(r, err)
 			}

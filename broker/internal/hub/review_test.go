@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
@@ -271,9 +272,6 @@ func openFiltering(t *testing.T) *bench {
 
 // onlyOK returns a permission to subscribe below ok alone.
 func onlyOK(t *testing.T, user string) *object.Object {
-	o, err := object.New(object.KindPermission, "/", user, object.PermissionSpec{Read: ".*", Topics: []object.TopicRule{{Filter: "ok/#", Subscribe: true}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	o := objecttest.New(t, object.KindPermission, "/", user, object.PermissionSpec{Read: ".*", Topics: []object.TopicRule{{Filter: "ok/#", Subscribe: true}}})
 	return &o
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // TestManyLargeMessagesDueAtOnce: messages that are due together move in transactions that fit into a segment.
@@ -43,10 +44,7 @@ func TestManyLargeMessagesDueAtOnce(t *testing.T) {
 // TestChangeLargerThanASegment: it is refused, and nothing else is.
 func TestChangeLargerThanASegment(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
-	o, err := object.New(object.KindRole, "/", "r", object.RoleSpec{Users: slices.Repeat([]string{strings.Repeat("n", 200)}, 6000), Read: ".*"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	o := objecttest.New(t, object.KindRole, "/", "r", object.RoleSpec{Users: slices.Repeat([]string{strings.Repeat("n", 200)}, 6000), Read: ".*"})
 	changes := []object.Change{{Object: o}}
 	if _, err := b.hub.Apply(context.Background(), "", changes, hub.ApplyOptions{}); errcode.CodeOf(err) != errcode.Unavailable {
 		t.Errorf("a change of megabytes: %v", err)

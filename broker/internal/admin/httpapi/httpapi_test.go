@@ -24,6 +24,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
@@ -119,11 +120,7 @@ func (a *api) want(t *testing.T, kind object.Kind, vhost, name string, spec any)
 
 func change(t *testing.T, kind object.Kind, vhost, name string, spec any) object.Change {
 	t.Helper()
-	o, err := object.New(kind, vhost, name, spec)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return object.Change{Object: o}
+	return object.Change{Object: objecttest.New(t, kind, vhost, name, spec)}
 }
 
 func (a *api) client(t *testing.T, user string) *client.Client {

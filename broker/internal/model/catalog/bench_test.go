@@ -5,17 +5,14 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // many are n queues, each with a binding.
 func many(b *testing.B, n int) []object.Change {
 	b.Helper()
 	add := func(kind object.Kind, vhost, name string, spec any) object.Change {
-		o, err := object.New(kind, vhost, name, spec)
-		if err != nil {
-			b.Fatal(err)
-		}
-		return object.Change{Object: o}
+		return object.Change{Object: objecttest.New(b, kind, vhost, name, spec)}
 	}
 	changes := []object.Change{add(object.KindVirtualHost, "", "/", object.VirtualHostSpec{})}
 	for i := range n {

@@ -5,15 +5,13 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // applyFor plans one object for a client, or for none, and applies it.
 func applyFor(t *testing.T, s *State, c *Client, kind object.Kind, vhost, name string, spec any) (object.Result, []Change) {
 	t.Helper()
-	o, err := object.New(kind, vhost, name, spec)
-	if err != nil {
-		t.Fatal(err)
-	}
+	o := objecttest.New(t, kind, vhost, name, spec)
 	d := s.Draft(Passwords{})
 	d.For(c)
 	results, err := d.Plan(Anyone, []object.Change{{Object: o}})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 func put(t *testing.T, s *Set, kind object.Kind, name string, spec object.PolicySpec) {
@@ -15,10 +16,7 @@ func put(t *testing.T, s *Set, kind object.Kind, name string, spec object.Policy
 	if spec.ApplyTo == "" {
 		spec.ApplyTo = object.ApplyToAll
 	}
-	o, err := object.New(kind, "/", name, spec)
-	if err != nil {
-		t.Fatal(err)
-	}
+	o := objecttest.New(t, kind, "/", name, spec)
 	s.Update(o, true)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // TestHeartbeat: silence counts from the last byte that came, and heartbeats are due when nothing was written for so long.
@@ -39,10 +40,7 @@ func TestTick(t *testing.T) {
 		e := start(t)
 		p := connect(e, "open")
 		time.Sleep(3*time.Second + time.Millisecond)
-		user, err := object.New(object.KindUser, "", "new", object.UserSpec{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		user := objecttest.New(t, object.KindUser, "", "new", object.UserSpec{})
 		if _, err := e.Hub.Apply(t.Context(), "", []object.Change{{Object: user}}, hub.ApplyOptions{}); err != nil {
 			t.Fatal(err)
 		}

@@ -27,6 +27,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 )
 
@@ -234,15 +235,9 @@ func (p *peer) settle() {
 
 func (b *broker) queue(name, filter string) {
 	b.Helper()
-	q, err := object.New(object.KindQueue, "/", name, object.QueueSpec{Durable: true})
-	if err != nil {
-		b.Fatal(err)
-	}
+	q := objecttest.New(b, object.KindQueue, "/", name, object.QueueSpec{Durable: true})
 	binding := object.BindingSpec{Source: "amq.topic", Destination: name, DestinationType: "queue", RoutingKey: topic.Swap(filter)}
-	o, err := object.New(object.KindBinding, "/", binding.Name(), binding)
-	if err != nil {
-		b.Fatal(err)
-	}
+	o := objecttest.New(b, object.KindBinding, "/", binding.Name(), binding)
 	b.apply(q, o)
 }
 
@@ -253,11 +248,7 @@ func (b *broker) events(kinds []string) {
 	for _, k := range kinds {
 		spec.Events = append(spec.Events, object.EventKind(k))
 	}
-	o, err := object.New(object.KindVirtualHost, "", "/", spec)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.apply(o)
+	b.apply(objecttest.New(b, object.KindVirtualHost, "", "/", spec))
 }
 
 func (b *broker) user(name string, limits object.UserLimits) {
@@ -276,11 +267,7 @@ func (b *broker) hashed(name string) {
 
 func (b *broker) allow(name string, spec object.UserSpec) {
 	b.Helper()
-	user, err := object.New(object.KindUser, "", name, spec)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.apply(user)
+	b.apply(objecttest.New(b, object.KindUser, "", name, spec))
 	b.permit(name, "ok/#")
 }
 
@@ -296,11 +283,7 @@ func (b *broker) permit(user string, filters ...string) {
 
 func (b *broker) grant(user string, spec object.PermissionSpec) {
 	b.Helper()
-	o, err := object.New(object.KindPermission, "/", user, spec)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.apply(o)
+	b.apply(objecttest.New(b, object.KindPermission, "/", user, spec))
 }
 
 // remove deletes an object that is in no virtual host.

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 )
 
 // pausingLog blocks the goroutine that logs a text until proceed is closed.
@@ -54,10 +55,7 @@ func TestUserDeletedDuringConnect(t *testing.T) {
 
 func TestDeletedVirtualHostIsNoTakeover(t *testing.T) {
 	b := newBroker(t)
-	host, err := object.New(object.KindVirtualHost, "", "v", object.VirtualHostSpec{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	host := objecttest.New(t, object.KindVirtualHost, "", "v", object.VirtualHostSpec{})
 	b.apply(host)
 	p := b.dial("c")
 	p.version = packet.V5
