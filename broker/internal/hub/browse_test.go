@@ -18,10 +18,7 @@ import (
 // consumer that browses still sees them, once.
 func TestBrowserIsShownTransactions(t *testing.T) {
 	const each = 300
-	b := open(t, vfs.NewMemory(), small())
-	for _, n := range txQueues {
-		b.queue(n, object.QueueSpec{Durable: true})
-	}
+	b := openWithTxQueues(t, vfs.NewMemory())
 	eye := newSink()
 	b.consume("tx-a", eye, hub.ConsumerOptions{Browse: true})
 	var publishers sync.WaitGroup

@@ -52,9 +52,7 @@ func TestDeadLettersWait(t *testing.T) {
 	exchange := func(b *bench) {
 		b.Helper()
 		spec := object.ExchangeSpec{Type: "fanout", Durable: true}
-		if err := b.host.Exchanges.Declare(b.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}); err != nil {
-			b.Fatal(err)
-		}
+		b.exchange("dlx", spec)
 	}
 	for name, c := range map[string]struct{ obstacle, remedy func(b *bench) }{
 		"no exchange": {
@@ -241,9 +239,7 @@ func TestDeadLettersGoToInternalExchanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, vfs.NewMemory(), small())
 		spec := object.ExchangeSpec{Type: "fanout", Durable: true, Internal: true}
-		if err := b.host.Exchanges.Declare(t.Context(), b.access, hub.ExchangeDeclaration{Name: "dlx", Spec: spec}); err != nil {
-			t.Fatal(err)
-		}
+		b.exchange("dlx", spec)
 		b.queue("dead", object.QueueSpec{Durable: true})
 		b.bind("dlx", "dead", "")
 		for i, strategy := range []string{"at-most-once", "at-least-once"} {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
@@ -21,10 +22,7 @@ import (
 // once publishes a message of QoS 2 with a packet identifier, and hands nothing over.
 func (p *publisher) once(s *hub.Session, packet uint16, topic, body string) {
 	p.Helper()
-	r, err := p.Route([]byte("amq.topic"), []byte(topic))
-	if err != nil {
-		p.Fatal(err)
-	}
+	r := p.route("amq.topic", topic)
 	p.token++
 	m := message.Message{Exchange: r.Exchange, Key: r.Key, Encoding: message.MQTT, QoS: 2, Durable: true, Payload: []byte(body)}
 	if _, err := p.PublishOnce(r, &m, nil, p.token, s, packet); err != nil {
@@ -44,6 +42,14 @@ func received(s *hub.Session, from, to uint64) <-chan error {
 	done := make(chan error, 1)
 	s.Receive(func(err error) { done <- err }, hub.Range{From: from, To: to})
 	return done
+}
+
+// producer opens a producer that never expires.
+func (b *bench) producer(v *hub.VirtualHost, owner *auth.Access, name string) *hub.Producer {
+	b.Helper()
+	p, err := v.OpenProducer(context.Background(), owner.Identity(), name, hub.NeverExpires, nil)
+	check(b.T, err)
+	return p
 }
 
 func (b *bench) subscribes(s *hub.Session, filter string, qos uint8) {
@@ -155,9 +161,7 @@ func TestReceivedOnAnotherConnection(t *testing.T) {
 func (b *bench) bound(name, topic string, arguments object.Arguments) {
 	b.Helper()
 	b.queue(name, object.QueueSpec{Durable: true, Arguments: arguments})
-	if err := b.host.Exchanges.Bind(b.Context(), b.access, hub.Binding{Source: "amq.topic", Destination: name, Key: topic, Origin: 1}); err != nil {
-		b.Fatal(err)
-	}
+	b.bind("amq.topic", name, topic)
 }
 
 // holds are the messages of a queue, in their order. They leave it.
@@ -294,17 +298,11 @@ func TestReleasedTwice(t *testing.T) {
 func TestTagUsedAgain(t *testing.T) {
 	b := open(t, vfs.NewMemory(), small())
 	b.bound("q", "t", nil)
-	s, err := b.host.OpenProducer(b.Context(), b.access.Identity(), "sender", hub.NeverExpires, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := b.producer(b.host, b.access, "sender")
 	p := b.publisher(message.AMQP10)
 	tagged := func(body string) {
 		t.Helper()
-		r, err := p.Route([]byte("amq.topic"), []byte("t"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := p.route("amq.topic", "t")
 		p.token++
 		m := message.Message{Exchange: r.Exchange, Key: r.Key, Encoding: message.AMQP10, QoS: 1, Durable: true, Payload: []byte(body)}
 		if _, err := p.PublishTagged(r, &m, nil, p.token, s, "tag"); err != nil {

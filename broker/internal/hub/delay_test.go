@@ -274,12 +274,8 @@ func TestDelayedMessagesGoWithTheirVirtualHost(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, fs, small())
 	b.tenant("")
-	tenant, err := b.hub.VirtualHost("tenant")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &publisher{bench: b, encoding: message.AMQP091, came: make(chan struct{}, 1)}
-	p.Publisher = tenant.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: message.AMQP091, Confirmed: p.confirmed})
+	tenant := b.tenantHost()
+	p := b.publisherIn(tenant, message.AMQP091)
 	for i := range 50 {
 		p.later(time.Hour, "", fmt.Sprint(i), durable("x"))
 		p.later(time.Hour, "", fmt.Sprint(i), transientDelay("x"))
@@ -316,9 +312,7 @@ func TestDelayedMessagesAreRoutedWhenDue(t *testing.T) {
 		expired.Expiry = time.Now().Add(time.Second).UnixMilli()
 		p.later(time.Minute, "amq.fanout", "k", expired)
 		spec := object.ExchangeSpec{Type: "fanout", Durable: true}
-		if err := b.host.Exchanges.Declare(t.Context(), b.access, hub.ExchangeDeclaration{Name: "gone", Spec: spec}); err != nil {
-			t.Fatal(err)
-		}
+		b.exchange("gone", spec)
 		p.later(time.Minute, "gone", "k", durable("x"))
 		p.settle()
 		if err := b.host.Exchanges.Delete(t.Context(), b.access, "gone", false); err != nil {

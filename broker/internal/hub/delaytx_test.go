@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
-	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
@@ -28,10 +26,7 @@ func (p *publisher) putLater(wait time.Duration, queue string, m message.Message
 func TestTransactionsWithDelays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMemory()
-		b := open(t, fs, small())
-		for _, n := range txQueues {
-			b.queue(n, object.QueueSpec{Durable: true})
-		}
+		b := openWithTxQueues(t, fs)
 		p := b.publisher(message.AMQP091)
 		used := b.hub.Storage().MemoryBytes()
 		fill := func() {
@@ -149,10 +144,7 @@ func TestDelaysInTransactionsAreBounded(t *testing.T) {
 func TestDelaysInTransactionsOutlivePowerLoss(t *testing.T) {
 	for _, queues := range [][]string{{"tx-a"}, txQueues} { // one entry, and two steps
 		disk := &moments{Crash: vfstest.NewCrash(), each: 4}
-		b := open(t, disk, small())
-		for _, n := range txQueues {
-			b.queue(n, object.QueueSpec{Durable: true})
-		}
+		b := openWithTxQueues(t, disk)
 		p := b.publisher(message.AMQP091)
 		p.send("", "tx-a", durable("work"))
 		p.settle()
@@ -165,9 +157,7 @@ func TestDelaysInTransactionsOutlivePowerLoss(t *testing.T) {
 		}
 		p.put(queues[len(queues)-1], durable("result"))
 		disk.watch()
-		if err := p.Commit([]hub.Settlement{{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: 1, To: 1}}}}); err != nil {
-			t.Fatal(err)
-		}
+		p.commitAccepting(c, 1)
 		disk.take()
 		b.close() // nothing writes to the disk any more
 		disk.take()
@@ -202,12 +192,8 @@ func TestDelaysInTransactionsGoWithTheirVirtualHost(t *testing.T) {
 	fs := vfs.NewMemory()
 	b := open(t, fs, small())
 	b.tenant("")
-	v, err := b.hub.VirtualHost("tenant")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &publisher{bench: b, encoding: message.AMQP091, came: make(chan struct{}, 1)}
-	p.Publisher = v.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: message.AMQP091, Confirmed: p.confirmed})
+	v := b.tenantHost()
+	p := b.publisherIn(v, message.AMQP091)
 	for _, n := range txQueues {
 		p.putLater(time.Hour, n, durable("x"))
 	}
@@ -229,9 +215,7 @@ func TestDelaysInTransactionsGoWithTheirVirtualHost(t *testing.T) {
 		if n := b.hub.DelayedCount(); n != 0 {
 			t.Errorf("another virtual host of that name has %d delayed messages", n)
 		}
-		if err := b.hub.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		b.close()
 		b = open(t, fs, small())
 	}
 }

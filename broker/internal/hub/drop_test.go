@@ -76,15 +76,26 @@ func (b *bench) tenant(d object.Deletion) {
 	}
 }
 
+// tenantHost returns the virtual host "tenant".
+func (b *bench) tenantHost() *hub.VirtualHost {
+	b.Helper()
+	v, err := b.hub.VirtualHost("tenant")
+	check(b.T, err)
+	return v
+}
+
+// publisherIn returns a publisher without an origin in a virtual host.
+func (b *bench) publisherIn(v *hub.VirtualHost, e message.Encoding) *publisher {
+	p := &publisher{bench: b, encoding: e, came: make(chan struct{}, 1)}
+	p.Publisher = v.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: e, Confirmed: p.confirmed})
+	return p
+}
+
 // inhabit gives the tenant a retained message in each shard or so, a delayed message and a session with a will.
 func (b *bench) inhabit() {
 	b.Helper()
-	v, err := b.hub.VirtualHost("tenant")
-	if err != nil {
-		b.Fatal(err)
-	}
-	p := &publisher{bench: b, encoding: message.MQTT, came: make(chan struct{}, 1)}
-	p.Publisher = v.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: message.MQTT, Confirmed: p.confirmed})
+	v := b.tenantHost()
+	p := b.publisherIn(v, message.MQTT)
 	for _, topic := range []string{"a", "b", "c", "d", "e", "f"} {
 		m := durable("of " + topic)
 		m.Retain = true
@@ -106,14 +117,8 @@ func (b *bench) inhabit() {
 			b.Fatal(err)
 		}
 	}
-	s, err := v.OpenProducer(context.Background(), b.access.Identity(), "sender", hub.NeverExpires, nil)
-	if err != nil {
-		b.Fatal(err)
-	}
-	r, err := p.Route([]byte("amq.topic"), []byte("x/1"))
-	if err != nil {
-		b.Fatal(err)
-	}
+	s := b.producer(v, b.access, "sender")
+	r := p.route("amq.topic", "x/1")
 	m := durable("tagged")
 	m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, message.MQTT
 	p.token++
@@ -127,10 +132,7 @@ func (b *bench) inhabit() {
 // opens.
 func (b *bench) remains() (retained, delayed, others int) {
 	b.Helper()
-	v, err := b.hub.VirtualHost("tenant")
-	if err != nil {
-		b.Fatal(err)
-	}
+	v := b.tenantHost()
 	retained, delayed = b.hub.RetainedCount(), int(b.hub.DelayedCount())
 	for _, client := range []string{"c1", "c2", "c3", "c4"} {
 		_, present, err := v.OpenSession(context.Background(), hub.SessionOptions{
@@ -143,10 +145,7 @@ func (b *bench) remains() (retained, delayed, others int) {
 			others++
 		}
 	}
-	s, err := v.OpenProducer(context.Background(), b.access.Identity(), "sender", hub.NeverExpires, nil)
-	if err != nil {
-		b.Fatal(err)
-	}
+	s := b.producer(v, b.access, "sender")
 	s.Tags(func(string, bool) { others++ })
 	return retained, delayed, others
 }
@@ -197,10 +196,7 @@ func TestADeletedVirtualHostTakesNothing(t *testing.T) {
 	b := open(t, fs, small())
 	b.tenant("")
 	b.inhabit()
-	v, err := b.hub.VirtualHost("tenant")
-	if err != nil {
-		t.Fatal(err)
-	}
+	v := b.tenantHost()
 	b.tenant(object.DeleteAlways)
 	late := &publisher{bench: b, encoding: message.MQTT, came: make(chan struct{}, 1)}
 	late.Publisher = v.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: message.MQTT, Confirmed: late.confirmed})
@@ -226,12 +222,8 @@ func TestADeletedVirtualHostKeepsNothing(t *testing.T) {
 		disk := newStalling()
 		b := open(t, disk, small())
 		b.tenant("")
-		v, err := b.hub.VirtualHost("tenant")
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := &publisher{bench: b, encoding: message.MQTT, came: make(chan struct{}, 1)}
-		p.Publisher = v.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: message.MQTT, Confirmed: p.confirmed})
+		v := b.tenantHost()
+		p := b.publisherIn(v, message.MQTT)
 		disk.stall()
 		for i := range 20 { // in every shard
 			p.later(time.Hour, "amq.topic", fmt.Sprint(i), durable("later"))
@@ -263,10 +255,7 @@ func TestDeletedVirtualHostEndsItsSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, vfs.NewMemory(), small())
 		b.tenant("")
-		v, err := b.hub.VirtualHost("tenant")
-		if err != nil {
-			t.Fatal(err)
-		}
+		v := b.tenantHost()
 		sinks := make([]*sink, 10)
 		for i := range sinks {
 			sinks[i] = newSink()
@@ -280,9 +269,7 @@ func TestDeletedVirtualHostEndsItsSessions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := s.Subscribe(t.Context(), []hub.Subscription{subscription("$share/g/a", 1)}); err != nil {
-				t.Fatal(err)
-			}
+			b.subscribes(s, "$share/g/a", 1)
 			if i == 0 {
 				p := b.publisher(message.MQTT)
 				p.Publisher = v.NewPublisher(hub.PublisherOptions{Access: b.access, Encoding: message.MQTT, Confirmed: p.confirmed})

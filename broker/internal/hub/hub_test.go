@@ -77,6 +77,11 @@ func (b *bench) queue(name string, spec object.QueueSpec) *hub.Queue {
 	return q
 }
 
+func (b *bench) exchange(name string, spec object.ExchangeSpec) {
+	b.Helper()
+	check(b.T, b.host.Exchanges.Declare(context.Background(), b.access, hub.ExchangeDeclaration{Name: name, Spec: spec}))
+}
+
 // publisher publishes and remembers confirmations.
 type publisher struct {
 	*bench
@@ -106,15 +111,19 @@ func (p *publisher) confirmed(c hub.Confirmation) {
 	}
 }
 
-func (p *publisher) send(exchange, key string, m message.Message) (routed int) {
+func (p *publisher) route(exchange, key string) *hub.Route {
 	p.Helper()
 	r, err := p.Route([]byte(exchange), []byte(key))
-	if err != nil {
-		p.Fatal(err)
-	}
+	check(p.T, err)
+	return r
+}
+
+func (p *publisher) send(exchange, key string, m message.Message) (routed int) {
+	p.Helper()
+	r := p.route(exchange, key)
 	m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, p.encoding
 	p.token++
-	routed, err = p.Publish(r, &m, nil, p.token)
+	routed, err := p.Publish(r, &m, nil, p.token)
 	if err != nil {
 		p.Fatal(err)
 	}
@@ -324,9 +333,7 @@ func TestRestartKeepsConfirmedUnsettledMessages(t *testing.T) {
 		s.wait(t, "ten deliveries", func() bool { return len(s.got) == 10 })
 		c.Settle(queue.Accept, hub.Range{From: 1, To: 5}, hub.Range{From: 7, To: 7})
 		s.wait(t, "more", func() bool { return len(s.got) == 16 })
-		if err := b.hub.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		b.close()
 	}()
 	b := open(t, fs, small())
 	s := newSink()
@@ -368,9 +375,7 @@ func TestSpaceIsGivenBack(t *testing.T) {
 		p.settle()
 	}
 	consumer.Close()
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	b = open(t, fs, c)
 	kept := newSink()
 	b.consume("keeps", kept, hub.ConsumerOptions{NoAck: true})
@@ -424,9 +429,7 @@ func TestPersistentSession(t *testing.T) {
 		p.send("amq.topic", "plant/2/temp", durable("offline"))
 		p.send("amq.topic", "news/today", durable("not kept: QoS 0"))
 		p.settle()
-		if err := b.hub.Close(ctx); err != nil {
-			t.Fatal(err)
-		}
+		b.close()
 	}()
 	b := open(t, fs, small())
 	p := b.publisher(message.MQTT)
@@ -495,9 +498,7 @@ func TestRetainedMessages(t *testing.T) {
 		cleared.Retain = true
 		p.send("amq.topic", "a/1", cleared)
 		p.settle()
-		if err := b.hub.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		b.close()
 	}()
 	b := open(t, fs, small())
 	st, _ := b.session("c", true, newSink())
@@ -699,9 +700,7 @@ func TestDurableAutoDeleteExchange(t *testing.T) {
 	}
 	declare()
 	b.queue("q", object.QueueSpec{Durable: true})
-	if err := b.host.Exchanges.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
-		t.Fatal(err)
-	}
+	b.bind("x", "q", "")
 	if err := b.host.Exchanges.Unbind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
 		t.Fatal(err)
 	}

@@ -20,9 +20,7 @@ func TestLostRetainedMessagesStopTheStart(t *testing.T) {
 		b := open(t, fs, c)
 		b.publisher(message.MQTT).retains(300, 10, func(int) string { return strings.Repeat("x", 1000) })
 		b.hub.Storage().Checkpoint()
-		if err := b.hub.Close(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		b.close()
 		segments, err := fs.List("data")
 		segments = slices.DeleteFunc(segments, func(name string) bool { return !strings.HasSuffix(name, ".seg") })
 		if err != nil || len(segments) < 4 {

@@ -33,9 +33,7 @@ func TestTopicMapping(t *testing.T) {
 	if _, err := p.Route([]byte("amq.topic"), []byte("$events.clients/c/connected")); errcode.CodeOf(err) != errcode.Refused {
 		t.Errorf("a client publishes the routing key of an event: %v", err)
 	}
-	if err := b.hub.Close(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	b = open(t, fs, small())
 	s := newSink()
 	b.consume("q", s, hub.ConsumerOptions{})

@@ -18,9 +18,7 @@ import (
 func TestTransientNamesAreTaken(t *testing.T) {
 	b, ctx := open(t, vfs.NewMemory(), small()), context.Background()
 	q := b.queue("q", object.QueueSpec{})
-	if err := b.host.Exchanges.Declare(ctx, b.access, hub.ExchangeDeclaration{Name: "x", Spec: object.ExchangeSpec{Type: object.ExchangeFanout}}); err != nil {
-		t.Fatal(err)
-	}
+	b.exchange("x", object.ExchangeSpec{Type: object.ExchangeFanout})
 	wanted := make(map[string]object.Object)
 	for name, spec := range map[string]any{"q": object.QueueSpec{Durable: true}, "x": object.ExchangeSpec{Type: object.ExchangeDirect, Durable: true}} {
 		kind := map[string]object.Kind{"q": object.KindQueue, "x": object.KindExchange}[name]

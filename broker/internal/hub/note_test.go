@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -34,10 +33,7 @@ func (b *bench) noted(name string) (d queue.Delivery, ok bool) {
 // with the message when a transaction over several shards settles it.
 func TestAnnotationsOutlivePowerLoss(t *testing.T) {
 	disk := &moments{Crash: vfstest.NewCrash()}
-	b := open(t, disk, small())
-	for _, n := range txQueues {
-		b.queue(n, object.QueueSpec{Durable: true})
-	}
+	b := openWithTxQueues(t, disk)
 	p := b.publisher(message.AMQP091)
 	p.send("", "tx-a", durable("it"))
 	p.settle()
@@ -59,13 +55,9 @@ func TestAnnotationsOutlivePowerLoss(t *testing.T) {
 	for _, n := range txQueues[1:] {
 		p.put(n, durable("result"))
 	}
-	if err := p.Commit([]hub.Settlement{{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: returns + 1, To: returns + 1}}}}); err != nil {
-		t.Fatal(err)
-	}
+	p.commitAccepting(c, returns+1)
 	committed := disk.PowerLoss(1)
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	b = open(t, returned, small())
 	if d, ok := b.noted("tx-a"); !ok || string(d.Annotations) != want || d.Count != returns || !d.Returned {
 		t.Errorf("after the last return: %q, %d times, returned %t", d.Annotations, d.Count, d.Returned)
@@ -121,9 +113,7 @@ func TestAnnotationsOutliveCheckpoints(t *testing.T) {
 			if n := b.hub.Storage().JournalSegments(); n > 12 {
 				t.Errorf("%d segments", n)
 			}
-			if err := b.hub.Close(context.Background()); err != nil {
-				t.Fatal(err)
-			}
+			b.close()
 			b = open(t, fs, small())
 			p = b.publisher(message.AMQP091)
 			s = newSink()
@@ -174,9 +164,7 @@ func TestManyAnnotations(t *testing.T) {
 	s.wait(t, "all again", func() bool { return len(s.got) == 2*count })
 	c.SettleAnnotated(queue.Fail, hub.Range{From: count + 1, To: 2 * count}, []byte("!"))
 	s.wait(t, "all again", func() bool { return len(s.got) == 3*count })
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	b = open(t, fs, small())
 	s = newSink()
 	b.consume("q", s, hub.ConsumerOptions{Limit: count})
@@ -212,9 +200,7 @@ func TestAnnotationsOfRelaxedQueues(t *testing.T) {
 	if n := syncs.Load() - before; n != 0 {
 		t.Errorf("%d fsyncs", n)
 	}
-	if err := b.hub.Close(context.Background()); err != nil { // the process ends, and not the power
-		t.Fatal(err)
-	}
+	b.close() // the process ends, and not the power
 	b = open(t, disk, small())
 	if d, ok := b.noted("q"); !ok || string(d.Annotations) != "note" {
 		t.Errorf("%t, annotations %q", ok, d.Annotations)

@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -44,9 +43,7 @@ func (b *bench) connects(user, client string, s *sink) (st *hub.Session, present
 func (b *bench) leavesBehind(user, client, filter, topic, body string) {
 	b.Helper()
 	st, _ := b.connects(user, client, newSink())
-	if _, err := st.Subscribe(b.Context(), []hub.Subscription{subscription(filter, 1)}); err != nil {
-		b.Fatal(err)
-	}
+	b.subscribes(st, filter, 1)
 	if err := st.Close(b.Context()); err != nil {
 		b.Fatal(err)
 	}
@@ -97,9 +94,7 @@ func TestSessionBelongsToItsUser(t *testing.T) {
 				if c.checkpoint {
 					b.hub.Storage().Checkpoint()
 				}
-				if err := b.hub.Close(context.Background()); err != nil {
-					t.Fatal(err)
-				}
+				b.close()
 				b = begin(t, fs, takenByAnyone())
 				if c.before != nil {
 					c.before(b)
@@ -166,24 +161,15 @@ func TestProducerBelongsToItsUser(t *testing.T) {
 	b := open(t, fs, small())
 	b.user("ann", object.UserLimits{})
 	tags := func(b *bench) (n int) {
-		s, err := b.host.OpenProducer(t.Context(), b.login("ann", "", "/").Identity(), "amqp/ann/c/l", hub.NeverExpires, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := b.producer(b.host, b.login("ann", "", "/"), "amqp/ann/c/l")
 		s.Tags(func(string, bool) { n++ })
 		return n
 	}
 	b.access = b.login("ann", "", "/")
-	s, err := b.host.OpenProducer(t.Context(), b.access.Identity(), "amqp/ann/c/l", hub.NeverExpires, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := b.producer(b.host, b.access, "amqp/ann/c/l")
 	b.queue("q", object.QueueSpec{Durable: true})
 	p := b.publisher(message.AMQP10)
-	r, err := p.Route([]byte(""), []byte("q"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := p.route("", "q")
 	m := durable("x")
 	m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, message.AMQP10
 	p.token++
@@ -191,9 +177,7 @@ func TestProducerBelongsToItsUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.settle()
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	b = begin(t, fs, small())
 	if n := tags(b); n != 1 {
 		t.Errorf("the same user has %d tags", n)

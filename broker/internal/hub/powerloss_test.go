@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"maps"
@@ -183,9 +182,7 @@ func lossRound(t *testing.T, disk *vfstest.Crash, ledgers []*dedupSet, rng *rand
 		}
 	}
 	left, known = underLoad(b, disk, sinks, rng)
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	for _, s := range sinks {
 		close(s.given)
 	}
@@ -231,9 +228,7 @@ func checkDrained(t *testing.T, disk *vfstest.Crash, ledgers []*dedupSet) {
 		b.queue(l.name, object.QueueSpec{Durable: true})
 		drained(b, l)
 	}
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 }
 
 // drained empties a queue and compares its messages with the clients' view.

@@ -128,9 +128,7 @@ func TestDeclareExchangeThatGoes(t *testing.T) {
 				if err := b.host.Exchanges.Declare(ctx, b.access, exchange); err != nil {
 					t.Fatal(err)
 				}
-				if err := b.host.Exchanges.Bind(ctx, b.access, hub.Binding{Source: "x", Destination: "q", Origin: 1}); err != nil {
-					t.Fatal(err)
-				}
+				b.bind("x", "q", "")
 				if err := x.leave(b); err != nil {
 					t.Fatal(err)
 				}
@@ -141,9 +139,7 @@ func TestDeclareExchangeThatGoes(t *testing.T) {
 			if err := b.host.Exchanges.Declare(ctx, b.access, exchange); err != nil {
 				t.Fatal(err)
 			}
-			if err := b.hub.Close(ctx); err != nil { // operations in flight complete first
-				t.Fatal(err)
-			}
+			b.close() // operations in flight complete first
 			if _, err := b.host.Exchanges.Get(b.access, "x"); err != nil {
 				t.Error(err)
 			}

@@ -209,9 +209,7 @@ func (s *store) commit() {
 		p.put(name, durable(body))
 		s.put(name, body, 0)
 	}
-	if err := p.Commit([]hub.Settlement{{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: d.Tag, To: d.Tag}}}}); err != nil {
-		s.Fatal(err)
-	}
+	p.commitAccepting(c, d.Tag)
 }
 
 func (s *store) retain() {

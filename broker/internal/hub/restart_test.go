@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,9 +19,7 @@ import (
 func (b *bench) reopen(fs vfs.FS) *bench {
 	b.Helper()
 	c := b.hub.Config()
-	if err := b.hub.Close(context.Background()); err != nil {
-		b.Fatal(err)
-	}
+	b.close()
 	return open(b.T, fs, c)
 }
 

@@ -63,9 +63,7 @@ func TestRetainedMessageIsVisibleAtOnce(t *testing.T) {
 	disk.goOn()
 	p.settle()
 	expect("stored", "first")
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	s, _ = open(t, disk, small()).session("s", true, newSink())
 	expect("after a restart", "first")
 }
@@ -77,10 +75,7 @@ func TestRetainedMessageMeetsSubscriber(t *testing.T) {
 	for i := range 300 {
 		topic, payload := fmt.Sprint("t/", i), fmt.Sprint(i)
 		p := b.publisher(message.MQTT)
-		r, err := p.Route([]byte("amq.topic"), []byte(topic)) // before there is a subscriber
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := p.route("amq.topic", topic) // before there is a subscriber
 		got := newSink()
 		s, _ := b.session("s", true, got)
 		var found []string

@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
@@ -38,8 +37,6 @@ func TestDeliveryLimitOutlivesRestarts(t *testing.T) {
 			}
 		}
 		c.Close()
-		if err := b.hub.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		b.close()
 	}
 }

@@ -225,9 +225,7 @@ func TestReviewFiltersKnownRoutes(t *testing.T) {
 		b.access = b.login("ann", "c", "/")
 		s := newSink()
 		st, _ := b.session("c", true, s)
-		if _, err := st.Subscribe(t.Context(), []hub.Subscription{subscription("#", 0)}); err != nil {
-			t.Fatal(err)
-		}
+		b.subscribes(st, "#", 0)
 		b.hub.Authority().Update(catalog.Change{After: onlyOK(t, "ann")}) // without a review
 		if _, err := p.Route([]byte("amq.topic"), []byte("secret")); err != nil {
 			t.Fatal(err)
@@ -245,9 +243,7 @@ func TestSessionWithoutOwnerNeedsAllTopics(t *testing.T) {
 	b := openFiltering(t)
 	b.access = b.login("ann", "c", "/")
 	st, _ := b.session("c", false, newSink())
-	if _, err := st.Subscribe(t.Context(), []hub.Subscription{subscription("#", 1)}); err != nil {
-		t.Fatal(err)
-	}
+	b.subscribes(st, "#", 1)
 	if err := st.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}

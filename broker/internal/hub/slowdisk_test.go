@@ -53,9 +53,7 @@ func TestConnectWhileTheDiskIsSlow(t *testing.T) {
 					if err != nil {
 						t.Fatalf("%s is locked out: %v", client, err)
 					}
-					if _, err := s.Subscribe(t.Context(), []hub.Subscription{subscription("a", 1)}); err != nil {
-						t.Fatal(err)
-					}
+					b.subscribes(s, "a", 1)
 				}
 				p := b.publisher(message.MQTT)
 				m := durable("x")

@@ -67,9 +67,7 @@ func TestEventsReachQueues(t *testing.T) {
 		b.host.PublishEvent(connectedEvent(client))
 	}
 	expect(s, "a/b", "a", "b")
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	b.host.PublishEvent(connectedEvent("late")) // no goroutine is left to publish it
 	if n := b.hub.Stats().EventsDropped.Load(); n != 1 {
 		t.Errorf("%d events were dropped, want 1", n)
@@ -94,9 +92,7 @@ func TestStormOfEvents(t *testing.T) {
 	for i := range storm {
 		b.host.PublishEvent(connectedEvent(fmt.Sprint(i)))
 	}
-	if err := b.hub.Close(context.Background()); err != nil { // publishes the pending events
-		t.Fatal(err)
-	}
+	b.close() // publishes the pending events
 	s := b.hub.Stats()
 	if n := s.EventsPublished.Load() + s.EventsDropped.Load(); n != storm {
 		t.Errorf("%d published and %d dropped of %d", s.EventsPublished.Load(), s.EventsDropped.Load(), storm)

@@ -26,10 +26,7 @@ import (
 // put publishes without calling Submit.
 func (p *publisher) put(queue string, m message.Message) {
 	p.Helper()
-	r, err := p.Route([]byte(""), []byte(queue))
-	if err != nil {
-		p.Fatal(err)
-	}
+	r := p.route("", queue)
 	m.Exchange, m.Key, m.Encoding = r.Exchange, r.Key, p.encoding
 	if _, err := p.Publish(r, &m, nil, 0); err != nil {
 		p.Fatal(err)
@@ -38,6 +35,22 @@ func (p *publisher) put(queue string, m message.Message) {
 
 // names of queues that lie in several shards.
 var txQueues = []string{"tx-a", "tx-b", "tx-c", "tx-d", "tx-e"}
+
+// commitAccepting commits the transaction with the acceptance of a delivery.
+func (p *publisher) commitAccepting(c *hub.Consumer, tag uint64) {
+	p.Helper()
+	check(p.T, p.Commit([]hub.Settlement{{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: tag, To: tag}}}}))
+}
+
+// openWithTxQueues opens a small hub, and declares txQueues as durable queues.
+func openWithTxQueues(t *testing.T, fs vfs.FS) *bench {
+	t.Helper()
+	b := open(t, fs, small())
+	for _, name := range txQueues {
+		b.queue(name, object.QueueSpec{Durable: true})
+	}
+	return b
+}
 
 func (b *bench) ready(name string) int {
 	b.Helper()
@@ -50,10 +63,7 @@ func (b *bench) ready(name string) int {
 
 func TestTransactionTakesEffectAsAWhole(t *testing.T) {
 	fs := vfs.NewMemory()
-	b := open(t, fs, small())
-	for _, n := range txQueues {
-		b.queue(n, object.QueueSpec{Durable: true})
-	}
+	b := openWithTxQueues(t, fs)
 	b.queue("transient", object.QueueSpec{})
 	p := b.publisher(message.AMQP091)
 	p.send("", "tx-a", durable("work"))
@@ -84,18 +94,14 @@ func TestTransactionTakesEffectAsAWhole(t *testing.T) {
 	for _, name := range append([]string{"transient"}, txQueues[1:]...) {
 		p.put(name, durable("result"))
 	}
-	if err := p.Commit([]hub.Settlement{{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: 1, To: 1}}}}); err != nil {
-		t.Fatal(err)
-	}
+	p.commitAccepting(c, 1)
 	if n := all(); n != len(txQueues) {
 		t.Errorf("%d messages are visible after the commit", n)
 	}
 	if st := b.queue("tx-a", object.QueueSpec{Durable: true}).Count(); st.Ready+st.Unacked != 0 {
 		t.Errorf("the work is still there: %+v", st)
 	}
-	if err := b.hub.Close(context.Background()); err != nil {
-		t.Fatal(err)
-	}
+	b.close()
 	b = open(t, fs, small())
 	for _, name := range txQueues[1:] {
 		if n := b.ready(name); n != 1 {
@@ -108,10 +114,7 @@ func TestTransactionTakesEffectAsAWhole(t *testing.T) {
 }
 
 func TestTransactionIsRefusedAsAWhole(t *testing.T) {
-	b := open(t, vfs.NewMemory(), small())
-	for _, n := range txQueues {
-		b.queue(n, object.QueueSpec{Durable: true})
-	}
+	b := openWithTxQueues(t, vfs.NewMemory())
 	b.queue("full", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 1, "x-overflow": "reject-publish"}})
 	p := b.publisher(message.AMQP091)
 	p.send("", "full", durable("it"))
@@ -150,18 +153,13 @@ func TestTransactionMakesRoomForDeliveries(t *testing.T) {
 	s := newSink()
 	c := b.consume("q", s, hub.ConsumerOptions{Limit: 1})
 	s.expect(t, "a")
-	if err := p.Commit([]hub.Settlement{{Consumer: c, Outcome: queue.Accept, Ranges: []hub.Range{{From: 1, To: 1}}}}); err != nil {
-		t.Fatal(err)
-	}
+	p.commitAccepting(c, 1)
 	s.expect(t, "a", "b")
 }
 
 // TestRefusedTransactionKeepsTransientMessages: messages held only in memory are requeued too when a transaction is refused.
 func TestRefusedTransactionKeepsTransientMessages(t *testing.T) {
-	b := open(t, vfs.NewMemory(), small())
-	for _, n := range txQueues {
-		b.queue(n, object.QueueSpec{Durable: true})
-	}
+	b := openWithTxQueues(t, vfs.NewMemory())
 	b.queue("full", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 1, "x-overflow": "reject-publish"}})
 	p := b.publisher(message.AMQP091)
 	p.send("", "full", durable("it"))
@@ -244,10 +242,7 @@ func TestTransactionsOutlivePowerLossAsAWhole(t *testing.T) {
 	const messages = 20
 	disk := vfstest.NewCrash()
 	loss := lossOf(disk)
-	b := open(t, disk, small())
-	for _, n := range txQueues {
-		b.queue(n, object.QueueSpec{Durable: true})
-	}
+	b := openWithTxQueues(t, disk)
 	p := b.publisher(message.AMQP091)
 	for i := range messages {
 		p.send("", txQueues[i%len(txQueues)], durable(fmt.Sprint(i)))
@@ -256,9 +251,7 @@ func TestTransactionsOutlivePowerLossAsAWhole(t *testing.T) {
 	for round := range seed.Rounds[uint64](40) {
 		rng := rand.New(rand.NewPCG(seed.First()+round, 8))
 		left := moveUntilLoss(b, loss, rng)
-		if err := b.hub.Close(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		b.close()
 		disk, loss = left, lossOf(left)
 		b = open(t, disk, small())
 		total, each := 0, make(map[string]int)

@@ -23,10 +23,7 @@ import (
 func (b *bench) willing(client, body string, delay time.Duration) *hub.Session {
 	b.Helper()
 	p := b.publisher(message.MQTT)
-	r, err := p.Route([]byte("amq.topic"), []byte("w"))
-	if err != nil {
-		b.Fatal(err)
-	}
+	r := p.route("amq.topic", "w")
 	m := durable(body)
 	m.Exchange, m.Key, m.Encoding, m.Owned, m.Publisher = r.Exchange, r.Key, message.MQTT, true, client
 	w, err := p.NewWill(r, &m, delay, 0, 0)

@@ -51,10 +51,7 @@ func TestFullDiskKeepsSettlementsAndDecisions(t *testing.T) {
 		q := b.queue("q", nil)
 		b.queue("filler", nil)
 		b.publish("q", "settled", 0)
-		c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := b.getter("q")
 		d, _, _ := c.Get()
 		m := &message.Message{Key: "q", Encoding: message.AMQP091, Durable: true, QoS: 1, Payload: []byte("committed")}
 		id := record.TransactionID{1}
@@ -149,10 +146,7 @@ func TestFullDiskKeepsBackgroundRecords(t *testing.T) {
 		b.queue("filler", nil)
 		b.makeHost("gone")
 		b.publish("q", "returned", 0)
-		c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := b.getter("q")
 		d, _, _ := c.Get()
 		will := &record.Will{Message: &message.Message{Exchange: "amq.topic", Key: "gone", Encoding: message.MQTT, Retain: true, Payload: []byte("x")}}
 		s, _, err := b.host.OpenSession(t.Context(), session.OpenOptions{

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard"
-	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
@@ -32,10 +31,7 @@ func TestReplayFaultLosesNothing(t *testing.T) {
 	}
 	restore()
 	b.open()
-	c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := b.getter("q")
 	for _, want := range []string{"a", "poison", "b"} {
 		if d, _, ok := c.Get(); !ok || string(d.Message.Payload) != want {
 			t.Errorf("got %v, want %q", d.Message, want)

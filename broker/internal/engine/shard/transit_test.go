@@ -112,6 +112,16 @@ func (b *bench) expect(queue string, ready int) {
 	}
 }
 
+// getter returns a consumer that gets messages one by one.
+func (b *bench) getter(queue string) *client.Consumer {
+	b.Helper()
+	c, err := b.host.Queues.Consume(b.access, queue, client.ConsumerOptions{Sink: noSink{}, Passive: true})
+	if err != nil {
+		b.Fatal(err)
+	}
+	return c
+}
+
 // noSink is that of consumers that get messages one by one.
 type noSink struct{}
 
@@ -130,10 +140,7 @@ func TestTransactionOnItsWayIsInCheckpoints(t *testing.T) {
 				for i := range 3 {
 					b.publish("q", fmt.Sprint(i), 0)
 				}
-				c, err := b.host.Queues.Consume(b.access, "q", client.ConsumerOptions{Sink: noSink{}, Passive: true})
-				if err != nil {
-					t.Fatal(err)
-				}
+				c := b.getter("q")
 				d, _, _ := c.Get()
 				id := record.TransactionID{1}
 				if err := errors.Join(shard.PrepareSettlement(shard.FirstConsumer(c.Queue().Unwrap()), d.Tag, id), <-q.Shard().Resolve(id, commits)); err != nil {
