@@ -6,10 +6,7 @@ import (
 )
 
 func TestDefinitionsAreReadAsSpecs(t *testing.T) {
-	i, err := Import([]byte("queues:\n- {name: 01234, vhost: /, arguments: {x-message-ttl: 30s, country: NO}}\n"), "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	i := mustImport(t, []byte("queues:\n- {name: 01234, vhost: /, arguments: {x-message-ttl: 30s, country: NO}}\n"), "")
 	const want = `01234 {"durable":true,"arguments":{"country":"NO","x-message-ttl":30000}}`
 	if o := i.Objects[len(i.Objects)-1]; o.Name+" "+string(o.Spec) != want {
 		t.Errorf("got %s %s", o.Name, o.Spec)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
@@ -18,6 +19,33 @@ import (
 func sample(t testing.TB) []byte {
 	t.Helper()
 	file := testfile.Read(t, filepath.Join("testdata", "rabbitmq.json"))
+	return file
+}
+
+func mustImport(t testing.TB, file []byte, vhost string) *Imported {
+	t.Helper()
+	i, err := Import(file, vhost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return i
+}
+
+func mustApply(t testing.TB, i *Imported, state *catalog.State) client.ImportReport {
+	t.Helper()
+	report, err := Apply(i, false, apply(t, state))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return report
+}
+
+func mustExport(t testing.TB, objects []object.Object, vhost, version string) []byte {
+	t.Helper()
+	file, err := Export(objects, vhost, version)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return file
 }
 
@@ -42,15 +70,9 @@ func apply(t testing.TB, state *catalog.State) func([]object.Change) ([]object.R
 }
 
 func TestImport(t *testing.T) {
-	i, err := Import(sample(t), "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	i := mustImport(t, sample(t), "")
 	state := catalog.New()
-	report, err := Apply(i, false, apply(t, state))
-	if err != nil {
-		t.Fatal(err)
-	}
+	report := mustApply(t, i, state)
 	var got []string
 	for _, s := range report.Skipped {
 		got = append(got, s.What+": "+s.Why)
@@ -102,13 +124,8 @@ func TestImport(t *testing.T) {
 // An export comes back as it was, in all and for each virtual host.
 func TestRoundTrip(t *testing.T) {
 	state := catalog.New()
-	i, err := Import(sample(t), "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Apply(i, false, apply(t, state)); err != nil {
-		t.Fatal(err)
-	}
+	i := mustImport(t, sample(t), "")
+	mustApply(t, i, state)
 	topics, _ := object.New(object.KindPermission, "/", "old", object.PermissionSpec{Write: ".*", Topics: []object.TopicRule{{Filter: "a/#", Publish: true}}})
 	limits, _ := object.New(object.KindTopicPolicy, "/", "quiet", object.TopicPolicySpec{Filter: "#", MaxPayloadBytes: 5})
 	role, _ := object.New(object.KindRole, "/", "devices", object.RoleSpec{Users: []string{"dev-*"}, Topics: []object.RoleRule{{Filter: "a/%u", Publish: true, Deny: true}}})
@@ -137,10 +154,7 @@ func TestRoundTrip(t *testing.T) {
 		return all
 	}
 	for _, vhost := range []string{"", "tenants", "/"} {
-		file, err := Export(state.List("", ""), vhost, "1.2.3")
-		if err != nil {
-			t.Fatal(err)
-		}
+		file := mustExport(t, state.List("", ""), vhost, "1.2.3")
 		back, err := Import(file, vhost)
 		if err != nil || len(back.Skipped) > 0 {
 			t.Fatalf("%v, %+v in\n%s", err, back.Skipped, file)
@@ -206,10 +220,7 @@ func TestOneVirtualHost(t *testing.T) {
 		{`{"rabbitmq_definition_format":"single_virtual_host","original_vhost_name":"shop","limits":[],` + objects + `}`, "shop", ""},
 		{`{"rabbitmq_definition_format":"single_virtual_host","limits":{"max-connections":10},` + objects + `}`, "shop", ""},
 	} {
-		i, err := Import([]byte(test.file), test.vhost)
-		if err != nil {
-			t.Fatal(err)
-		}
+		i := mustImport(t, []byte(test.file), test.vhost)
 		var got string
 		for _, s := range i.Skipped {
 			got += s.What + ": " + s.Why
@@ -234,10 +245,7 @@ func FuzzImport(f *testing.F) {
 		if len(i.Objects) != len(i.At) {
 			t.Fatalf("%d objects at %d places", len(i.Objects), len(i.At))
 		}
-		report, err := Apply(i, false, apply(t, catalog.New()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		report := mustApply(t, i, catalog.New())
 		if n := report.Created + report.Updated + report.Unchanged + len(report.Skipped); n < len(i.Objects) {
 			t.Fatalf("%d objects, but only %d are reported", len(i.Objects), n)
 		}
@@ -248,10 +256,7 @@ func FuzzImport(f *testing.F) {
 // of each.
 func TestExportOfRabbitMQ(t *testing.T) {
 	file := testfile.Read(t, filepath.Join("testdata", "rabbitmq-3.10.json"))
-	i, err := Import(file, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	i := mustImport(t, file, "")
 	var got strings.Builder
 	for _, o := range i.Objects {
 		fmt.Fprintf(&got, "%s %s\n", o.Key, o.Spec)
@@ -290,10 +295,7 @@ func TestBeyond(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 	}
-	file, err := Export(state.List("", ""), "", "1.2.3")
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := mustExport(t, state.List("", ""), "", "1.2.3")
 	for _, refused := range []string{`"password_hash": "$`, `"hashing_algorithm": "argon2id"`, "\"definition\": {\n        \"durability\""} {
 		if strings.Contains(string(file), refused) {
 			t.Errorf("RabbitMQ refuses %s in\n%s", refused, file)
@@ -311,10 +313,7 @@ func TestBeyond(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("named are %q, not %q", got, want)
 	}
-	back, err := Import(file, "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	back := mustImport(t, file, "")
 	if report, err := Apply(back, false, apply(t, state)); err != nil || report.Unchanged != len(changes) {
 		t.Errorf("it comes back as something else: %+v, %v", report, err)
 	}

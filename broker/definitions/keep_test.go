@@ -47,10 +47,7 @@ func TestKeep(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			state := own(t)
-			i, err := Import([]byte(test.file), "")
-			if err != nil {
-				t.Fatal(err)
-			}
+			i := mustImport(t, []byte(test.file), "")
 			i.Keep(state.List("", ""), func(string) bool { return test.unused })
 			if report, err := Apply(i, false, apply(t, state)); err != nil || len(report.Skipped) > 0 {
 				t.Fatalf("%+v, %v", report, err)
@@ -83,15 +80,9 @@ func TestHostOfDefinitions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		i, err := Import([]byte(file), "new")
-		if err != nil {
-			t.Fatal(err)
-		}
+		i := mustImport(t, []byte(file), "new")
 		i.Keep(state.List("", ""), func(string) bool { return true })
-		report, err := Apply(i, false, apply(t, state))
-		if err != nil {
-			t.Fatal(err)
-		}
+		report := mustApply(t, i, state)
 		var skipped string
 		for _, s := range report.Skipped {
 			skipped += s.What + ": " + s.Why
@@ -117,10 +108,7 @@ func TestRestrictionsInFilesOfTheirOwn(t *testing.T) {
 		`"parameters":[{"component":"vhost-limits","vhost":"v","name":"limits","value":{"max-connections":0}}]`,
 		permission,
 	} {
-		i, err := Import([]byte(`{"rabbit_version":"3.13.7",`+sections+`}`), "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		i := mustImport(t, []byte(`{"rabbit_version":"3.13.7",`+sections+`}`), "")
 		i.Keep(state.List("", ""), func(string) bool { return false })
 		if report, err := Apply(i, false, apply(t, state)); err != nil || len(report.Skipped) > 0 {
 			t.Fatalf("%s: %+v, %v", sections, report, err)

@@ -66,16 +66,10 @@ const (
 // importLinks imports a file into a catalogue, and returns the links and the report as text.
 func importLinks(t *testing.T, state *catalog.State, file, vhost string) string {
 	t.Helper()
-	i, err := Import([]byte(file), vhost)
-	if err != nil {
-		t.Fatal(err)
-	}
+	i := mustImport(t, []byte(file), vhost)
 	i.Caller = "zoe"
 	i.Keep(append([]object.Object{}, state.List("", "")...), func(string) bool { return false })
-	report, err := Apply(i, false, apply(t, state))
-	if err != nil {
-		t.Fatal(err)
-	}
+	report := mustApply(t, i, state)
 	text := fmt.Sprintf("%v %v\n", report.Translated, report.Skipped)
 	for _, o := range state.List("", "") {
 		text += fmt.Sprintf("%s %s\n", o.Key, o.Spec)
@@ -87,10 +81,7 @@ func TestLinksSurviveAnExport(t *testing.T) {
 	first := catalog.New()
 	importLinks(t, first, `{"vhosts": [{"name": "v"}], "parameters": [`+aSet+`,`+aShovel+`,`+anUpstream+`], "turnstone_links": [`+aWebhook+`]}`, "")
 	for from, into := range map[string]string{"": "", "v": "copy"} {
-		file, err := Export(first.List("", ""), from, "test")
-		if err != nil {
-			t.Fatal(err)
-		}
+		file := mustExport(t, first.List("", ""), from, "test")
 		wantParts(t, string(file), `"shovel"`, `"federation-upstream-set"`, `"turnstone_links"`, "u:s3cret@far")
 		second := catalog.New()
 		importLinks(t, second, string(file), into)

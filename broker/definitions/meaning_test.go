@@ -14,15 +14,9 @@ import (
 // each skipped item.
 func load(t *testing.T, state *catalog.State, present []object.Object, file, vhost string) ([]object.Object, string) {
 	t.Helper()
-	i, err := Import([]byte(file), vhost)
-	if err != nil {
-		t.Fatal(err)
-	}
+	i := mustImport(t, []byte(file), vhost)
 	i.Keep(present, func(string) bool { return false })
-	report, err := Apply(i, false, apply(t, state))
-	if err != nil {
-		t.Fatal(err)
-	}
+	report := mustApply(t, i, state)
 	var text strings.Builder
 	for _, o := range i.Objects {
 		fmt.Fprintf(&text, "%s %s\n", o.Name, o.Spec)
@@ -74,10 +68,7 @@ func TestDefaultTypeOfImportedQueues(t *testing.T) {
 	_, got = load(t, state, present, `{"queues": [{"name": "plain"}, {"name": "old"}, {"name": "new"}]}`, "v")
 	wantParts(t, got, "plain"+quorum, "old"+classic, "new"+quorum, "skipped 0.")
 
-	file, err := Export(present, "", "1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := mustExport(t, present, "", "1")
 	wantParts(t, string(file), `"x-queue-type": "classic"`)
 }
 
@@ -86,10 +77,7 @@ func TestMetadataOfVirtualHost(t *testing.T) {
 	present, got := load(t, state, nil, `{"vhosts": [{"name": "v", "limits": {"max-links": 1}, "metadata": {"protected_from_deletion": true, "colour": "red"}}]}`, "")
 	wantParts(t, got, "metadata colour: ", "limits max-links: ", "skipped 2.")
 	present, _ = load(t, state, present, `{"vhosts": [{"name": "v"}]}`, "")
-	file, err := Export(present, "", "1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := mustExport(t, present, "", "1")
 	wantParts(t, string(file), `"protected_from_deletion": true`)
 
 	host := object.Object{Key: present[0].Key}
@@ -136,10 +124,7 @@ func TestChangesOfMeaningAreReported(t *testing.T) {
 		`"vhosts": [{"name": "v", "limits": {"max-queues": "5"}}]`:                                                                   "limits max-queues: want a whole number",
 		`"topic_permissions": [{"vhost": "/", "user": "u", "exchange": "", "write": "^a"}]`:                                          "the default exchange has no topics",
 	} {
-		i, err := Import([]byte("{"+sections+"}"), "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		i := mustImport(t, []byte("{"+sections+"}"), "")
 		var got string
 		for _, s := range append(i.Skipped, i.Translated...) {
 			got += s.What + ": " + s.Why
@@ -158,10 +143,7 @@ func TestRefusalsOfRabbitMQ(t *testing.T) {
 		"turnstone_roles": [{"name": "all", "spec": {"users": ["*"], "read": ".*"}}],
 		"queues": [{"name": "classic", "arguments": {"x-delivery-limit": 1}}, {"name": "plain", "arguments": {"x-max-priority": 1}},
 			{"name": "quorum", "type": "quorum", "auto_delete": true, "arguments": {"x-max-priority": 1, "x-delivery-limit": 1}}]}`, "v")
-	file, err := Export(objects, "", "1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := mustExport(t, objects, "", "1")
 	beyond, err := Beyond(file)
 	if err != nil {
 		t.Fatal(err)
@@ -192,10 +174,7 @@ func TestDisabledUsersAndAssignedRolesStay(t *testing.T) {
 		{Key: object.Key{Kind: object.KindPermission, VirtualHost: "/", Name: "pump"}, Spec: []byte("{" + assigned + "}")},
 		{Key: object.Key{Kind: object.KindRole, VirtualHost: "/", Name: "deaf"}, Spec: []byte(role)},
 	}
-	file, err := Export(present, "", "1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := mustExport(t, present, "", "1")
 	_, text := load(t, catalog.New(), nil, string(file), "")
 	wantParts(t, text, user, assigned)
 	wantParts(t, strings.Join(strings.Fields(text), ""), role)

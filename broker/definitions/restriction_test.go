@@ -42,10 +42,7 @@ func TestRestrictions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	report, err := Apply(i, false, apply(t, state))
-	if err != nil {
-		t.Fatal(err)
-	}
+	report := mustApply(t, i, state)
 	got := make(map[string]string)
 	for _, o := range state.List("", "") {
 		got[o.Key.String()] = string(o.Spec)
@@ -101,14 +98,8 @@ func TestExpressionThatIsNoneHere(t *testing.T) {
 		`{"permissions": [{"user": "a", "vhost": "/", "configure": "^a", "write": "^(?=a)secret", "read": ".*"}],
 			"topic_permissions": [{"user": "a", "vhost": "/", "exchange": "amq.topic", "write": "^a", "read": "^(?=a)secret"}]}`,
 	} {
-		i, err := Import([]byte(file), "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		report, err := Apply(i, false, apply(t, state))
-		if err != nil {
-			t.Fatal(err)
-		}
+		i := mustImport(t, []byte(file), "")
+		report := mustApply(t, i, state)
 		for _, s := range report.Skipped {
 			if !strings.Contains(s.Why, "it allows nothing until you write another one") {
 				t.Errorf("%s: %s", s.What, s.Why)
@@ -131,9 +122,7 @@ func TestLastPasswordStays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Apply(i, false, apply(t, state)); err != nil {
-		t.Fatal(err)
-	}
+	mustApply(t, i, state)
 	if i, err = Import([]byte(`{"users": [{"name": "a", "password_hash": "", "tags": "administrator"}, {"name": "b", "password_hash": "", "tags": "administrator"}]}`), ""); err != nil {
 		t.Fatal(err)
 	}

@@ -30,18 +30,9 @@ activeMQ: {vhosts: [shop, /], virtualTopics: [{name: "Orders.>", prefix: "Reader
 service: {type: LoadBalancer, nodePorts: {openwire: 31616}}
 tls: {listeners: [{listener: openwires}]}
 routes: [{listener: stomps, parentRefs: [{name: public}], hostnames: [stomp.example.com]}]`)
-	c, err := Config(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := ConfigMap(b, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, err := StatefulSet(b, Defaults{}, "registry.example/turnstone:1", c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := configOf(t, b)
+	m := configMapOf(t, b, c)
+	set := statefulSetOf(t, b, "registry.example/turnstone:1", c)
 	exposed, endpoints := Exposed(b, false), Endpoints(b)
 	endpoints.External = External(b, exposed, []corev1.LoadBalancerIngress{{IP: "2001:db8::1"}})
 	compare(t, "activemq.yaml", m, NetworkPolicy(b, "turnstone-system"), ClientService(b, exposed), ExternalService(b, exposed),

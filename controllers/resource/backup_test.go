@@ -17,14 +17,8 @@ func TestGoldenBackup(t *testing.T) {
 	b.Spec.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", Keep: 7, Verify: true, S3: v1.S3{Bucket: "backups", Region: "eu-1", SecretName: "store"}}
 	b.Spec.Restore = &v1.Restore{S3: v1.S3{Bucket: "backups", Prefix: "production/orders", Endpoint: "http://store:9000", SecretName: "store"}}
 	b.Spec.PodTemplate = nil
-	c, err := Config(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, err := StatefulSet(b, Defaults{}, "registry.example/turnstone:1", c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := configOf(t, b)
+	set := statefulSetOf(t, b, "registry.example/turnstone:1", c)
 	compare(t, "backup.yaml", Backup(b, Subject{Image: "registry.example/turnstone:1", ServerName: "mqtt.example.com", ClusterIP: "10.96.0.7"}), Verification(b, "registry.example/turnstone:1"),
 		BackupPolicy(b), NetworkPolicy(b, ""), set.Spec.Template)
 }

@@ -15,18 +15,9 @@ func clustered(t *testing.T, replicas int32) (*v1.MessageBroker, *corev1.ConfigM
 	t.Helper()
 	b := broker()
 	b.Spec.Replicas, b.Spec.Standalone = &replicas, new(false)
-	c, err := Config(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := ConfigMap(b, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, err := StatefulSet(b, Defaults{}, "registry.example/turnstone:1", c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := configOf(t, b)
+	m := configMapOf(t, b, c)
+	set := statefulSetOf(t, b, "registry.example/turnstone:1", c)
 	return b, m, set
 }
 

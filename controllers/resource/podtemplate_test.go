@@ -53,10 +53,7 @@ func TestPodTemplateIsRefused(t *testing.T) {
 		}
 		b := broker()
 		b.Spec.PodTemplate = &apiextensionsv1.JSON{Raw: raw}
-		c, err := Config(b)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := configOf(t, b)
 		if _, err := StatefulSet(b, Defaults{}, "image", c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\n got %v\nwant %s", patch, err, want)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
@@ -26,25 +27,43 @@ import (
 func TestGolden(t *testing.T) {
 	for name, b := range map[string]*v1.MessageBroker{"default": broker(), "chosen": chosen()} {
 		t.Run(name, func(t *testing.T) {
-			c, err := Config(b)
-			if err != nil {
-				t.Fatal(err)
-			}
-			m, err := ConfigMap(b, c)
-			if err != nil {
-				t.Fatal(err)
-			}
+			c := configOf(t, b)
+			m := configMapOf(t, b, c)
 			pair := certificate.Pair{Certificate: []byte("certificate"), Key: []byte("key")}
-			set, err := StatefulSet(b, Defaults{}, "registry.example/turnstone:1", c)
-			if err != nil {
-				t.Fatal(err)
-			}
+			set := statefulSetOf(t, b, "registry.example/turnstone:1", c)
 			compare(t, name+".yaml", m, ServiceAccount(b), NetworkPolicy(b, "turnstone-system"), PodDisruptionBudget(b),
 				HeadlessService(b), ClientService(b, nil), set,
 				Authority(b, pair, []byte("bundle")), Server(b, Shown{Pair: pair, CA: []byte("bundle")}),
 				CredentialSecret(b, DefaultUserSecret(b.Name), DefaultUser, "p/w", []byte("bundle")))
 		})
 	}
+}
+
+func configOf(t *testing.T, b *v1.MessageBroker) config.Config {
+	t.Helper()
+	c, err := Config(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func configMapOf(t *testing.T, b *v1.MessageBroker, c config.Config) *corev1.ConfigMap {
+	t.Helper()
+	m, err := ConfigMap(b, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func statefulSetOf(t *testing.T, b *v1.MessageBroker, image string, c config.Config) *appsv1.StatefulSet {
+	t.Helper()
+	set, err := StatefulSet(b, Defaults{}, image, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return set
 }
 
 func compare(t *testing.T, file string, objects ...any) {
@@ -112,15 +131,8 @@ func TestPodRestartsOnlyForKeysThatNeedIt(t *testing.T) {
 	template := func(change func(*v1.Configuration)) corev1.PodTemplateSpec {
 		b := chosen()
 		change(b.Spec.Configuration)
-		c, err := Config(b)
-		if err != nil {
-			t.Fatal(err)
-		}
-		set, err := StatefulSet(b, Defaults{}, "image", c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return set.Spec.Template
+		c := configOf(t, b)
+		return statefulSetOf(t, b, "image", c).Spec.Template
 	}
 	before := template(func(*v1.Configuration) {})
 	live := template(func(c *v1.Configuration) {
@@ -133,24 +145,15 @@ func TestPodRestartsOnlyForKeysThatNeedIt(t *testing.T) {
 }
 
 func TestNoLiveKeyChangesThePod(t *testing.T) {
-	c, err := Config(broker())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := configOf(t, broker())
 	other := c
 	alter(reflect.ValueOf(&other).Elem())
 	other = config.Merge(c, other)
 	if live, restart := config.Changed(c, other); len(live) < 30 || len(restart) > 0 {
 		t.Fatalf("%d live keys differ, and %v", len(live), restart)
 	}
-	before, err := StatefulSet(broker(), Defaults{}, "image", c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	after, err := StatefulSet(broker(), Defaults{}, "image", other)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := statefulSetOf(t, broker(), "image", c)
+	after := statefulSetOf(t, broker(), "image", other)
 	if !reflect.DeepEqual(before.Spec.Template, after.Spec.Template) {
 		t.Errorf("the pod restarts for a live key:\n%+v\n%+v", before.Spec.Template, after.Spec.Template)
 	}
@@ -292,18 +295,9 @@ func TestExposedPorts(t *testing.T) {
 
 func TestGoldenOfWaysIn(t *testing.T) {
 	b := asked()
-	c, err := Config(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := ConfigMap(b, c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, err := StatefulSet(b, Defaults{}, "registry.example/turnstone:1", c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := configOf(t, b)
+	m := configMapOf(t, b, c)
+	set := statefulSetOf(t, b, "registry.example/turnstone:1", c)
 	shown := Shown{
 		Pair: certificate.Pair{Certificate: []byte("certificate"), Key: []byte("key")}, Source: CertificateSource(b), Former: []byte("former"),
 		ClientCA: []byte("client authority"), ClientCRL: []byte("revoked"),

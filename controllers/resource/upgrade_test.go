@@ -20,14 +20,8 @@ var restart = flag.Bool("restart-every-broker", false, "accept that the next ver
 func TestUpgradeRestartsNoBroker(t *testing.T) {
 	const path = "testdata/pod-template.yaml"
 	b := broker()
-	c, err := Config(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, err := StatefulSet(b, Defaults{}, "registry.example/turnstone:1", c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := configOf(t, b)
+	set := statefulSetOf(t, b, "registry.example/turnstone:1", c)
 	if *restart {
 		text, err := yaml.Marshal(set.Spec.Template)
 		if err != nil {
@@ -55,16 +49,9 @@ func TestUpgradeRestartsNoBroker(t *testing.T) {
 func TestEphemeralBrokerLearnsItsSizeWithItsNextRestart(t *testing.T) {
 	b := broker()
 	b.Spec.Storage.Ephemeral = true
-	c, err := Config(b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := configOf(t, b)
 	with := func(image string) *appsv1.StatefulSet {
-		set, err := StatefulSet(b, Defaults{}, image, c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return set
+		return statefulSetOf(t, b, image, c)
 	}
 	running, same, orphan, upgraded := with("old"), with("old"), with("old"), with("new")
 	running.Spec.Template.Spec.Containers[0].Env = nil
