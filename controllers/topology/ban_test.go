@@ -18,17 +18,14 @@ var _ = Describe("A Ban", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		ban := &v1.Ban{ObjectMeta: in(b.namespace, "ban"), Spec: v1.BanSpec{BrokerRef: toBroker, Target: v1.BanTarget{Network: "192.0.2.7/24"}}}
-		create(ctx, ban)
-		expectReason(ctx, condition.Synced, ban)
+		createAndExpect(ctx, condition.Synced, ban)
 		Expect(b.objects(object.KindBan)).To(ConsistOf("network=192.0.2.0/24"))
 		expireIn := func(d time.Duration) {
-			patch(ctx, ban, fmt.Sprintf(`{"spec":{"expires":%q}}`, time.Now().Add(d).UTC().Format(time.RFC3339)))
-			expectReason(ctx, condition.Synced, ban)
+			patchAndExpect(ctx, condition.Synced, ban, fmt.Sprintf(`{"spec":{"expires":%q}}`, time.Now().Add(d).UTC().Format(time.RFC3339)))
 		}
 		expireIn(time.Hour)
 		Expect(b.has(object.KindBan, "network=192.0.2.0/24")).To(ContainSubstring("expires"))
-		patch(ctx, ban, `{"spec":{"target":{"network":null,"user":"shop"}}}`)
-		expectReason(ctx, condition.Synced, ban)
+		patchAndExpect(ctx, condition.Synced, ban, `{"spec":{"target":{"network":null,"user":"shop"}}}`)
 		Expect(b.objects(object.KindBan)).To(ConsistOf("user=shop"))
 
 		expireIn(-time.Hour)
@@ -45,8 +42,7 @@ var _ = Describe("A Ban", func() {
 		b.apply(ctx, "", object.KindBan, "", "user=thief", object.BanSpec{BanTarget: object.BanTarget{User: "thief"}}, "")
 		ban := &v1.Ban{ObjectMeta: in(b.namespace, "ban"), Spec: v1.BanSpec{BrokerRef: toBroker, Target: v1.BanTarget{User: "shop"}}}
 		ban.Spec.Expires = new(metav1.NewTime(time.Now().Add(time.Hour)))
-		create(ctx, ban)
-		expectReason(ctx, condition.Synced, ban)
+		createAndExpect(ctx, condition.Synced, ban)
 		patch(ctx, ban, `{"spec":{"target":{"user":"thief"}}}`)
 		Eventually(reason(ctx, ban), waitTimeout).Should(BeElementOf(condition.ResourceConflict, condition.Invalid))
 		Expect(b.has(object.KindBan, "user=thief")).NotTo(ContainSubstring("expires"))

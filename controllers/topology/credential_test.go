@@ -80,8 +80,7 @@ var _ = Describe("A credential that has ended", func() {
 		serves = serving{namespace: b.namespace, releaseAfter: time.Hour}
 		operator = serves.start()
 		user = &v1.User{ObjectMeta: in(b.namespace, "shop"), Spec: v1.UserSpec{BrokerRef: toBroker}}
-		create(ctx, user)
-		expectReason(ctx, condition.Synced, user)
+		createAndExpect(ctx, condition.Synced, user)
 	})
 
 	DescribeTable("does not come back with a restore", func(ctx SpecContext, restartsOperator, isVolumeSnapshot bool) {
@@ -130,11 +129,9 @@ var _ = Describe("A credential that has ended", func() {
 	})
 
 	It("has no overlap left once the User says so", func(ctx SpecContext) {
-		patch(ctx, user, `{"spec":{"passwordRevision":1}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"passwordRevision":1}}`)
 		Expect(login(Default).Previous).NotTo(BeNil())
-		patch(ctx, user, `{"spec":{"rotationOverlap":"0s"}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"rotationOverlap":"0s"}}`)
 		Expect(login(Default).Previous).To(BeNil())
 	})
 
@@ -144,8 +141,7 @@ var _ = Describe("A credential that has ended", func() {
 		BeforeEach(func(ctx SpecContext) {
 			former, backup = login(Default), b.snapshot()
 			b.secret(ctx, "given", map[string]string{"password": "given"})
-			patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"given"},"tags":["monitoring"]}}`)
-			expectReason(ctx, condition.Synced, user)
+			patchAndExpect(ctx, condition.Synced, user, `{"spec":{"passwordSecretRef":{"name":"given"},"tags":["monitoring"]}}`)
 			Expect(api.Delete(ctx, secretIn(ctx, b.namespace, "given"))).To(Succeed())
 			expectReason(ctx, condition.SecretNotFound, user)
 		})
@@ -168,11 +164,9 @@ var _ = Describe("A credential that has ended", func() {
 		giveKey(ctx, false)
 		former := login(Default)
 		b.hibernate(ctx)
-		remove(ctx, user)
-		expectGone(ctx, user)
+		removeAndExpectGone(ctx, user)
 		next := &v1.User{ObjectMeta: in(b.namespace, "next"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "shop"}}
-		create(ctx, next)
-		expectReason(ctx, condition.BrokerUnavailable, next)
+		createAndExpect(ctx, condition.BrokerUnavailable, next)
 		b.wake(ctx)
 		expectReason(ctx, condition.Synced, next)
 		expectOnlyAnotherPassword(former)
@@ -180,14 +174,12 @@ var _ = Describe("A credential that has ended", func() {
 
 	It("is disabled after a restore while a later User with the same object name waits", func(ctx SpecContext) {
 		backup := b.snapshot()
-		remove(ctx, user)
-		expectGone(ctx, user)
+		removeAndExpectGone(ctx, user)
 		next := &v1.User{ObjectMeta: in(b.namespace, "shop"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "other"}}
 		next.Spec.PasswordSecretRef = &v1.PasswordReference{Name: "given"}
 		next.Spec.Secret = &v1.UserSecret{Name: "other"}
 		b.secret(ctx, "given", map[string]string{"password": "given"})
-		create(ctx, next)
-		expectReason(ctx, condition.Synced, next)
+		createAndExpect(ctx, condition.Synced, next)
 		Expect(api.Delete(ctx, secretIn(ctx, b.namespace, "given"))).To(Succeed())
 		expectReason(ctx, condition.SecretNotFound, next)
 		b.restore(ctx, backup)
@@ -196,11 +188,9 @@ var _ = Describe("A credential that has ended", func() {
 
 	It("has no deleted Permission after a restore", func(ctx SpecContext) {
 		p := &v1.Permission{ObjectMeta: in(b.namespace, "shop"), Spec: v1.PermissionSpec{BrokerRef: toBroker, User: "shop", Read: ".*"}}
-		create(ctx, p)
-		expectReason(ctx, condition.Synced, p)
+		createAndExpect(ctx, condition.Synced, p)
 		backup := b.snapshot()
-		remove(ctx, p)
-		expectGone(ctx, p)
+		removeAndExpectGone(ctx, p)
 		operator.stop()
 		b.restore(ctx, backup)
 		Expect(b.objects(object.KindPermission)).To(ConsistOf("shop"))
@@ -225,15 +215,12 @@ var _ = Describe("A credential that has ended", func() {
 
 	It("is not retained by a User that the broker never had", func(ctx SpecContext) {
 		b.hibernate(ctx)
-		remove(ctx, user)
-		expectGone(ctx, user)
+		removeAndExpectGone(ctx, user)
 		other := &v1.User{ObjectMeta: in(b.namespace, "other"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "shop", DeletionPolicy: v1.DeletionRetain}}
 		other.Spec.OwnershipPolicy, other.Spec.PasswordSecretRef = v1.OwnershipShared, &v1.PasswordReference{Name: "own"}
 		b.secret(ctx, "own", map[string]string{"password": "own"})
-		create(ctx, other)
-		expectReason(ctx, condition.BrokerUnavailable, other)
-		remove(ctx, other)
-		expectGone(ctx, other)
+		createAndExpect(ctx, condition.BrokerUnavailable, other)
+		removeAndExpectGone(ctx, other)
 		b.wake(ctx)
 		Eventually(b.having(object.KindUser), waitTimeout).ShouldNot(ContainElement("shop"))
 	})
@@ -241,8 +228,7 @@ var _ = Describe("A credential that has ended", func() {
 	It("of a deleted Device is refused after a restore", func(ctx SpecContext) {
 		pump := declarePump(ctx)
 		token, backup := string(secretIn(ctx, b.namespace, topology.DeviceSecret("pump")).Data["token"]), b.snapshot()
-		remove(ctx, pump)
-		expectGone(ctx, pump)
+		removeAndExpectGone(ctx, pump)
 		operator.stop()
 		b.restore(ctx, backup)
 		Expect(b.node.AdmitDevice(ctx, "/", token)).To(Equal("pump"))

@@ -140,10 +140,8 @@ var _ = Describe("The default deletionPolicy", func() {
 		serving{namespace: b.namespace}.start()
 		host := &v1.VirtualHost{ObjectMeta: in(b.namespace, "plant"), Spec: v1.VirtualHostSpec{BrokerRef: toBroker}}
 		pump := &v1.Device{ObjectMeta: in(b.namespace, "pump"), Spec: v1.DeviceSpec{BrokerRef: toBroker, VHost: "plant", DeletionPolicy: v1.DeletionRetain}}
-		create(ctx, host, pump)
-		expectReason(ctx, condition.Synced, host, pump)
-		remove(ctx, pump)
-		expectGone(ctx, pump)
+		createAndExpect(ctx, condition.Synced, host, pump)
+		removeAndExpectGone(ctx, pump)
 		remove(ctx, host)
 		expectReason(ctx, condition.DeletionBlocked, host)
 		Expect(sentence(ctx, host)).To(ContainSubstring("1 device"))
@@ -174,8 +172,7 @@ var _ = Describe("The default deletionPolicy", func() {
 		}
 		serving{namespace: b.namespace, releaseAfter: time.Millisecond}.start()
 		host := &v1.VirtualHost{ObjectMeta: in(b.namespace, "plant"), Spec: v1.VirtualHostSpec{BrokerRef: toBroker}}
-		create(ctx, host)
-		expectReason(ctx, condition.Synced, host)
+		createAndExpect(ctx, condition.Synced, host)
 		remove(ctx, host)
 		expectReason(ctx, condition.DeletionBlocked, host)
 		patch(ctx, host, `{"spec":{"deletionPolicy":"Delete"}}`)

@@ -127,8 +127,7 @@ var _ = Describe("Drift", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		all := withPolicy(b.namespace, v1.DriftCorrect)
-		create(ctx, all...)
-		expectReason(ctx, condition.Synced, all...)
+		createAndExpect(ctx, condition.Synced, all...)
 		wanted := b.state()
 		for _, m := range meddle() {
 			begin := time.Now()
@@ -149,8 +148,7 @@ var _ = Describe("Drift", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		all := samples(b.namespace)
-		create(ctx, all...)
-		expectReason(ctx, condition.Synced, all...)
+		createAndExpect(ctx, condition.Synced, all...)
 		wanted := b.state()
 		o, err := object.New(object.KindQueue, "tenant", "orders", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 1000}})
 		Expect(err).NotTo(HaveOccurred())
@@ -163,8 +161,7 @@ var _ = Describe("Drift", func() {
 		b := newBroker(ctx)
 		o := startOperator(nil)
 		all := withPolicy(b.namespace, v1.DriftReport)
-		create(ctx, all...)
-		expectReason(ctx, condition.Synced, all...)
+		createAndExpect(ctx, condition.Synced, all...)
 		for _, m := range meddle() {
 			b.does(ctx, m.change)
 			Eventually(messageOf, waitTimeout).WithArguments(ctx, sampleOf(all, m), condition.Drifted).Should(ContainSubstring(m.says))
@@ -203,8 +200,7 @@ var _ = Describe("Drift", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		all := withPolicy(b.namespace, v1.DriftIgnore)
-		create(ctx, all...)
-		expectReason(ctx, condition.Synced, all...)
+		createAndExpect(ctx, condition.Synced, all...)
 		for _, m := range meddle() {
 			b.does(ctx, m.change)
 		}
@@ -227,8 +223,7 @@ var _ = Describe("Drift", func() {
 				o.Managed().DriftPolicy = v1.DriftIgnore
 			}
 		}
-		create(ctx, all...)
-		expectReason(ctx, condition.Synced, all...)
+		createAndExpect(ctx, condition.Synced, all...)
 		wanted := b.state()
 		b.stop()
 		b.disk = newDisk()

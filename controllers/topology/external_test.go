@@ -41,8 +41,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		for _, o := range objects {
 			retarget(o, v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}})
 		}
-		create(ctx, objects...)
-		expectReason(ctx, condition.Synced, objects...)
+		createAndExpect(ctx, condition.Synced, objects...)
 		Expect(b.objects(object.KindBinding)).To(HaveLen(1))
 		secret := &corev1.Secret{}
 		Expect(api.Get(ctx, client.ObjectKey{Namespace: namespace, Name: "app-user-credentials"}, secret)).To(Succeed())
@@ -51,8 +50,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		// The Secret goes before the object that needs it, which is deleted all the same.
 		Expect(api.Delete(ctx, s)).To(Succeed())
 		expectReason(ctx, condition.SecretNotFound, objects...)
-		remove(ctx, objects...)
-		expectGone(ctx, objects...)
+		removeAndExpectGone(ctx, objects...)
 		Expect(b.objects(object.KindVirtualHost)).To(ConsistOf("/"))
 	})
 
@@ -68,8 +66,7 @@ var _ = Describe("A broker that a Secret names", func() {
 			BrokerRef:         v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}},
 			PasswordSecretRef: &v1.PasswordReference{Name: "given", Key: "password"},
 		}}
-		create(ctx, u)
-		expectReason(ctx, condition.Synced, u)
+		createAndExpect(ctx, condition.Synced, u)
 		first.stop() // a reconcile under way would still know the password
 		binding := &corev1.Secret{ObjectMeta: in(namespace, "app-user-credentials")}
 		change(ctx, binding, func(s *corev1.Secret) { s.Data["password"] = []byte("edited") })
@@ -83,8 +80,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		namespace := newNamespace(ctx, "guest")
 		s := b.connection(ctx, namespace, "there")
 		q := &v1.Queue{ObjectMeta: in(namespace, "q"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}}}
-		create(ctx, q)
-		expectReason(ctx, condition.Synced, q)
+		createAndExpect(ctx, condition.Synced, q)
 		good := s.DeepCopy().Data
 		if good == nil {
 			Expect(api.Get(ctx, client.ObjectKeyFromObject(s), s)).To(Succeed())
@@ -129,8 +125,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		Expect(api.Create(ctx, &corev1.Secret{ObjectMeta: in(namespace, "there"), StringData: map[string]string{"url": server.URL, "token": "t"}})).To(Succeed())
 		startOperator(nil)
 		q := &v1.Queue{ObjectMeta: in(namespace, "q"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}}}
-		create(ctx, q)
-		expectReason(ctx, condition.BrokerUnavailable, q)
+		createAndExpect(ctx, condition.BrokerUnavailable, q)
 		Expect(sentence(ctx, q)).To(HaveSuffix("does not answer: this is not a Turnstone admin API, or a proxy is in front of it"))
 	})
 
@@ -149,8 +144,7 @@ var _ = Describe("A broker that a Secret names", func() {
 		for i := range 20 {
 			objects = append(objects, &v1.Queue{ObjectMeta: in(namespace, fmt.Sprintf("q%d", i)), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}}})
 		}
-		create(ctx, objects...)
-		expectReason(ctx, condition.BrokerUnavailable, objects...)
+		createAndExpect(ctx, condition.BrokerUnavailable, objects...)
 		Expect(sentence(ctx, objects[0])).To(Equal(`the broker of connection Secret "there" does not answer: HTTP 500: this is not a Turnstone admin API, or a proxy is in front of it`))
 		before, start := calls.Load(), time.Now()
 		Consistently(func() float64 {
@@ -167,8 +161,7 @@ var _ = Describe("Secrets of users", func() {
 		there := v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}
 		q := &v1.Queue{ObjectMeta: in(guest, "q"), Spec: v1.QueueSpec{BrokerRef: there}}
 		elsewhere := serving{networks: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}.start()
-		create(ctx, q)
-		expectReason(ctx, condition.BrokerUnavailable, q)
+		createAndExpect(ctx, condition.BrokerUnavailable, q)
 		Expect(sentence(ctx, q)).To(ContainSubstring("this operator may not connect there"))
 		Expect(b.called("")).To(BeZero())
 		elsewhere.stop()
@@ -178,8 +171,7 @@ var _ = Describe("Secrets of users", func() {
 		secret := &corev1.Secret{ObjectMeta: in(guest, "database"), StringData: map[string]string{"token": "t0p"}}
 		Expect(api.Create(ctx, secret)).To(Succeed())
 		u := &v1.User{ObjectMeta: in(guest, "spy"), Spec: v1.UserSpec{BrokerRef: there, PasswordSecretRef: &v1.PasswordReference{Name: "database", Key: "token"}}}
-		create(ctx, u)
-		expectReason(ctx, condition.SecretNotShared, u)
+		createAndExpect(ctx, condition.SecretNotShared, u)
 		Expect(b.objects(object.KindUser)).To(ConsistOf("admin"))
 		change(ctx, secret, func(s *corev1.Secret) { s.Labels = map[string]string{"messaging.turnstone.dev/shared": "true"} })
 		expectReason(ctx, condition.Synced, u)
@@ -193,8 +185,7 @@ var _ = Describe("Secrets of users", func() {
 		Expect(api.Create(ctx, secret)).To(Succeed())
 		Eventually(passwordOf(ctx, u), waitTimeout).Should(Equal("anew"))
 		made := &v1.User{ObjectMeta: in(guest, "made"), Spec: v1.UserSpec{BrokerRef: there}}
-		create(ctx, made)
-		expectReason(ctx, condition.Synced, made)
+		createAndExpect(ctx, condition.Synced, made)
 		for _, o := range []*v1.User{u, made} {
 			was := passwordOf(ctx, o)()
 			change(ctx, o, func(o *v1.User) {
@@ -219,8 +210,7 @@ var _ = Describe("Secrets of users", func() {
 		recreate := func(reason string, spec v1.UserSpec) {
 			GinkgoHelper()
 			if u != nil {
-				remove(ctx, u)
-				expectGone(ctx, u)
+				removeAndExpectGone(ctx, u)
 			}
 			u = &v1.User{ObjectMeta: in(b.namespace, "app"), Spec: spec}
 			create(ctx, u)

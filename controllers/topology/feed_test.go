@@ -27,8 +27,7 @@ var _ = Describe("An operator whose CustomResourceDefinitions are those of a for
 		b := newBroker(ctx)
 		startOperator(nil)
 		objects := samples(b.namespace)
-		create(ctx, objects...)
-		expectReason(ctx, condition.Synced, objects...)
+		createAndExpect(ctx, condition.Synced, objects...)
 
 		install()
 		Eventually(list, waitTimeout).Should(Succeed())

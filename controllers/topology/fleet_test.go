@@ -105,14 +105,12 @@ var _ = Describe("A fleet", func() {
 		certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 		private := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("private")})
 		gateway := &v1.Device{ObjectMeta: place(b, "gateway"), Spec: v1.DeviceSpec{BrokerRef: ref, CertificateSecretRef: &v1.SecretKeyReference{Name: "issued", Key: "pem"}}}
-		create(ctx, gateway)
-		expectReason(ctx, condition.SecretNotFound, gateway)
+		createAndExpect(ctx, condition.SecretNotFound, gateway)
 		Expect(api.Create(ctx, &corev1.Secret{ObjectMeta: place(b, "issued"), Data: map[string][]byte{"pem": append(private, certificate...)}})).To(Succeed())
 		expectReason(ctx, condition.Synced, gateway)
 		Expect(object.Decode[object.DeviceSpec](b.node.Objects(object.KindDevice)[0])).To(HaveField("Certificate", string(certificate)))
 
 		twin := &v1.Device{ObjectMeta: place(b, "twin"), Spec: v1.DeviceSpec{BrokerRef: ref, Name: "gateway"}}
-		create(ctx, twin)
-		expectReason(ctx, condition.ResourceConflict, twin)
+		createAndExpect(ctx, condition.ResourceConflict, twin)
 	})
 })

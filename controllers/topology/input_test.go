@@ -45,8 +45,7 @@ var _ = Describe("Input that the schema cannot see through", func() {
 			create(ctx, c.o)
 			expectReason(ctx, c.reason, c.o)
 			Expect(sentence(ctx, c.o)).To(ContainSubstring(c.sentence), "%T %s", c.o, c.o.GetName())
-			remove(ctx, c.o)
-			expectGone(ctx, c.o)
+			removeAndExpectGone(ctx, c.o)
 		}
 	})
 })

@@ -92,8 +92,7 @@ var _ = Describe("A resource that no object declares", func() {
 		}}
 		create(ctx, q, f)
 		expectReason(ctx, condition.Synced, f)
-		patch(ctx, f, `{"spec":{"filter":{"sql":"color = 'blue'"}}}`)
-		expectReason(ctx, condition.Synced, f)
+		patchAndExpect(ctx, condition.Synced, f, `{"spec":{"filter":{"sql":"color = 'blue'"}}}`)
 		Expect(b.objects(object.KindBinding)).To(ConsistOf(ContainSubstring("blue")))
 
 		operator.stop()
@@ -102,11 +101,9 @@ var _ = Describe("A resource that no object declares", func() {
 		expectReason(ctx, condition.Synced, f)
 		Expect(b.objects(object.KindBinding)).To(ConsistOf(HavePrefix("amq.topic|queue|q|other|")))
 
-		patch(ctx, f, `{"spec":{"filter":{"sql":"color = = ="}}}`)
-		expectReason(ctx, condition.Invalid, f)
+		patchAndExpect(ctx, condition.Invalid, f, `{"spec":{"filter":{"sql":"color = = ="}}}`)
 		Expect(b.objects(object.KindBinding)).To(ConsistOf(ContainSubstring("blue")))
-		remove(ctx, f)
-		expectGone(ctx, f)
+		removeAndExpectGone(ctx, f)
 		Expect(b.objects(object.KindBinding)).To(BeEmpty())
 	})
 
@@ -115,8 +112,7 @@ var _ = Describe("A resource that no object declares", func() {
 		user := &v1.User{ObjectMeta: in(b.namespace, "former"), Spec: v1.UserSpec{BrokerRef: toBroker}}
 		all := []v1.Topology{user, queue("empty", ""), queue("full", ""), queue("discarded", v1.DeletionDelete), queue("retained", v1.DeletionRetain)}
 		late := queue("late", "")
-		create(ctx, append(all, late)...)
-		expectReason(ctx, condition.Synced, append(all, late)...)
+		createAndExpect(ctx, condition.Synced, append(all, late)...)
 		put(ctx, b, "/", "full")
 		put(ctx, b, "/", "discarded")
 		b.hibernate(ctx)
@@ -136,11 +132,9 @@ var _ = Describe("A resource that no object declares", func() {
 	It("is deleted at once when an old broker wakes under a new operator", func(ctx SpecContext) {
 		operator := serves.start()
 		policy, stays := newPolicy(b.namespace, "p", "p", "1"), queue("stays", "")
-		create(ctx, policy, stays)
-		expectReason(ctx, condition.Synced, policy, stays)
+		createAndExpect(ctx, condition.Synced, policy, stays)
 		b.hibernate(ctx)
-		remove(ctx, policy)
-		expectGone(ctx, policy)
+		removeAndExpectGone(ctx, policy)
 		operator.stop()
 		serves.wrap = func(c client.WithWatch) client.Client {
 			return interceptor.NewClient(c, interceptor.Funcs{Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, _ ...client.GetOption) error {
@@ -159,12 +153,10 @@ var _ = Describe("A resource that no object declares", func() {
 		vhost := &v1.VirtualHost{ObjectMeta: in(b.namespace, "shop"), Spec: v1.VirtualHostSpec{BrokerRef: toBroker, DeletionPolicy: v1.DeletionDelete}}
 		full := queue("full", "")
 		full.Spec.VHost = "shop"
-		create(ctx, vhost, full)
-		expectReason(ctx, condition.Synced, vhost, full)
+		createAndExpect(ctx, condition.Synced, vhost, full)
 		put(ctx, b, "shop", "full")
 		b.hibernate(ctx)
-		remove(ctx, full, vhost)
-		expectGone(ctx, full, vhost)
+		removeAndExpectGone(ctx, full, vhost)
 		b.wake(ctx)
 		Eventually(eventsOf(ctx, b.namespace, "LeftoverKept"), waitTimeout).ShouldNot(BeEmpty())
 		Expect(b.node.Purge("shop", "full")).To(Equal(1))
@@ -174,14 +166,11 @@ var _ = Describe("A resource that no object declares", func() {
 	It("cannot log in while another User with its name waits", func(ctx SpecContext) {
 		serves.start()
 		former := &v1.User{ObjectMeta: in(b.namespace, "former"), Spec: v1.UserSpec{BrokerRef: toBroker}}
-		create(ctx, former)
-		expectReason(ctx, condition.Synced, former)
+		createAndExpect(ctx, condition.Synced, former)
 		b.hibernate(ctx)
-		remove(ctx, former)
-		expectGone(ctx, former)
+		removeAndExpectGone(ctx, former)
 		next := &v1.User{ObjectMeta: in(b.namespace, "next"), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "former", PasswordSecretRef: &v1.PasswordReference{Name: "missing"}}}
-		create(ctx, next)
-		expectReason(ctx, condition.SecretNotFound, next)
+		createAndExpect(ctx, condition.SecretNotFound, next)
 		b.wake(ctx)
 		Eventually(func() string { return b.has(object.KindUser, "former") }, waitTimeout).Should(ContainSubstring(`"disabled":true`))
 	})
@@ -190,14 +179,12 @@ var _ = Describe("A resource that no object declares", func() {
 		operator := serves.start()
 		user := &v1.User{ObjectMeta: in(b.namespace, "former"), Spec: v1.UserSpec{BrokerRef: toBroker}}
 		all := []v1.Topology{user, queue("empty", ""), queue("full", v1.DeletionDelete), queue("retained", v1.DeletionRetain)}
-		create(ctx, all...)
-		expectReason(ctx, condition.Synced, all...)
+		createAndExpect(ctx, condition.Synced, all...)
 		put(ctx, b, "/", "full")
 		b.stop()
 		backup := b.backup()
 		b.start()
-		remove(ctx, all...)
-		expectGone(ctx, all...)
+		removeAndExpectGone(ctx, all...)
 		operator.stop()
 		b.stop()
 		b.disk = backup
@@ -218,12 +205,10 @@ var _ = Describe("A resource that no object declares", func() {
 		serves.releaseAfter = time.Millisecond
 		serves.start()
 		full := queue("full", v1.DeletionDelete)
-		create(ctx, full)
-		expectReason(ctx, condition.Synced, full)
+		createAndExpect(ctx, condition.Synced, full)
 		put(ctx, b, "/", "full")
 		backup := b.snapshot()
-		remove(ctx, full)
-		expectGone(ctx, full)
+		removeAndExpectGone(ctx, full)
 		b.restore(ctx, backup)
 		Eventually(eventsOf(ctx, b.namespace, "LeftoverKept"), waitTimeout).ShouldNot(BeEmpty())
 		Expect(b.node.Purge("/", "full")).To(Equal(1))

@@ -55,8 +55,7 @@ var _ = Describe("A Link", func() {
 		l.Spec.DriftPolicy, l.Spec.Target.URLSecretRef = v1.DriftReport, &v1.SecretKeyReference{Name: "far", Key: "uri"}
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "far"}, StringData: map[string]string{"uri": "amqp://u:s3cr3t-1@one.example,amqp://u:s3cr3t-1@two.example\n"}}
 		Expect(api.Create(ctx, secret)).To(Succeed())
-		create(ctx, l)
-		expectReason(ctx, condition.SecretNotShared, l)
+		createAndExpect(ctx, condition.SecretNotShared, l)
 		merge(ctx, secret, `{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}`)
 		expectReason(ctx, condition.Synced, l)
 		Expect(stored()).To(ContainSubstring(`"urls":["amqp://one.example","amqp://two.example"],"username":"u","password":"s3cr3t-1"`))
@@ -99,8 +98,7 @@ var _ = Describe("A Link", func() {
 		r := &v1.Rule{ObjectMeta: named, Spec: v1.RuleSpec{
 			BrokerRef: v1.BrokerReference{Name: b.name}, User: "admin", SQL: `SELECT jq('.', payload) FROM "t"`, Actions: []v1.RuleAction{{Webhook: webhook}},
 		}}
-		create(ctx, r)
-		expectReason(ctx, condition.Invalid, r)
+		createAndExpect(ctx, condition.Invalid, r)
 		merge(ctx, r, `{"spec":{"sql":"SELECT * FROM \"t\""}}`)
 		expectReason(ctx, condition.Synced, r)
 		Expect(stored()).To(ContainSubstring(`"secrets":{"token":"s3cr3t-1"}`))
@@ -119,8 +117,7 @@ var _ = Describe("A Link", func() {
 		startOperator(nil)
 		l := newLink(b, b.namespace, "gathers")
 		l.Spec.Source = v1.LinkEnd{Exchange: "amq.fanout"}
-		create(ctx, l)
-		expectReason(ctx, condition.Synced, l)
+		createAndExpect(ctx, condition.Synced, l)
 		buffer, err := object.New(object.KindQueue, "/", "link:gathers", object.QueueSpec{Durable: true})
 		Expect(err).NotTo(HaveOccurred())
 		Expect(b.node.Apply(ctx, object.LinkOwner, object.Change{Object: buffer})).To(HaveExactElements(HaveField("Outcome", object.Created)))
@@ -168,8 +165,7 @@ var _ = Describe("A Link", func() {
 		startOperator(nil)
 		l := newLink(b, b.namespace, "once")
 		l.Spec.Mode = "once"
-		create(ctx, l)
-		expectReason(ctx, condition.Synced, l)
+		createAndExpect(ctx, condition.Synced, l)
 		Expect(b.node.Apply(ctx, topology.DefaultOwner, object.Change{Object: b.node.Objects(object.KindLink)[0], Delete: object.DeleteAlways})).To(HaveLen(1))
 		merge(ctx, l, `{"metadata":{"annotations":{"messaging.turnstone.dev/plan":"false"}}}`) // causes a reconcile
 		Eventually(status(ctx, l), waitTimeout).Should(ContainSubstring(`"state":"completed"`))

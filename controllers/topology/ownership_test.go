@@ -84,6 +84,12 @@ func remove(ctx context.Context, objects ...v1.Topology) {
 	}
 }
 
+func removeAndExpectGone(ctx context.Context, objects ...v1.Topology) {
+	GinkgoHelper()
+	remove(ctx, objects...)
+	expectGone(ctx, objects...)
+}
+
 func expectGone(ctx context.Context, objects ...v1.Topology) {
 	GinkgoHelper()
 	for _, o := range objects {
@@ -115,8 +121,7 @@ var _ = Describe("Ownership", func() {
 		for _, name := range []string{"one", "two", "three"} {
 			p := newPolicy(b.namespace, name, "common", "5")
 			p.Spec.Management = shared
-			create(ctx, p)
-			expectReason(ctx, condition.Synced, p)
+			createAndExpect(ctx, condition.Synced, p)
 			all = append(all, p)
 		}
 		Expect(sentence(ctx, all[1])).To(Equal("shared with Policy " + b.namespace + "/one"))
@@ -124,27 +129,21 @@ var _ = Describe("Ownership", func() {
 		other := newPolicy(b.namespace, "other", "common", "6")
 		other.Spec.Management = shared
 		alone := newPolicy(b.namespace, "alone", "common", "5")
-		create(ctx, other, alone)
-		expectReason(ctx, condition.ResourceConflict, other, alone)
+		createAndExpect(ctx, condition.ResourceConflict, other, alone)
 		Expect(sentence(ctx, other)).To(And(ContainSubstring("Policy "+b.namespace+"/one shares the same"), ContainSubstring("definition.max-length is 5 there and 6 here")))
 		Expect(sentence(ctx, alone)).To(ContainSubstring("is older and Shared: set spec.ownershipPolicy: Shared here too, or delete one of the two"))
-		remove(ctx, alone)
-		expectGone(ctx, alone)
+		removeAndExpectGone(ctx, alone)
 
 		// The oldest goes: the next one has it, and nothing happens to the resource in the broker.
-		remove(ctx, all[0])
-		expectGone(ctx, all[0])
+		removeAndExpectGone(ctx, all[0])
 		Eventually(func() string { return b.has(object.KindPolicy, "common") }, waitTimeout).Should(Or(ContainSubstring(b.namespace+"/two "), ContainSubstring(b.namespace+"/three ")))
 		expectReason(ctx, condition.Synced, all[1], all[2])
-		remove(ctx, all[2])
-		expectGone(ctx, all[2])
+		removeAndExpectGone(ctx, all[2])
 		Expect(b.has(object.KindPolicy, "common")).To(ContainSubstring(`"max-length":5`))
-		remove(ctx, all[1])
-		expectGone(ctx, all[1])
+		removeAndExpectGone(ctx, all[1])
 		expectReason(ctx, condition.Synced, other) // whose turn it is
 		Expect(b.has(object.KindPolicy, "common")).To(ContainSubstring(`"max-length":6`))
-		remove(ctx, other)
-		expectGone(ctx, other)
+		removeAndExpectGone(ctx, other)
 		Expect(b.has(object.KindPolicy, "common")).To(Equal("nothing"))
 	})
 
@@ -154,8 +153,7 @@ var _ = Describe("Ownership", func() {
 		first, last := newPolicy(b.namespace, "first", "common", "5"), newPolicy(b.namespace, "last", "common", "5")
 		for _, p := range []*v1.Policy{first, last} {
 			p.Spec.Management = shared
-			create(ctx, p)
-			expectReason(ctx, condition.Synced, p)
+			createAndExpect(ctx, condition.Synced, p)
 		}
 
 		// To the operator, a refused removal of the finalizer looks like a removal whose response and event are late.
@@ -181,12 +179,10 @@ var _ = Describe("Ownership", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		alone := newPolicy(b.namespace, "alone", "common", "5")
-		create(ctx, alone)
-		expectReason(ctx, condition.Synced, alone)
+		createAndExpect(ctx, condition.Synced, alone)
 		sharing := newPolicy(b.namespace, "sharing", "common", "5")
 		sharing.Spec.Management = shared
-		create(ctx, sharing)
-		expectReason(ctx, condition.ResourceConflict, sharing)
+		createAndExpect(ctx, condition.ResourceConflict, sharing)
 		Expect(sentence(ctx, sharing)).To(ContainSubstring("is older and Exclusive: set spec.ownershipPolicy: Shared there too, or delete one of the two"))
 		change(ctx, alone, func(p *v1.Policy) { p.Spec.OwnershipPolicy = v1.OwnershipShared })
 		expectReason(ctx, condition.Synced, alone, sharing)
@@ -200,8 +196,7 @@ var _ = Describe("Ownership", func() {
 			return &v1.User{ObjectMeta: in(b.namespace, name), Spec: v1.UserSpec{BrokerRef: toBroker, Name: "app", Management: shared, PasswordSecretRef: &v1.PasswordReference{Name: "same", Key: key}}}
 		}
 		one, two, three, four := user("one", "password"), user("two", "password"), user("three", "other"), user("four", "none")
-		create(ctx, one)
-		expectReason(ctx, condition.Synced, one)
+		createAndExpect(ctx, condition.Synced, one)
 		create(ctx, two, three, four)
 		expectReason(ctx, condition.Synced, two)
 		expectReason(ctx, condition.ResourceConflict, three)
@@ -245,8 +240,7 @@ var _ = Describe("Ownership", func() {
 
 		// Its deletion leaves the other owner's resource.
 		b.apply(ctx, "somebody", object.KindPolicy, "/", "owned", policy(8), object.AdoptAny)
-		remove(ctx, owned)
-		expectGone(ctx, owned)
+		removeAndExpectGone(ctx, owned)
 		Expect(b.has(object.KindPolicy, "owned")).To(HavePrefix("somebody"))
 	})
 
@@ -254,8 +248,7 @@ var _ = Describe("Ownership", func() {
 		b := newBroker(ctx)
 		serving{namespace: b.namespace}.start()
 		ours := newPolicy(b.namespace, "ours", "", "5")
-		create(ctx, ours)
-		expectReason(ctx, condition.Synced, ours)
+		createAndExpect(ctx, condition.Synced, ours)
 
 		// A second operator, of another owner, with objects of its own in another namespace.
 		elsewhere := newNamespace(ctx, "elsewhere")
@@ -263,11 +256,9 @@ var _ = Describe("Ownership", func() {
 		serving{owner: "second-operator", namespace: elsewhere}.start()
 		theirs := newPolicy(elsewhere, "theirs", "ours", "5")
 		theirs.Spec.BrokerRef = v1.BrokerReference{ConnectionSecret: &v1.LocalReference{Name: "there"}}
-		create(ctx, theirs)
-		expectReason(ctx, condition.ResourceConflict, theirs)
+		createAndExpect(ctx, condition.ResourceConflict, theirs)
 		Expect(b.has(object.KindPolicy, "ours")).To(HavePrefix("turnstone-operator " + b.namespace + "/ours"))
-		remove(ctx, theirs)
-		expectGone(ctx, theirs)
+		removeAndExpectGone(ctx, theirs)
 		Expect(b.has(object.KindPolicy, "ours")).To(HavePrefix("turnstone-operator " + b.namespace + "/ours"))
 	})
 })
@@ -319,10 +310,8 @@ var _ = Describe("A resource that passes from one object to another", func() {
 		})
 		has, heir = newPolicy(guest, "has", "common", "5"), newPolicy(b.namespace, "heir", "common", "5")
 		has.Spec.BrokerRef.Namespace = b.namespace
-		create(ctx, has)
-		expectReason(ctx, condition.Synced, has)
-		create(ctx, heir)
-		expectReason(ctx, condition.ResourceConflict, heir)
+		createAndExpect(ctx, condition.Synced, has)
+		createAndExpect(ctx, condition.ResourceConflict, heir)
 	})
 	// handOver takes the namespace of the one away, so that the other is to have it.
 	handOver := func(ctx context.Context) {
@@ -365,8 +354,7 @@ var _ = Describe("A resource that passes from one object to another", func() {
 		b.breaks(true)
 		handOver(ctx)
 		Eventually(held(ctx), waitTimeout).ShouldNot(BeEmpty())
-		remove(ctx, has)
-		expectGone(ctx, has)
+		removeAndExpectGone(ctx, has)
 		Expect(is()).To(ContainSubstring(guest+"/has"), "the broker does not know yet")
 		remove(ctx, heir)
 		b.breaks(false)
@@ -378,10 +366,8 @@ var _ = Describe("A resource that passes from one object to another", func() {
 		writes.of(func(sub string, o client.Object) bool { return sub == "status" && o.GetName() == heir.Name })
 		handOver(ctx)
 		Eventually(is, waitTimeout).Should(ContainSubstring(b.namespace + "/heir"))
-		remove(ctx, has)
-		expectGone(ctx, has)
-		remove(ctx, heir)
-		expectGone(ctx, heir)
+		removeAndExpectGone(ctx, has)
+		removeAndExpectGone(ctx, heir)
 		Expect(is()).To(Equal("nothing"))
 	})
 
@@ -390,8 +376,7 @@ var _ = Describe("A resource that passes from one object to another", func() {
 		handOver(ctx)
 		expectReason(ctx, condition.Synced, heir)
 		remove(ctx, has)
-		remove(ctx, heir)
-		expectGone(ctx, heir)
+		removeAndExpectGone(ctx, heir)
 		Expect(is()).To(Equal("nothing"))
 		Expect(gone(ctx, has)()).To(BeFalse())
 		writes.of(nil)
@@ -401,8 +386,7 @@ var _ = Describe("A resource that passes from one object to another", func() {
 	It("stays with the other however the one that had it goes", func(ctx SpecContext) {
 		handOver(ctx)
 		expectReason(ctx, condition.Synced, heir)
-		remove(ctx, has)
-		expectGone(ctx, has)
+		removeAndExpectGone(ctx, has)
 		Expect(is()).To(ContainSubstring(b.namespace + "/heir"))
 	})
 })
@@ -413,8 +397,7 @@ var _ = Describe("The resource of a deleted object", func() {
 		GinkgoHelper()
 		p := newPolicy(b.namespace, "left", "", "5")
 		p.Spec.DriftPolicy = v1.DriftIgnore
-		create(ctx, p)
-		expectReason(ctx, condition.Synced, p)
+		createAndExpect(ctx, condition.Synced, p)
 		o, err := object.New(object.KindPolicy, "/", "left", object.PolicySpec{Pattern: "^q", Definition: object.Arguments{"max-length": 5}})
 		Expect(err).NotTo(HaveOccurred())
 		o.Ref = ref
@@ -428,8 +411,7 @@ var _ = Describe("The resource of a deleted object", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		p := known(ctx, b, b.namespace+"/ghost")
-		remove(ctx, p)
-		expectGone(ctx, p)
+		removeAndExpectGone(ctx, p)
 		Expect(b.has(object.KindPolicy, "left")).To(Equal("nothing"))
 	})
 
@@ -437,8 +419,7 @@ var _ = Describe("The resource of a deleted object", func() {
 		b := newBroker(ctx)
 		serving{namespace: b.namespace}.start()
 		p := known(ctx, b, "elsewhere/ghost")
-		remove(ctx, p)
-		expectGone(ctx, p)
+		removeAndExpectGone(ctx, p)
 		Expect(b.has(object.KindPolicy, "left")).To(HavePrefix(topology.DefaultOwner + " elsewhere/ghost"))
 	})
 
@@ -446,11 +427,9 @@ var _ = Describe("The resource of a deleted object", func() {
 		b, other := newBroker(ctx), newBroker(ctx)
 		startOperator(nil)
 		there := newPolicy(other.namespace, "left", "", "5")
-		create(ctx, there)
-		expectReason(ctx, condition.Synced, there)
+		createAndExpect(ctx, condition.Synced, there)
 		p := known(ctx, b, other.namespace+"/left")
-		remove(ctx, p)
-		expectGone(ctx, p)
+		removeAndExpectGone(ctx, p)
 		Expect(b.has(object.KindPolicy, "left")).To(HavePrefix(topology.DefaultOwner + " " + other.namespace + "/left"))
 	})
 })
@@ -464,8 +443,7 @@ var _ = Describe("Objects of other namespaces", func() {
 		q := &v1.Queue{ObjectMeta: in(guest, "q"), Spec: v1.QueueSpec{BrokerRef: ref, Name: "common"}}
 		user := &v1.User{ObjectMeta: in(guest, "app"), Spec: v1.UserSpec{BrokerRef: ref}}
 		permission := &v1.Permission{ObjectMeta: in(guest, "app"), Spec: v1.PermissionSpec{BrokerRef: ref, UserRef: &v1.LocalReference{Name: "app"}, Read: ".*"}}
-		create(ctx, q, user, permission)
-		expectReason(ctx, condition.NamespaceNotAllowed, q, user, permission)
+		createAndExpect(ctx, condition.NamespaceNotAllowed, q, user, permission)
 		Expect(sentence(ctx, q)).To(ContainSubstring("its spec.allowedNamespaces has to name or select it"))
 		Expect(b.objects(object.KindQueue)).To(BeEmpty())
 
@@ -481,8 +459,7 @@ var _ = Describe("Objects of other namespaces", func() {
 
 		// Of two namespaces for one thing, the older has it.
 		younger := &v1.Queue{ObjectMeta: in(b.namespace, "younger"), Spec: v1.QueueSpec{BrokerRef: toBroker, Name: "common"}}
-		create(ctx, younger)
-		expectReason(ctx, condition.ResourceConflict, younger)
+		createAndExpect(ctx, condition.ResourceConflict, younger)
 		Expect(sentence(ctx, younger)).To(HavePrefix("Queue " + guest + "/q manages the same"))
 
 		// By label, whose change is noticed.
@@ -492,8 +469,7 @@ var _ = Describe("Objects of other namespaces", func() {
 		expectReason(ctx, condition.Synced, younger)
 		ns := &corev1.Namespace{}
 		ns.Name = guest
-		remove(ctx, younger)
-		expectGone(ctx, younger)
+		removeAndExpectGone(ctx, younger)
 		change(ctx, ns, func(n *corev1.Namespace) { n.Labels["team"] = "blue" })
 		expectReason(ctx, condition.Synced, q, user, permission)
 		change(ctx, ns, func(n *corev1.Namespace) { n.Labels["team"] = "red" })
@@ -502,8 +478,7 @@ var _ = Describe("Objects of other namespaces", func() {
 		// An object that is not allowed any more may delete its own resource, and nothing else.
 		create(ctx, &v1.Queue{ObjectMeta: in(b.namespace, "taken"), Spec: v1.QueueSpec{BrokerRef: toBroker, Name: "common"}})
 		Eventually(func() string { return b.has(object.KindQueue, "common") }, waitTimeout).Should(ContainSubstring(b.namespace + "/taken"))
-		remove(ctx, q, permission, user)
-		expectGone(ctx, q, permission, user)
+		removeAndExpectGone(ctx, q, permission, user)
 		Expect(b.has(object.KindQueue, "common")).To(ContainSubstring(b.namespace + "/taken"))
 		Expect(b.has(object.KindUser, "app")).To(Equal("nothing"))
 	})
@@ -570,8 +545,7 @@ var _ = Describe("Objects of other namespaces", func() {
 		guest, ref := tenant(ctx, b)
 		startOperator(nil)
 		theirs := &v1.User{ObjectMeta: in(guest, "app"), Spec: v1.UserSpec{BrokerRef: ref}}
-		create(ctx, theirs)
-		expectReason(ctx, condition.Synced, theirs)
+		createAndExpect(ctx, condition.Synced, theirs)
 		ours := &v1.User{ObjectMeta: in(b.namespace, "app"), Spec: v1.UserSpec{BrokerRef: toBroker}}
 		p := &v1.Permission{ObjectMeta: in(b.namespace, "app"), Spec: v1.PermissionSpec{BrokerRef: toBroker, UserRef: &v1.LocalReference{Name: "app"}, Read: ".*"}}
 		create(ctx, ours, p)
@@ -593,17 +567,14 @@ var _ = Describe("Objects of other namespaces", func() {
 			return &v1.Queue{ObjectMeta: in(namespace, "orders"), Spec: v1.QueueSpec{BrokerRef: ref, DeletionPolicy: policy}}
 		}
 		ours, theirs := declare(b.namespace, v1.DeletionRetain), declare(guest, v1.DeletionDelete)
-		create(ctx, ours)
-		expectReason(ctx, condition.Synced, ours)
-		remove(ctx, ours)
-		expectGone(ctx, ours)
+		createAndExpect(ctx, condition.Synced, ours)
+		removeAndExpectGone(ctx, ours)
 		retained := b.has(kind, "orders")
 
 		theirs.SetFinalizers([]string{topology.Finalizer}) // as in a manifest that was copied from a cluster
 		create(ctx, theirs)
 		expectReason(ctx, reason, theirs)
-		remove(ctx, theirs)
-		expectGone(ctx, theirs)
+		removeAndExpectGone(ctx, theirs)
 		Expect(b.has(kind, "orders")).To(Equal(retained))
 	},
 		Entry("a user, which keeps its permissions", object.KindUser, condition.ResourceConflict),

@@ -128,8 +128,7 @@ var _ = Describe("An object under plan", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		q := &v1.Queue{ObjectMeta: in(b.namespace, "q"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
-		create(ctx, q)
-		expectReason(ctx, condition.Synced, q)
+		createAndExpect(ctx, condition.Synced, q)
 		put(ctx, b, "/", "q")
 		lost := &v1.Binding{ObjectMeta: in(b.namespace, "lost"), Spec: v1.BindingSpec{BrokerRef: toBroker, Source: "amq.topic", Destination: "nowhere"}}
 		second := &v1.Queue{ObjectMeta: in(b.namespace, "second"), Spec: v1.QueueSpec{BrokerRef: toBroker, Name: "q"}}
@@ -163,8 +162,7 @@ var _ = Describe("An object under plan", func() {
 		ref := v1.BrokerReference{Name: b.name, Namespace: b.namespace}
 		own := &v1.Queue{ObjectMeta: in(b.namespace, "own"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
 		theirs := &v1.Queue{ObjectMeta: in(guest, "theirs"), Spec: v1.QueueSpec{BrokerRef: ref}}
-		create(ctx, own, theirs)
-		expectReason(ctx, condition.Synced, own, theirs)
+		createAndExpect(ctx, condition.Synced, own, theirs)
 		for _, q := range []*v1.Queue{own, theirs} {
 			change(ctx, q, func(q *v1.Queue) { q.SetAnnotations(underPlan()) })
 			remove(ctx, q)

@@ -71,6 +71,20 @@ func reason(ctx context.Context, o v1.Topology) func(g Gomega) string {
 	}
 }
 
+// createAndExpect creates resources, and waits until each has a reason.
+func createAndExpect(ctx context.Context, want string, objects ...v1.Topology) {
+	GinkgoHelper()
+	create(ctx, objects...)
+	expectReason(ctx, want, objects...)
+}
+
+// patchAndExpect patches a resource, and waits until it has a reason.
+func patchAndExpect(ctx context.Context, want string, o v1.Topology, text string) {
+	GinkgoHelper()
+	patch(ctx, o, text)
+	expectReason(ctx, want, o)
+}
+
 func expectReason(ctx context.Context, want string, objects ...v1.Topology) {
 	GinkgoHelper()
 	for _, o := range objects {
@@ -90,8 +104,7 @@ var _ = Describe("A topology object in a broker", func() {
 		startOperator(nil)
 		objects := samples(b.namespace)
 		seed.Shared().Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
-		create(ctx, objects...)
-		expectReason(ctx, condition.Synced, objects...)
+		createAndExpect(ctx, condition.Synced, objects...)
 		Expect(b.objects(object.KindQueue)).To(ConsistOf("orders"))
 		Expect(b.objects(object.KindBinding)).To(HaveLen(1))
 
@@ -135,8 +148,7 @@ var _ = Describe("A topology object in a broker", func() {
 		random := seed.Shared()
 		for range 3 {
 			objects := samples(b.namespace)
-			create(ctx, objects...)
-			expectReason(ctx, condition.Synced, objects...)
+			createAndExpect(ctx, condition.Synced, objects...)
 			random.Shuffle(len(objects), func(i, j int) { objects[i], objects[j] = objects[j], objects[i] })
 			for _, o := range objects {
 				Expect(api.Delete(ctx, o)).To(Succeed())
@@ -153,8 +165,7 @@ var _ = Describe("A topology object in a broker", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		objects := samples(b.namespace)
-		create(ctx, objects...)
-		expectReason(ctx, condition.Synced, objects...)
+		createAndExpect(ctx, condition.Synced, objects...)
 		drop := object.Change{Object: object.Object{Key: object.Key{Kind: object.KindQueue, VirtualHost: "tenant", Name: "orders"}}, Delete: object.DeleteAlways}
 		results, err := b.node.Apply(ctx, "*", drop)
 		Expect(err).NotTo(HaveOccurred())
@@ -170,8 +181,7 @@ var _ = Describe("A topology object in a broker", func() {
 		ref := v1.BrokerReference{Name: "broker"}
 		place := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: b.namespace, Name: name} }
 		older := &v1.Queue{ObjectMeta: place("older"), Spec: v1.QueueSpec{BrokerRef: ref, Name: "shared"}}
-		create(ctx, older)
-		expectReason(ctx, condition.Synced, older)
+		createAndExpect(ctx, condition.Synced, older)
 		younger := &v1.Queue{ObjectMeta: place("younger"), Spec: v1.QueueSpec{BrokerRef: ref, Name: "shared"}}
 		lost := &v1.Binding{ObjectMeta: place("lost"), Spec: v1.BindingSpec{BrokerRef: ref, Source: "amq.topic", Destination: "nowhere"}}
 		alone := &v1.Queue{ObjectMeta: place("alone"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "other"}}}
@@ -194,8 +204,7 @@ var _ = Describe("A topology object in a broker", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		q := &v1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "full"}, Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}}}
-		create(ctx, q)
-		expectReason(ctx, condition.Synced, q)
+		createAndExpect(ctx, condition.Synced, q)
 		put(ctx, b, "/", "full")
 		Expect(api.Delete(ctx, q)).To(Succeed())
 		expectReason(ctx, condition.DeletionBlocked, q)
@@ -208,8 +217,7 @@ var _ = Describe("A topology object in a broker", func() {
 		startOperator(nil)
 		host := func(name string, policy v1.DeletionPolicy) *v1.VirtualHost {
 			o := &v1.VirtualHost{ObjectMeta: in(b.namespace, name), Spec: v1.VirtualHostSpec{BrokerRef: toBroker, DeletionPolicy: policy}}
-			create(ctx, o)
-			expectReason(ctx, condition.Synced, o)
+			createAndExpect(ctx, condition.Synced, o)
 			q, err := object.New(object.KindQueue, name, "invoices", object.QueueSpec{Durable: true})
 			Expect(err).NotTo(HaveOccurred())
 			_, err = b.node.Apply(ctx, "*", object.Change{Object: q}) // as a client declares it
@@ -237,8 +245,7 @@ var _ = Describe("A topology object in a broker", func() {
 			}
 			running := o.start()
 			q := &v1.Queue{ObjectMeta: in(b.namespace, "full"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
-			create(ctx, q)
-			expectReason(ctx, condition.Synced, q)
+			createAndExpect(ctx, condition.Synced, q)
 			put(ctx, b, "/", "full")
 			remove(ctx, q)
 			expectReason(ctx, condition.DeletionBlocked, q)
@@ -255,27 +262,23 @@ var _ = Describe("A topology object in a broker", func() {
 		guest := newNamespace(ctx, "guest")
 		serving{namespace: guest}.start()
 		q := &v1.Queue{ObjectMeta: in(guest, "q"), Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker", Namespace: b.namespace}}}
-		create(ctx, q)
-		expectReason(ctx, condition.BrokerNotFound, q)
+		createAndExpect(ctx, condition.BrokerNotFound, q)
 		Expect(sentence(ctx, q)).To(Equal(fmt.Sprintf("this operator serves namespace %s alone and sees no broker in %q: add that to its --namespaces", guest, b.namespace)))
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(q), q)).To(Succeed())
 		Expect(meta.IsStatusConditionTrue(q.Status.Conditions, condition.Stalled)).To(BeTrue())
-		remove(ctx, q)
-		expectGone(ctx, q)
+		removeAndExpectGone(ctx, q)
 	})
 
 	It("is left as it is while its broker is paused", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
 		before, late := &v1.Queue{ObjectMeta: in(b.namespace, "before"), Spec: v1.QueueSpec{BrokerRef: toBroker}}, &v1.Queue{ObjectMeta: in(b.namespace, "late"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
-		create(ctx, before)
-		expectReason(ctx, condition.Synced, before)
+		createAndExpect(ctx, condition.Synced, before)
 		mb := &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}
 		change(ctx, mb, func(mb *v1.MessageBroker) {
 			mb.Annotations = map[string]string{v1.AnnotationPaused: "true"}
 		})
-		create(ctx, late)
-		expectReason(ctx, condition.Paused, late)
+		createAndExpect(ctx, condition.Paused, late)
 		remove(ctx, before)
 		expectReason(ctx, condition.Paused, before)
 		Expect(b.objects(object.KindQueue)).To(ConsistOf("before"))
@@ -302,15 +305,12 @@ var _ = Describe("A topology object in a broker", func() {
 			&v1.User{ObjectMeta: in(b.namespace, "admin"), Spec: byObject},
 			&v1.User{ObjectMeta: in(guest, "root"), Spec: elsewhere},
 		}
-		create(ctx, refused...)
-		expectReason(ctx, condition.ResourceConflict, refused...)
+		createAndExpect(ctx, condition.ResourceConflict, refused...)
 		Expect(sentence(ctx, refused[0])).To(Equal(`user "admin" is the operator's own account in this broker: choose another name`))
-		remove(ctx, refused...)
-		expectGone(ctx, refused...)
+		removeAndExpectGone(ctx, refused...)
 		managed := &v1.User{ObjectMeta: in(guest, "managed"), Spec: same}
 		q := &v1.Queue{ObjectMeta: in(b.namespace, "q"), Spec: v1.QueueSpec{BrokerRef: toBroker}}
-		create(ctx, managed, q)
-		expectReason(ctx, condition.Synced, managed, q)
+		createAndExpect(ctx, condition.Synced, managed, q)
 	})
 
 	It("tells Users the authority of the broker's certificate as long as it has one that clients do not know", func(ctx SpecContext) {
@@ -326,8 +326,7 @@ var _ = Describe("A topology object in a broker", func() {
 		}
 		authority("of the operator")
 		u := &v1.User{ObjectMeta: in(b.namespace, "app"), Spec: v1.UserSpec{BrokerRef: toBroker}}
-		create(ctx, u)
-		expectReason(ctx, condition.Synced, u)
+		createAndExpect(ctx, condition.Synced, u)
 		binding := func() map[string][]byte {
 			s := &corev1.Secret{}
 			Expect(api.Get(ctx, client.ObjectKey{Namespace: b.namespace, Name: "app-user-credentials"}, s)).To(Succeed())
@@ -351,8 +350,7 @@ var _ = Describe("A topology object in a broker", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		objects := samples(b.namespace)
-		create(ctx, objects...)
-		expectReason(ctx, condition.Synced, objects...)
+		createAndExpect(ctx, condition.Synced, objects...)
 		b.stop()
 		expectReason(ctx, condition.BrokerUnavailable, objects...)
 		b.start()
@@ -374,8 +372,7 @@ var _ = Describe("A topology object in a broker", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		objects := samples(b.namespace)
-		create(ctx, objects...)
-		expectReason(ctx, condition.Synced, objects...)
+		createAndExpect(ctx, condition.Synced, objects...)
 		b.stop()
 		b.disk = newDisk()
 		b.start()
@@ -402,8 +399,7 @@ var _ = Describe("A topology object in a broker", func() {
 		writes.Store(0)
 		again := startOperator(count)
 		sentinel := &v1.Queue{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: "sentinel"}, Spec: v1.QueueSpec{BrokerRef: v1.BrokerReference{Name: "broker"}}}
-		create(ctx, sentinel)
-		expectReason(ctx, condition.Synced, sentinel)
+		createAndExpect(ctx, condition.Synced, sentinel)
 		again.stop()
 		Expect(writes.Load()).To(BeNumerically("<=", 2), "one finalizer and one status, those of the sentinel")
 	}, SpecTimeout(5*time.Minute))

@@ -31,8 +31,7 @@ var _ = Describe("The Secret of a User", func() {
 		b = newBroker(ctx)
 		operator = startOperator(nil)
 		user = &v1.User{ObjectMeta: in(b.namespace, "shop"), Spec: v1.UserSpec{BrokerRef: toBroker}}
-		create(ctx, user)
-		expectReason(ctx, condition.Synced, user)
+		createAndExpect(ctx, condition.Synced, user)
 	})
 	value := func(ctx context.Context, secret, key string) string {
 		return string(secretIn(ctx, b.namespace, secret).Data[key])
@@ -49,46 +48,38 @@ var _ = Describe("The Secret of a User", func() {
 		Expect(value(ctx, name, "mqtt_url")).To(Equal("mqtt://eu%2Fwest%3Ashop:" + password + "@" + host + ":1883"))
 
 		byName := &v1.Permission{ObjectMeta: in(b.namespace, "by-name"), Spec: v1.PermissionSpec{BrokerRef: toBroker, User: "shop"}}
-		create(ctx, byName)
-		expectReason(ctx, condition.Synced, byName)
+		createAndExpect(ctx, condition.Synced, byName)
 		Expect(value(ctx, name, "vhost")).To(Equal("/"))
-		patch(ctx, user, `{"spec":{"secret":{"vhost":"eu/west"}}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"secret":{"vhost":"eu/west"}}}`)
 		Expect(value(ctx, name, "vhost")).To(Equal("eu/west"))
-		patch(ctx, user, `{"spec":{"secret":{"vhost":"eu/wets"}}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"secret":{"vhost":"eu/wets"}}}`)
 		Expect(sentence(ctx, user)).To(ContainSubstring(`"eu/wets", in which it has no Permission`))
 	})
 
 	It("has the name, the metadata and the keys of its template, and keeps its password", func(ctx SpecContext) {
 		password := value(ctx, name, "password")
-		patch(ctx, user, `{"spec":{"secret":{"name":"orders","keys":{"ADDRESSES":"amqp_url"},"metadata":{"labels":{"a":"1"},"annotations":{"b":"2"}}}}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"secret":{"name":"orders","keys":{"ADDRESSES":"amqp_url"},"metadata":{"labels":{"a":"1"},"annotations":{"b":"2"}}}}}`)
 		s := secretIn(ctx, b.namespace, "orders")
 		Expect(s.Data).To(And(HaveKeyWithValue("password", []byte(password)), HaveKeyWithValue("ADDRESSES", s.Data["amqp_url"])))
 		Expect([]string{s.Labels["a"], s.Annotations["b"]}).To(Equal([]string{"1", "2"}))
 
 		patch(ctx, s, `{"metadata":{"labels":{"by-hand":"yes"}}}`)
-		patch(ctx, user, `{"spec":{"passwordRevision":1,"secret":{"metadata":null}}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"passwordRevision":1,"secret":{"metadata":null}}}`)
 		s = secretIn(ctx, b.namespace, "orders")
 		Expect(s.Labels).To(And(HaveKey("by-hand"), Not(HaveKey("a"))))
 		Expect(s.Annotations).NotTo(HaveKey("b"))
 
 		By("the first Secret does not bring the first password back")
-		patch(ctx, user, `{"spec":{"secret":{"name":null}}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"secret":{"name":null}}}`)
 		Expect(value(ctx, name, "password")).To(And(Equal(string(s.Data["password"])), Not(Equal(password))))
 
-		patch(ctx, user, `{"spec":{"disabled":true,"secret":{"keys":{"ADDRESSES":"amqp_uri"}}}}`)
-		expectReason(ctx, condition.Invalid, user)
+		patchAndExpect(ctx, condition.Invalid, user, `{"spec":{"disabled":true,"secret":{"keys":{"ADDRESSES":"amqp_uri"}}}}`)
 		Expect(sentence(ctx, user)).To(ContainSubstring(`no key "amqp_uri"`))
 		Expect(b.has(object.KindUser, "shop")).To(ContainSubstring(`"disabled":true`))
 	})
 
 	It("names the load balancer once that has an address", func(ctx SpecContext) {
-		patch(ctx, user, `{"spec":{"secret":{"endpoint":"External"}}}`)
-		expectReason(ctx, condition.Pending, user)
+		patchAndExpect(ctx, condition.Pending, user, `{"spec":{"secret":{"endpoint":"External"}}}`)
 		mb := b.messageBroker()
 		before := mb.DeepCopy()
 		mb.Status.Endpoints = &v1.Endpoints{External: []string{"mqtts://mq.example.com:8883", "amqps://mq.example.com:5671"}}
@@ -101,8 +92,7 @@ var _ = Describe("The Secret of a User", func() {
 	It("is adopted with its password after a restore without owners", func(ctx SpecContext) {
 		saved := secretIn(ctx, b.namespace, name)
 		patch(ctx, user, `{"spec":{"deletionPolicy":"Retain"}}`)
-		remove(ctx, user)
-		expectGone(ctx, user)
+		removeAndExpectGone(ctx, user)
 		operator.stop()
 		Expect(api.Delete(ctx, saved)).To(Succeed())
 		saved.UID, saved.ResourceVersion, saved.OwnerReferences = "", "", nil
@@ -117,20 +107,15 @@ var _ = Describe("The Secret of a User", func() {
 	})
 
 	It("neither replaces another Secret, nor shares one", func(ctx SpecContext) {
-		patch(ctx, user, `{"spec":{"secret":{"name":"broker-admin"}}}`)
-		expectReason(ctx, condition.SecretNotFound, user)
-		patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"broker-admin"},"secret":{"name":null,"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
-		expectReason(ctx, condition.SecretNotShared, user)
+		patchAndExpect(ctx, condition.SecretNotFound, user, `{"spec":{"secret":{"name":"broker-admin"}}}`)
+		patchAndExpect(ctx, condition.SecretNotShared, user, `{"spec":{"passwordSecretRef":{"name":"broker-admin"},"secret":{"name":null,"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
 		Expect(secretIn(ctx, b.namespace, name).Labels).NotTo(HaveKey("messaging.turnstone.dev/shared"))
 
 		By("nor in several steps")
-		patch(ctx, user, `{"spec":{"secret":null}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"secret":null}}`)
 		given := value(ctx, name, "password")
-		patch(ctx, user, `{"spec":{"passwordSecretRef":null}}`)
-		expectReason(ctx, condition.Synced, user)
-		patch(ctx, user, `{"spec":{"secret":{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"passwordSecretRef":null}}`)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"secret":{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
 		Expect(value(ctx, name, "password")).NotTo(Equal(given))
 	})
 
@@ -139,8 +124,7 @@ var _ = Describe("The Secret of a User", func() {
 			BrokerRef: toBroker, User: "admin", Source: v1.LinkEnd{Queue: "out"},
 			Target: v1.LinkEnd{URLs: []string{"amqp://far.example"}, Username: "u", PasswordSecretRef: &v1.SecretKeyReference{Name: "User/shop", Key: "amqp"}, Queue: "q"},
 		}}
-		create(ctx, link)
-		expectReason(ctx, condition.Invalid, link)
+		createAndExpect(ctx, condition.Invalid, link)
 		Expect(b.objects(object.KindLink)).To(BeEmpty())
 	})
 
@@ -149,14 +133,12 @@ var _ = Describe("The Secret of a User", func() {
 		patch(ctx, b.messageBroker(), `{"spec":{"allowedNamespaces":{"restricted":[{"names":["`+tenant+`"],"virtualHosts":["theirs"]}]}}}`)
 		b.apply(ctx, "", object.KindVirtualHost, "", "theirs", object.VirtualHostSpec{}, "")
 		theirs := &v1.Permission{ObjectMeta: in(tenant, "p"), Spec: v1.PermissionSpec{BrokerRef: v1.BrokerReference{Name: b.name, Namespace: b.namespace}, VHost: "theirs", User: "shop"}}
-		create(ctx, theirs)
-		expectReason(ctx, condition.Synced, theirs)
+		createAndExpect(ctx, condition.Synced, theirs)
 		Expect(value(ctx, name, "vhost")).To(Equal("/"))
 		b.apply(ctx, "", object.KindVirtualHost, "", "ours", object.VirtualHostSpec{}, "")
 		planned := &v1.Permission{ObjectMeta: in(b.namespace, "p"), Spec: v1.PermissionSpec{BrokerRef: toBroker, VHost: "ours", User: "shop"}}
 		planned.Annotations = underPlan()
-		create(ctx, planned)
-		expectReason(ctx, condition.Planned, planned)
+		createAndExpect(ctx, condition.Planned, planned)
 		Expect(value(ctx, name, "vhost")).To(Equal("/"))
 		carryOut(ctx, planned)
 		expectReason(ctx, condition.Synced, planned)
@@ -168,14 +150,12 @@ var _ = Describe("The Secret of a User", func() {
 		patch(ctx, elsewhere.messageBroker(), `{"spec":{"allowedNamespaces":{"names":["`+b.namespace+`"],"administrators":true}}}`)
 		elsewhere.apply(ctx, "", object.KindUser, "", "linker", object.UserSpec{NoPassword: true}, "")
 		b.secret(ctx, "private", map[string]string{"password": "t0p"})
-		patch(ctx, user, `{"spec":{"passwordSecretRef":{"name":"private"}}}`)
-		expectReason(ctx, condition.Synced, user)
+		patchAndExpect(ctx, condition.Synced, user, `{"spec":{"passwordSecretRef":{"name":"private"}}}`)
 		link := &v1.Link{ObjectMeta: in(b.namespace, "out"), Spec: v1.LinkSpec{
 			BrokerRef: v1.BrokerReference{Name: "broker", Namespace: elsewhere.namespace}, User: "linker", Source: v1.LinkEnd{Queue: "out"},
 			Target: v1.LinkEnd{UserRef: &v1.LocalReference{Name: "shop"}, Queue: "orders"},
 		}}
-		create(ctx, link)
-		expectReason(ctx, condition.SecretNotShared, link)
+		createAndExpect(ctx, condition.SecretNotShared, link)
 		Expect(elsewhere.objects(object.KindLink)).To(BeEmpty())
 		patch(ctx, secretIn(ctx, b.namespace, "private"), `{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}`)
 		patch(ctx, user, `{"spec":{"secret":{"metadata":{"labels":{"messaging.turnstone.dev/shared":"true"}}}}}`)
@@ -200,8 +180,7 @@ var _ = Describe("The Secret of a User", func() {
 			BrokerRef: toBroker, User: "admin", Source: v1.LinkEnd{Queue: "out"},
 			Target: v1.LinkEnd{UserRef: &v1.LocalReference{Name: "late"}, Queue: "orders"},
 		}}
-		create(ctx, link)
-		expectReason(ctx, condition.Missing, link)
+		createAndExpect(ctx, condition.Missing, link)
 		late := &v1.User{ObjectMeta: in(b.namespace, "late"), Spec: v1.UserSpec{BrokerRef: toBroker, Secret: &v1.UserSecret{VHost: "eu"}}}
 		create(ctx, late)
 		expectReason(ctx, condition.Synced, link)

@@ -24,8 +24,7 @@ import (
 var _ = Describe("The authority of a MessageBroker", func() {
 	It("is rotated with an overlap, by an operator that restarts before every step", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Standalone = new(false) })
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) { s.Standalone = new(false) })
 		p := b.pods.start(ctx, o)
 		// The clock of the operator stays behind the real time, by which certificates are verified.
 		now := time.Now().Add(-5 * time.Hour)

@@ -57,11 +57,10 @@ var storeKeys = map[string][]byte{"AWS_ACCESS_KEY_ID": []byte("id"), "AWS_SECRET
 var _ = Describe("The backups of a MessageBroker", func() {
 	It("are scheduled, and their results reported", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.Backup = &v1.BackupSchedule{Schedule: "0 3 * * *", Verify: true, S3: store}
 			s.NetworkPolicy = &v1.NetworkPolicy{}
 		})
-		b.settle(ctx, o)
 		b.pods.start(ctx, o)
 		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available), "the broker serves without backups")
@@ -109,12 +108,10 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		write(ctx, o.Namespace, "store", storeKeys)
 		Expect(note(b.settle(ctx, o), condition.BackupSucceeded)).To(because(metav1.ConditionFalse, condition.BackupFailed), "the result outlasts an obstacle")
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
 		Expect(reread(ctx, backup).Spec.Suspend).To(HaveValue(BeTrue()), "there is no pod to back up")
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Backup = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Backup = nil })
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(backup), backup))).To(BeTrue())
 		policy.Name = "broker-backup"
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(policy), policy))).To(BeTrue())
@@ -186,11 +183,10 @@ var _ = Describe("The backups of a MessageBroker", func() {
 		b.Logs = func(_ context.Context, pod types.NamespacedName, container string) (string, error) {
 			return "512 of 1024 MiB of " + pod.Name + "/" + container, nil
 		}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.Restore = &v1.Restore{Name: "20260102T030000Z", S3: store}
 			s.Restore.S3.Prefix = "production/orders"
 		})
-		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.SecretNotFound))
 		write(ctx, o.Namespace, "store", storeKeys)
 		b.settle(ctx, o)

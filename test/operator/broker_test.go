@@ -50,6 +50,19 @@ func (b *bench) reconcile(ctx context.Context, o *v1.MessageBroker) (ctrl.Result
 	return b.Reconcile(ctx, ctrl.Request{NamespacedName: client.ObjectKeyFromObject(o)})
 }
 
+// settleNew creates a broker in a new namespace, and settles it.
+func (b *bench) settleNew(ctx context.Context, edit func(*v1.MessageBrokerSpec)) *v1.MessageBroker {
+	GinkgoHelper()
+	return b.settle(ctx, newBroker(ctx, newNamespace(ctx), edit))
+}
+
+// settleChange changes a broker's spec, and settles the broker.
+func (b *bench) settleChange(ctx context.Context, o *v1.MessageBroker, edit func(*v1.MessageBrokerSpec)) {
+	GinkgoHelper()
+	change(ctx, o, edit)
+	b.settle(ctx, o)
+}
+
 // settle reconciles and reads the result.
 func (b *bench) settle(ctx context.Context, o *v1.MessageBroker) *v1.MessageBroker {
 	GinkgoHelper()
@@ -127,8 +140,7 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("corrects outside changes to its objects", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		s := &corev1.Service{}
 		s.Namespace, s.Name = o.Namespace, o.Name
 		reread(ctx, s)
@@ -143,8 +155,7 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("never rotates its passwords, and renews its certificates before they end", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		read := func(name string) map[string][]byte {
 			s := &corev1.Secret{}
 			s.Namespace, s.Name = o.Namespace, name
@@ -168,8 +179,7 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("leaves credentials to the next broker of its name when volumes are retained", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		for _, c := range children(ctx, o.Namespace) {
 			_, secret := c.(*corev1.Secret)
 			Expect(c.GetOwnerReferences()).To(HaveLen(map[bool]int{true: 0, false: 1}[secret]), "%T %s", c, c.GetName())
@@ -195,8 +205,7 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("restarts its pod for the keys that need it, and for no others", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		set, rendered := &appsv1.StatefulSet{}, &corev1.ConfigMap{}
 		set.Namespace, set.Name = o.Namespace, o.Name
 		rendered.Namespace, rendered.Name = o.Namespace, o.Name
@@ -216,8 +225,7 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("reports that its broker does not answer, or does not take the password", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		p := b.pods.start(ctx, o)
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 
@@ -325,8 +333,7 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("reports why its pod does not serve", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		p := firstPod(o)
 		p.Spec.Containers = []corev1.Container{{Name: "broker", Image: "x"}}
 		Expect(api.Create(ctx, p)).To(Succeed())
@@ -345,8 +352,7 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("says why its pod cannot be created, which only an event of the StatefulSet has", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		set := &appsv1.StatefulSet{}
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 		for name, text := range map[string]string{
@@ -375,11 +381,9 @@ var _ = Describe("A MessageBroker", func() {
 
 	It("keeps its pod when drainSeconds changes", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		before := template(ctx, o)
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Configuration = &v1.Configuration{DrainSeconds: new(600)} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Configuration = &v1.Configuration{DrainSeconds: new(600)} })
 		Expect(template(ctx, o)).To(Equal(before))
 
 		By("keeping also one of a former version, which has less time")
@@ -390,8 +394,7 @@ var _ = Describe("A MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(template(ctx, o).Spec.TerminationGracePeriodSeconds).To(HaveValue(BeEquivalentTo(26)))
 		Expect(note(o, condition.ConfigurationPending)).To(because(metav1.ConditionTrue, condition.Restart))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" })
 		Expect(template(ctx, o).Spec.TerminationGracePeriodSeconds).To(HaveValue(BeEquivalentTo(618)), "it restarts in any case")
 	}, NodeTimeout(time.Minute))
 

@@ -115,8 +115,7 @@ var _ = Describe("A change of a MessageBroker", func() {
 		b.pods.set(o, brokerWithout(ctx, o, "limits.tableDepth"))
 		b.Connections.Drop(client.ObjectKeyFromObject(o))
 		b.settle(ctx, o)
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
 		ended(ctx, setOf(ctx, o))
 		b.settle(ctx, o)
 		change(ctx, o, func(s *v1.MessageBrokerSpec) {

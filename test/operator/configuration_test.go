@@ -60,8 +60,7 @@ func template(ctx context.Context, o *v1.MessageBroker) corev1.PodTemplateSpec {
 var _ = Describe("The configuration of a MessageBroker", func() {
 	It("is confirmed by the broker, and a restart is announced", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		p := b.pods.start(ctx, o)
 		b.inForce(ctx, o)
 
@@ -112,10 +111,9 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 		additional := func(text string) *v1.Configuration {
 			return &v1.Configuration{Additional: &apiextensionsv1.JSON{Raw: []byte(text)}}
 		}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.Configuration = additional(`{"limits": {"tableDepth": 32}, "storage": {"segmentBytes": 33554432}}`)
 		})
-		b.settle(ctx, o)
 		b.pods.start(ctx, o)
 		b.settle(ctx, o)
 		Expect(b.running(ctx, o)).To(And(ContainSubstring(`"tableDepth":32`), ContainSubstring(`"segmentBytes":33554432`)))
@@ -125,8 +123,7 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 			`{"webSocket": {"path": "/a"}}`:              "webSocket.path: must not be set here",
 			`{"limits": {"messageBytes": 999999999999}}`: "limits.messageBytes",
 		} {
-			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Configuration = additional(text) })
-			b.settle(ctx, o)
+			b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Configuration = additional(text) })
 			Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
 			Expect(readiness(o).Message).To(ContainSubstring(why))
 		}
@@ -135,8 +132,7 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 	It("is left alone while the broker is paused", func(ctx SpecContext) {
 		writes := &counter{}
 		b := newBench(writes.client(api))
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		reread(ctx, o)
 		o.Annotations = map[string]string{v1.AnnotationPaused: "true"}
 		o.Spec.Configuration = &v1.Configuration{LogLevel: "debug"}
@@ -157,15 +153,13 @@ var _ = Describe("The configuration of a MessageBroker", func() {
 
 	It("patches the pod, and refuses a patch that gives it rights", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.PodTemplate = &apiextensionsv1.JSON{Raw: []byte(`{"spec":{"containers":[{"name":"broker","env":[{"name":"A","value":"b"}]}]}}`)}
 		})
-		b.settle(ctx, o)
 		Expect(brokerOf(template(ctx, o).Spec).Env).To(ContainElement(corev1.EnvVar{Name: "A", Value: "b"}))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.PodTemplate = &apiextensionsv1.JSON{Raw: []byte(`{"spec":{"hostPID":true}}`)}
 		})
-		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
 		Expect(readiness(o).Message).To(Equal("podTemplate.spec.hostPID: must not be set: the pod stays out of its node's namespaces"))
 		Expect(template(ctx, o).Spec.HostPID).To(BeFalse())
@@ -215,13 +209,12 @@ var _ = Describe("The ways to a MessageBroker", func() {
 	It("are the Services that the spec asks for, of both IP families where there are", func(ctx SpecContext) {
 		const nodePort = 30082 // the API server leaves the ports up to 30085 out when it chooses ports for the Services of other tests
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.Service = v1.Service{
 				Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new("example.com/lb"), LoadBalancerSourceRanges: []string{"10.0.0.0/8"},
 				ExternalTrafficPolicy: corev1.ServiceExternalTrafficPolicyLocal, NodePorts: &v1.NodePorts{MQTT: nodePort}, IPFamilyPolicy: new(corev1.IPFamilyPolicyPreferDualStack),
 			}
 		})
-		b.settle(ctx, o)
 		inside, s := &corev1.Service{}, &corev1.Service{}
 		inside.Namespace, inside.Name, s.Namespace, s.Name = o.Namespace, o.Name, o.Namespace, "broker-external"
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeClusterIP))
@@ -252,19 +245,16 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		before := inside.DeepCopy()
 		inside.Spec.Type = corev1.ServiceTypeLoadBalancer
 		Expect(api.Patch(ctx, inside, client.MergeFrom(before))).To(Succeed())
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.Service = v1.Service{Type: corev1.ServiceTypeLoadBalancer, Ports: []string{"mqtt", "mqtts", "amqp", "amqps", "https"}}
 		})
-		b.settle(ctx, o)
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeLoadBalancer))
 		Expect(note(o, condition.ExposureRestricted)).To(because(metav1.ConditionFalse, condition.EveryPort))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.Ports = []string{"mqtts"} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.Ports = []string{"mqtts"} })
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeClusterIP))
 		Expect(reread(ctx, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker-external"}}).Spec.Ports).To(HaveExactElements(HaveField("Name", "mqtts")))
 		Expect(note(o, condition.ExposureRestricted)).To(Equal(metav1.Condition{}))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.Ports = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Service.Ports = nil })
 		Expect(reread(ctx, inside).Spec.Type).To(Equal(corev1.ServiceTypeClusterIP), "a revert does not bring every port back")
 	}, NodeTimeout(time.Minute))
 
@@ -297,8 +287,7 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(s.Spec.Type).To(Equal(corev1.ServiceTypeLoadBalancer))
 		Expect(s.Spec.Ports).To(HaveExactElements(HaveField("Name", "https")))
 		Expect(resource.Pair(secretOf(ctx, o, "broker-tls")).Missing([]string{"broker-admin." + o.Namespace + ".svc"})).To(BeEmpty())
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.AdminService = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.AdminService = nil })
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(s), s))).To(BeTrue())
 	}, NodeTimeout(time.Minute))
 
@@ -324,13 +313,12 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
 
 		By("reporting an error that waiting does not resolve")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			memory := func(q string) corev1.ResourceList {
 				return corev1.ResourceList{corev1.ResourceMemory: apiresource.MustParse(q)}
 			}
 			s.Resources = &v1.Resources{Requests: memory("2Gi"), Limits: memory("1Gi")}
 		})
-		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.InvalidConfiguration))
 		Expect(readiness(o).Message).To(ContainSubstring("must be less than or equal to memory limit"))
 		Expect(apimeta.IsStatusConditionTrue(o.Status.Conditions, condition.Stalled)).To(BeTrue())
@@ -342,27 +330,23 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		team := func(name string) networkingv1.NetworkPolicyPeer {
 			return networkingv1.NetworkPolicyPeer{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": name}}}
 		}
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		policy := &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker"}}
 		byDefault := HaveExactElements(
 			And(HaveField("From", BeEmpty()), HaveField("Ports", HaveLen(4))),
 			HaveField("From", HaveExactElements(team("monitoring"), team("operators"))),
 		)
 		Expect(reread(ctx, policy).Spec.Ingress).To(byDefault)
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.NetworkPolicy = &v1.NetworkPolicy{From: []networkingv1.NetworkPolicyPeer{team("plant")}, AdminFrom: []networkingv1.NetworkPolicyPeer{team("monitoring")}}
 		})
-		b.settle(ctx, o)
 		Expect(reread(ctx, policy).Spec.Ingress).To(HaveExactElements(
 			And(HaveField("From", HaveExactElements(team("plant"))), HaveField("Ports", HaveLen(4))),
 			And(HaveField("From", HaveExactElements(team("monitoring"), team("operators"))), HaveField("Ports", HaveExactElements(HaveField("Port.IntVal", BeEquivalentTo(resource.PortAdmin))))),
 		))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = &v1.NetworkPolicy{Enabled: new(false)} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = &v1.NetworkPolicy{Enabled: new(false)} })
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(policy), policy))).To(BeTrue())
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = nil })
 		Expect(reread(ctx, policy).Spec.Ingress).To(byDefault)
 	}, NodeTimeout(time.Minute))
 
@@ -403,11 +387,10 @@ var _ = Describe("The ways to a MessageBroker", func() {
 
 	It("have TLS alone when the listeners are chosen so", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.Listeners = []string{"mqtts", "amqps"}
 			s.Service.Type = corev1.ServiceTypeNodePort
 		})
-		b.settle(ctx, o)
 		p := b.pods.start(ctx, o)
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		Expect(slices.Sorted(maps.Keys(p.listen))).To(Equal([]string{"amqps", "https", "mqtts"}))
@@ -428,16 +411,14 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		Expect(string(binding["ports"])).To(Equal("mqtts=8883,amqps=5671,https=15671"))
 		Expect(string(binding["port"])).To(Equal("5671"))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = nil })
 		Expect(note(o, condition.ConfigurationPending)).To(because(metav1.ConditionTrue, condition.Restart), "the pod restarts, and that is announced first")
 		p = b.pods.restart(ctx, o, p)
 		Expect(p.listen).To(HaveLen(5))
 		Expect(secretOf(ctx, o, "broker-default-user").Data).To(HaveKey("mqtt_url"))
 
 		By("closing those of a broker that had all")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = []string{"mqtts"} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners = []string{"mqtts"} })
 		Expect(portsOf("broker")).To(HaveExactElements("mqtts", "https"))
 		Expect(portsOf("broker-nodes")).To(HaveExactElements("mqtts", "https", "peer"))
 		Expect(reread(ctx, policy).Spec.Ingress[0].Ports).To(HaveLen(2))
@@ -455,13 +436,12 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		ingress := &networkingv1.Ingress{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker-management"}}
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(ingress), ingress)).To(MatchError(apierrors.IsNotFound, "IsNotFound"))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.Management = &v1.ManagementPage{Ingress: &v1.Ingress{
 				Host: "broker.example.com", ClassName: new("nginx"), TLSSecretRef: &v1.LocalReference{Name: "web"},
 				Annotations: map[string]string{"haproxy.org/server-ssl": "chosen"},
 			}}
 		})
-		b.settle(ctx, o)
 		backend := func() networkingv1.IngressServiceBackend {
 			return *reread(ctx, ingress).Spec.Rules[0].HTTP.Paths[0].Backend.Service
 		}
@@ -485,12 +465,10 @@ var _ = Describe("The ways to a MessageBroker", func() {
 			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NetworkPolicy = &t.policy })
 			Expect(note(b.settle(ctx, o), condition.RouteReady).Reason).To(Equal(t.reason), "%+v", t.policy)
 		}
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.AdminService = &v1.AdminService{} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.AdminService = &v1.AdminService{} })
 		Expect(backend().Name).To(Equal("broker-admin"))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Management = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Management = nil })
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(ingress), ingress)).To(MatchError(apierrors.IsNotFound, "IsNotFound"))
 		Expect(note(o, condition.RouteReady)).To(Equal(metav1.Condition{}))
 		Expect(o.Status.Endpoints.External).To(BeEmpty())
@@ -499,13 +477,12 @@ var _ = Describe("The ways to a MessageBroker", func() {
 
 	It("lead to the WebSocket listener by Ingress and by Gateway, and go again", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.WebSocket = &v1.WebSocket{
 				Path: "/mqtt", Ingress: &v1.Ingress{Host: "mqtt.example.com"},
 				Gateway: &v1.Gateway{ParentRefs: []v1.GatewayReference{{Name: "public"}}},
 			}
 		})
-		b.settle(ctx, o)
 		p := b.pods.start(ctx, o)
 		b.settle(ctx, o)
 		Expect(p.listen).To(And(HaveKey("ws"), HaveKey("wss")))
@@ -539,12 +516,10 @@ var _ = Describe("The ways to a MessageBroker", func() {
 		answer(taken)
 		Expect(note(o, condition.RouteReady)).To(because(metav1.ConditionFalse, condition.NotAccepted), "the answer is about the former route")
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.WebSocket.Gateway = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.WebSocket.Gateway = nil })
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(route), route))).To(BeTrue())
 		reread(ctx, ingress)
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.WebSocket = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.WebSocket = nil })
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(ingress), ingress))).To(BeTrue())
 		Expect(note(o, condition.RouteReady)).To(Equal(metav1.Condition{}))
 	}, NodeTimeout(time.Minute))
@@ -556,10 +531,9 @@ var _ = Describe("The listeners of a MessageBroker", func() {
 		installKind(ctx, "gateway.networking.k8s.io", "TLSRoute", "tlsroutes")
 		b := newBench(api)
 		gateways := []v1.GatewayReference{{Name: "public", Namespace: "gateways"}}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.Routes = []v1.ListenerRoute{{Listener: "mqtts", ParentRefs: gateways, Hostnames: []string{"mqtt.example.com"}}, {Listener: "amqp", ParentRefs: gateways}}
 		})
-		b.settle(ctx, o)
 		tls := resource.Foreign(o, resource.TLSRouteKind, "broker-mqtts")
 		tcp := resource.Foreign(o, resource.TCPRouteKind, "broker-amqp")
 		Expect(reread(ctx, tls).Object["spec"]).To(And(HaveKeyWithValue("hostnames", []any{"mqtt.example.com"}), HaveKey("parentRefs")))
@@ -581,8 +555,7 @@ var _ = Describe("The listeners of a MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(note(o, condition.RouteReady)).To(because(metav1.ConditionTrue, condition.Routed))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Routes = s.Routes[:1] })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Routes = s.Routes[:1] })
 		Expect(apierrors.IsNotFound(api.Get(ctx, client.ObjectKeyFromObject(tcp), tcp))).To(BeTrue())
 		reread(ctx, tls)
 		o.Spec.Routes[0].Listener = "mqtt"

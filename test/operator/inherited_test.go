@@ -18,10 +18,9 @@ var _ = Describe("The objects of a MessageBroker", func() {
 	It("inherit labels and annotations, which restart nothing", func(ctx SpecContext) {
 		b := newBench(api)
 		b.Defaults.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"cluster": "east", "team": "platform"}}
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "plant"}, Annotations: map[string]string{"cost-center": "7"}}
 		})
-		b.settle(ctx, o)
 		b.pods.start(ctx, o)
 		pod := firstPod(o)
 		storageClass(ctx, "grows", true)
@@ -36,10 +35,9 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		}
 
 		before := template(ctx, o)
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "shop"}}
 		})
-		b.settle(ctx, o)
 		Expect(template(ctx, o)).To(Equal(before), "the pod goes on")
 		for _, c := range all {
 			reread(ctx, c)
@@ -48,8 +46,7 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		}
 
 		By("giving them to the template when something else restarts the pod")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "system-cluster-critical" })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "system-cluster-critical" })
 		Expect(template(ctx, o).Labels).To(HaveKeyWithValue("team", "shop"))
 
 		change(ctx, o, func(s *v1.MessageBrokerSpec) {
@@ -77,8 +74,7 @@ var _ = Describe("The objects of a MessageBroker", func() {
 
 	It("have the defaults of the operator, which restart no pod that serves", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		b.pods.start(ctx, o)
 		before := template(ctx, b.settle(ctx, o))
 
@@ -88,8 +84,7 @@ var _ = Describe("The objects of a MessageBroker", func() {
 		Expect(err).NotTo(HaveOccurred())
 		b.settle(ctx, o)
 		Expect(template(ctx, o)).To(Equal(before))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.NodeSelector = map[string]string{"disk": "hdd"} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.NodeSelector = map[string]string{"disk": "hdd"} })
 		now := template(ctx, o).Spec
 		Expect(now.ImagePullSecrets).To(ConsistOf(corev1.LocalObjectReference{Name: "registry"}))
 		Expect(now.Containers[0].Resources.Limits.Memory().String()).To(Equal("1Gi"))
@@ -100,15 +95,13 @@ var _ = Describe("The objects of a MessageBroker", func() {
 
 	It("can have another ServiceAccount, or annotations on theirs", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) {
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) {
 			s.ServiceAccount = &v1.ServiceAccount{Annotations: map[string]string{"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/broker"}}
 		})
-		b.settle(ctx, o)
 		account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: o.Namespace, Name: "broker"}}
 		Expect(reread(ctx, account).Annotations).To(HaveKeyWithValue("eks.amazonaws.com/role-arn", "arn:aws:iam::1:role/broker"))
 		Expect(template(ctx, o).Spec.ServiceAccountName).To(Equal("broker"))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.ServiceAccount = &v1.ServiceAccount{Name: "own"} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.ServiceAccount = &v1.ServiceAccount{Name: "own"} })
 		Expect(template(ctx, o).Spec.ServiceAccountName).To(Equal("own"))
 		o.Spec.ServiceAccount.Annotations = map[string]string{"a": "b"}
 		Expect(api.Update(ctx, o)).To(MatchError(ContainSubstring("annotations are for the ServiceAccount that the operator makes")))
@@ -116,8 +109,7 @@ var _ = Describe("The objects of a MessageBroker", func() {
 
 	It("are no volume for a broker that needs none", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.Ephemeral = true })
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) { s.Storage.Ephemeral = true })
 		p := b.pods.start(ctx, o)
 		b.settle(ctx, o)
 		Expect(o.Finalizers).To(BeEmpty())

@@ -205,8 +205,7 @@ var _ = Describe("Login sources", func() {
 		Expect(template(ctx, o)).To(Equal(before))
 		Expect(reread(ctx, policy).Spec.Egress).To(HaveLen(2), "names, the service")
 
-		change(ctx, o, withSources())
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, withSources())
 		Expect(reread(ctx, policy).Spec.Egress).To(BeEmpty())
 	})
 

@@ -310,8 +310,7 @@ var _ = Describe("Monitoring", func() {
 	It("reads the metrics of every broker without a list", func(ctx SpecContext) {
 		b := newBench(api)
 		b.PodMonitors = &resource.PodMonitors{Labels: map[string]string{"release": "prometheus"}, Interval: "30s", PerQueue: true}
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		p := b.pods.start(ctx, o)
 		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))

@@ -74,10 +74,9 @@ var _ = Describe("On a platform, a MessageBroker", func() {
 	It("deletes its budget on request", func(ctx SpecContext) {
 		b := newBench(api)
 		o := b.settle(ctx, newBroker(ctx, newNamespace(ctx), nil))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.PodDisruptionBudget = &v1.PodDisruptionBudget{Enabled: new(false)}
 		})
-		b.settle(ctx, o)
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), &policyv1.PodDisruptionBudget{})).To(MatchError(apierrors.IsNotFound, "not found"))
 	}, NodeTimeout(time.Minute))
 

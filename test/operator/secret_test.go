@@ -72,8 +72,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 			{[]v1.DeletionPolicy{retains, deletes, retains, deletes}, 1},
 			{[]v1.DeletionPolicy{retains, deletes, retains, retains}, 0},
 		} {
-			o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = t.policies[0] })
-			b.settle(ctx, o)
+			o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = t.policies[0] })
 			claim := bind(ctx, o, "any")
 			for i, p := range t.policies[1:] {
 				change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = p })
@@ -159,8 +158,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 	It("stay, as the volume does, with a pod that continues without its MessageBroker", func(ctx SpecContext) {
 		b := newBench(api)
 		for _, collected := range []bool{false, true} { // whether the garbage collector was first
-			o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
-			b.settle(ctx, o)
+			o := b.settleNew(ctx, func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
 			claim := bind(ctx, o, "any")
 			set := &appsv1.StatefulSet{}
 			Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
@@ -199,8 +197,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 
 	It("are put right where another client, or a former operator, wrote them", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		for _, name := range brokerSecrets {
 			s := secretOf(ctx, o, name)
 			Expect(api.Delete(ctx, s)).To(Succeed())
@@ -225,23 +222,20 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(bindingCA(ctx, n)).NotTo(BeEmpty())
 		write(ctx, n, "public", pairData(newCompany().issue("mqtt.example.com"), nil))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "public"}}
 		})
-		b.settle(ctx, o)
 		Expect(note(o, condition.CertificateReady)).To(because(metav1.ConditionTrue, condition.InUse))
 		for _, name := range brokerSecrets[1:] {
 			Expect(secretOf(ctx, o, name).Data).NotTo(HaveKey(resource.KeyCA), name)
 		}
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = nil })
 		Expect(bindingCA(ctx, n)).NotTo(BeEmpty())
 	}, NodeTimeout(time.Minute))
 
 	It("take another password to the broker when they are deleted or edited", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		p := b.pods.start(ctx, o)
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		password := func(secret string) string { return string(secretOf(ctx, o, secret).Data["password"]) }
@@ -331,8 +325,7 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 
 	It("leave a password alone that the default user was given before they were managed", func(ctx SpecContext) {
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		p := b.pods.start(ctx, o)
 		former := secretOf(ctx, o, "broker-default-user") // as a former operator left it
 		delete(former.Annotations, resource.AnnotationPassword)

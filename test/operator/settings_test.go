@@ -57,8 +57,7 @@ var _ = Describe("The settings of a MessageBroker", func() {
 		Expect(err).NotTo(HaveOccurred())
 		after := func(parameters map[string]apiextensionsv1.JSON) []object.Object {
 			GinkgoHelper()
-			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.GlobalParameters = parameters })
-			b.settle(ctx, o)
+			b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.GlobalParameters = parameters })
 			list, err := admin.Objects(ctx, "", object.KindGlobalParameter)
 			Expect(err).NotTo(HaveOccurred())
 			return list.Objects

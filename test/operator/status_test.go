@@ -85,8 +85,7 @@ var _ = Describe("The status of a MessageBroker", func() {
 		Expect(b.emitted()).To(ContainElement("Warning BrokerUnavailable pod broker-0: container broker waits: CrashLoopBackOff"))
 
 		By("hibernating and pausing")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners, s.ServiceBus, s.Replicas = nil, nil, new(int32(0)) })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Listeners, s.ServiceBus, s.Replicas = nil, nil, new(int32(0)) })
 		ended(ctx, setOf(ctx, o))
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Hibernated))
 		Expect(available(o)).To(because(metav1.ConditionFalse, condition.Hibernated))

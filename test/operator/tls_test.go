@@ -120,10 +120,9 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(o.Status.CertificateSerial).To(Equal(own))
 		Expect(note(o, condition.CertificateReady)).To(Equal(metav1.Condition{}))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "certificate"}}
 		})
-		b.settle(ctx, o)
 		Expect(readiness(o)).To(because(metav1.ConditionFalse, condition.SecretNotFound))
 		Expect(note(o, condition.CertificateReady).Message).To(ContainSubstring(`Secret "certificate" does not exist in namespace "` + n + `": create it`))
 		Expect(serial(p.listen["mqtts"])).To(Equal(own))
@@ -161,8 +160,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(o.Status.CertificateSerial).To(Equal(serialOfPair(second)))
 
 		By("taking the broker's own authority again")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = &v1.TLS{DNSNames: []string{"mqtt.example.com"}} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = &v1.TLS{DNSNames: []string{"mqtt.example.com"}} })
 		Expect(note(o, condition.CertificateReady)).To(Equal(metav1.Condition{}))
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available))
 		p.sync(ctx, o)
@@ -190,20 +188,18 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Expect(serial(p.listen["amqps"])).To(Equal(o.Status.CertificateSerial))
 
 		By("the other way round, with an admin API that users' certificates are not for")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.TLS = &v1.TLS{SecretRef: &v1.LocalReference{Name: "public"}, Listeners: []v1.ListenerCertificate{{Listener: "https"}, {Listener: "amqps"}}}
 		})
-		b.settle(ctx, o)
 		p = b.pods.restart(ctx, o, p)
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 		Expect(serial(p.listen["mqtts"])).To(Equal(serialOfPair(outside)))
 		Expect(serial(p.listen["amqps"])).NotTo(Equal(serialOfPair(outside)))
 
 		By("keeping the certificate in use when the Secret goes")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.TLS = &v1.TLS{Listeners: []v1.ListenerCertificate{{Listener: "https", SecretRef: &v1.LocalReference{Name: "public"}}}}
 		})
-		b.settle(ctx, o)
 		p = b.pods.restart(ctx, o, p)
 		Expect(api.Delete(ctx, secretOf(ctx, o, "public"))).To(Succeed())
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
@@ -281,8 +277,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		Eventually(func() string { return serial(p.listen["mqtts"]) }).Should(Equal(serialOfPair(issued)))
 
 		By("reporting that the issuer has not signed the current request")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS.DNSNames = []string{"mqtt.example.com", "*.example.org"} })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS.DNSNames = []string{"mqtt.example.com", "*.example.org"} })
 		Expect(note(o, condition.CertificateReady)).To(because(metav1.ConditionFalse, condition.IssuerPending))
 		Expect(note(o, condition.CertificateReady).Message).To(ContainSubstring("; the present one is not for *.example.org: look at"))
 		Expect(readiness(o)).To(because(metav1.ConditionTrue, condition.Available), "the former one is in use")
@@ -297,8 +292,7 @@ var _ = Describe("The certificate of a MessageBroker", func() {
 		b.settle(ctx, o)
 		Expect(note(o, condition.CertificateReady).Message).To(ContainSubstring(`; the present one is of ClusterIssuer "former"`))
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = nil })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.TLS = nil })
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(asked), asked)).To(MatchError(ContainSubstring("not found")))
 	}, NodeTimeout(2*time.Minute))
 

@@ -77,8 +77,7 @@ var _ = Describe("An operator with another image for brokers", func() {
 		b := newBench(api)
 		start := func(edit func(*v1.MessageBrokerSpec)) *v1.MessageBroker {
 			GinkgoHelper()
-			o := newBroker(ctx, newNamespace(ctx), edit)
-			b.settle(ctx, o)
+			o := b.settleNew(ctx, edit)
 			b.pods.start(ctx, o)
 			Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
 			return o
@@ -116,13 +115,11 @@ var _ = Describe("An operator with another image for brokers", func() {
 		Expect(note(second, condition.UpgradeAvailable)).To(Equal(metav1.Condition{}))
 
 		By("upgrading one whose owner names the image")
-		change(ctx, stays, func(s *v1.MessageBrokerSpec) { s.Image = "broker:next" })
-		b.settle(ctx, stays)
+		b.settleChange(ctx, stays, func(s *v1.MessageBrokerSpec) { s.Image = "broker:next" })
 		Expect(imageOf(ctx, stays)).To(Equal("broker:next"))
 		rolled(ctx, stays)
 		b.settle(ctx, stays)
-		change(ctx, stays, func(s *v1.MessageBrokerSpec) { s.Image = "" })
-		b.settle(ctx, stays)
+		b.settleChange(ctx, stays, func(s *v1.MessageBrokerSpec) { s.Image = "" })
 		Expect(imageOf(ctx, stays)).To(Equal("broker:next"))
 		Expect(note(stays, condition.UpgradeAvailable)).To(Equal(metav1.Condition{}))
 	}, NodeTimeout(time.Minute))
@@ -151,18 +148,14 @@ var _ = Describe("An operator with another image for brokers", func() {
 		b.Image = "broker:next"
 		b.settle(ctx, fresh)
 		Expect(imageOf(ctx, fresh)).To(Equal("broker:next"), "the operator was installed with a wrong one")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:typo" })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:typo" })
 		Expect(imageOf(ctx, o)).To(Equal("broker:typo"))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "" })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "" })
 		Expect(imageOf(ctx, o)).To(Equal("broker:test"), "as before the change")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:other" })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "broker:other" })
 		rolled(ctx, o)
 		b.settle(ctx, o)
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "" })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Image = "" })
 		Expect(imageOf(ctx, o)).To(Equal("broker:other"), "an older version might not read its data")
 		Expect(note(o, condition.UpgradeAvailable)).To(because(metav1.ConditionTrue, condition.OwnerDecides))
 	}, NodeTimeout(time.Minute))
@@ -170,8 +163,7 @@ var _ = Describe("An operator with another image for brokers", func() {
 	It("restarts none whose StatefulSet is made anew for a larger volume, or deleted", Label("long"), func(ctx SpecContext) {
 		storageClass(ctx, "grows", true)
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		b.pods.start(ctx, o)
 		claim := bind(ctx, o, "grows")
 		b.settle(ctx, o)
@@ -185,13 +177,11 @@ var _ = Describe("An operator with another image for brokers", func() {
 
 		b = newBenchOn(api, b.pods)
 		b.Image = "broker:next"
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.InheritedMetadata = &v1.InheritedMetadata{Labels: map[string]string{"team": "plant"}}
 		})
-		b.settle(ctx, o)
 		Expect(template(ctx, o)).To(Equal(before))
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
 		orphaned(ctx, o)
 		failing := newBenchOn(interceptor.NewClient(api, interceptor.Funcs{
 			Apply: func(ctx context.Context, c client.WithWatch, a runtime.ApplyConfiguration, options ...client.ApplyOption) error {
@@ -217,8 +207,7 @@ var _ = Describe("An operator with another image for brokers", func() {
 
 		By("keeping the image also of one that has no pod")
 		Expect(api.Delete(ctx, firstPod(o), client.GracePeriodSeconds(0))).To(Succeed())
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Replicas = new(int32(0)) })
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 		Expect(api.Delete(ctx, set)).To(Succeed())
 		b.settle(ctx, o)
@@ -230,8 +219,7 @@ var _ = Describe("An operator with another image for brokers", func() {
 	It("leaves the users of pods to OpenShift", func(ctx SpecContext) {
 		b := newBench(api)
 		b.OpenShift = true
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		c := template(ctx, o).Spec.SecurityContext
 		Expect(c.RunAsNonRoot).To(HaveValue(BeTrue()))
 		Expect([]*int64{c.RunAsUser, c.RunAsGroup, c.FSGroup}).To(HaveEach(BeNil()))

@@ -71,8 +71,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 	It("grows without a restart, whenever the growing is interrupted", func(ctx SpecContext) {
 		storageClass(ctx, "expands", true)
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		b.pods.start(ctx, o)
 		claim := bind(ctx, o, "expands")
 		Expect(readiness(b.settle(ctx, o))).To(because(metav1.ConditionTrue, condition.Available))
@@ -81,8 +80,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 		template := set.Spec.Template.DeepCopy()
 
-		change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
-		b.settle(ctx, o)
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse("20Gi") })
 		Expect(requested(reread(ctx, claim))).To(Equal("20Gi"))
 		Expect(note(o, condition.StorageExpanding)).To(because(metav1.ConditionTrue, condition.Expanding))
 		Expect(note(o, condition.StorageExpanding).Message).To(Equal("the volume has 10Gi and grows to 20Gi"))
@@ -146,15 +144,13 @@ var _ = Describe("The volume of a MessageBroker", func() {
 	It("that cannot grow is reported, and the rest goes on", func(ctx SpecContext) {
 		storageClass(ctx, "fixed", false)
 		b := newBench(api)
-		o := newBroker(ctx, newNamespace(ctx), nil)
-		b.settle(ctx, o)
+		o := b.settleNew(ctx, nil)
 		b.pods.start(ctx, o)
 		claim := bind(ctx, o, "fixed")
-		change(ctx, o, func(s *v1.MessageBrokerSpec) {
+		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) {
 			s.Storage.Size = apiresource.MustParse("20Gi")
 			s.PriorityClassName = "high"
 		})
-		b.settle(ctx, o)
 		set := &appsv1.StatefulSet{}
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 		ready(ctx, set)
@@ -209,8 +205,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		b := newBench(api)
 		size := func(o *v1.MessageBroker, text string) {
 			GinkgoHelper()
-			change(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse(text) })
-			b.settle(ctx, o)
+			b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Storage.Size = apiresource.MustParse(text) })
 			set := &appsv1.StatefulSet{}
 			Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
 			if set.DeletionTimestamp != nil {
@@ -223,8 +218,7 @@ var _ = Describe("The volume of a MessageBroker", func() {
 		}
 		start := func(class string) (*v1.MessageBroker, *corev1.PersistentVolumeClaim) {
 			GinkgoHelper()
-			o := newBroker(ctx, newNamespace(ctx), nil)
-			b.settle(ctx, o)
+			o := b.settleNew(ctx, nil)
 			b.pods.start(ctx, o)
 			return o, bind(ctx, o, class)
 		}
