@@ -105,10 +105,8 @@ func (c *concurrent) live(l *life, stop <-chan struct{}) {
 					c.ends(l, err)
 					return
 				}
-				select {
-				case <-consuming:
+				if isClosed(consuming) {
 					return
-				default:
 				}
 			}
 		})
@@ -167,10 +165,8 @@ func (c *concurrent) publish(l *life, rng *rand.Rand, i int, stop <-chan struct{
 	}
 	defer p.close()
 	for {
-		select {
-		case <-stop:
+		if isClosed(stop) {
 			return nil
-		default:
 		}
 		c.mu.Lock()
 		m := messageID{i, c.sent[i]}
@@ -234,10 +230,8 @@ func (c *concurrent) consume(l *life, rng *rand.Rand, i int, stop <-chan struct{
 		by.close()
 	}()
 	for turns := 1 + rng.IntN(200); turns > 0; turns-- {
-		select {
-		case <-stop:
+		if isClosed(stop) {
 			return nil // the queue is empty
-		default:
 		}
 		body, settle, err := by.next()
 		if err != nil {
@@ -373,5 +367,14 @@ func (c *concurrent) drained(l *life) error {
 func (c *concurrent) count(a *account) {
 	if c.made {
 		a.queues[c.name] = tally{0, len(c.kept)} // their acknowledgements may not be durable yet
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }

@@ -44,10 +44,8 @@ func (d *delay) work(l *life, stop <-chan struct{}) (err error) {
 			return err
 		}
 		for range d.rng.IntN(30) {
-			select {
-			case <-stop:
+			if isClosed(stop) {
 				return d.look()
-			default:
 			}
 			if err := d.postpone(); err != nil {
 				return err

@@ -57,10 +57,8 @@ func (h *host) work(l *life, stop <-chan struct{}) error {
 		if err != nil {
 			return err
 		}
-		select {
-		case <-stop:
+		if isClosed(stop) {
 			return nil
-		default:
 		}
 		if err := h.remove(l); err != nil {
 			return err
@@ -158,10 +156,8 @@ func (h *host) use(c *hostClients, stop <-chan struct{}) error {
 		return err
 	}
 	for range h.rng.IntN(40) {
-		select {
-		case <-stop:
+		if isClosed(stop) {
 			return nil
-		default:
 		}
 		next := h.now
 		var err error

@@ -75,10 +75,8 @@ func (m *manage) work(l *life, stop <-chan struct{}) error {
 			return err
 		}
 		for range 1 + m.rng.IntN(20) {
-			select {
-			case <-stop:
+			if isClosed(stop) {
 				return nil
-			default:
 			}
 			if err := m.step(l); err != nil {
 				return err

@@ -81,10 +81,8 @@ func (q *queue) work(l *life, stop <-chan struct{}) (err error) {
 	}
 	q.known = q.life
 	for {
-		select {
-		case <-stop:
+		if isClosed(stop) {
 			return q.giveBack()
-		default:
 		}
 		if err := q.step(); err != nil {
 			return err

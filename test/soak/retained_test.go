@@ -56,10 +56,8 @@ func (r *retained) work(l *life, stop <-chan struct{}) error {
 			return err
 		}
 		for range r.rng.IntN(60) {
-			select {
-			case <-stop:
+			if isClosed(stop) {
 				return r.compare(m)
-			default:
 			}
 			if err := r.publish(m); err != nil {
 				return err

@@ -86,10 +86,8 @@ func (s *session) work(l *life, stop <-chan struct{}) (err error) {
 			return err
 		}
 		for range s.rng.IntN(30) {
-			select {
-			case <-stop:
+			if isClosed(stop) {
 				return s.rest()
-			default:
 			}
 			if err := s.step(); err != nil {
 				return err

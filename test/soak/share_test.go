@@ -45,10 +45,8 @@ func (s *share) live(l *life, stop <-chan struct{}) {
 			s.left(l, err)
 			return
 		}
-		select {
-		case <-stop:
+		if isClosed(stop) {
 			return
-		default:
 		}
 		for id := range uint16(1 + s.rng.IntN(40)) {
 			s.open[id+1] = s.next

@@ -82,10 +82,8 @@ func (t *transactions) work(l *life, stop <-chan struct{}) (err error) {
 	}
 	defer by.close()
 	for {
-		select {
-		case <-stop:
+		if isClosed(stop) {
 			return nil
-		default:
 		}
 		if err := t.transact(by); err != nil {
 			return err

@@ -81,10 +81,8 @@ func (w *will) work(l *life, stop <-chan struct{}) error {
 			return err
 		}
 		for range w.rng.IntN(20) {
-			select {
-			case <-stop:
+			if isClosed(stop) {
 				return w.rest()
-			default:
 			}
 			if err := w.step(&w.clients[w.rng.IntN(len(w.clients))]); err != nil {
 				return err

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
 
@@ -171,10 +172,8 @@ func (o *operator) calm(ctx context.Context) error {
 			return nil
 		}
 		before = writes
-		select {
-		case <-time.After(while):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := poll.Sleep(ctx, while); err != nil {
+			return err
 		}
 	}
 }

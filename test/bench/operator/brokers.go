@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // brokers measures many brokers at once, first all of them well, then with one that takes connections and sends nothing.
@@ -81,22 +83,14 @@ func (b *bench) round(ctx context.Context, names []string, prefix string, answer
 // quiet measures the operator beside a broker that does not answer, once every status reports that.
 func (b *bench) quiet(ctx context.Context, op *operator) error {
 	const settle = 30 * time.Second
-	pause := func() error {
-		select {
-		case <-time.After(settle):
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	if err := pause(); err != nil {
+	if err := poll.Sleep(ctx, settle); err != nil {
 		return err
 	}
 	before, err := op.calls()
 	if err != nil {
 		return err
 	}
-	if err := pause(); err != nil {
+	if err := poll.Sleep(ctx, settle); err != nil {
 		return err
 	}
 	after, err := op.calls()

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // place names an object of the bench.
@@ -125,10 +126,8 @@ func idle(ctx context.Context, b *bench, op *operator) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case <-time.After(time.Minute):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := poll.Sleep(ctx, time.Minute); err != nil {
+		return err
 	}
 	after, err := op.calls()
 	writes := 0

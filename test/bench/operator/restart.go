@@ -18,6 +18,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 // restart measures a start of the operator over objects of which none changed: half of them queues, half bindings. An
@@ -122,10 +123,8 @@ func (b *bench) settled(ctx context.Context, ns string, n int) error {
 			if !apierrors.IsNotFound(err) {
 				return err
 			}
-			select {
-			case <-time.After(200 * time.Millisecond):
-			case <-ctx.Done():
-				return ctx.Err()
+			if err := poll.Sleep(ctx, 200*time.Millisecond); err != nil {
+				return err
 			}
 		}
 	}
@@ -165,10 +164,8 @@ func (b *bench) startOver(ctx context.Context, p *broker, ns string, o options) 
 		return err
 	}
 	const settle = 45 * time.Second // the digests are compared and the queues read once more
-	select {
-	case <-time.After(settle):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := poll.Sleep(ctx, settle); err != nil {
+		return err
 	}
 	calls, err := op.calls()
 	if err != nil {

@@ -15,13 +15,7 @@ import (
 // transactions do; consumers take them and give them back; the queue is restored from a snapshot. A browser that joins sees
 // all ready messages in order, then the new ones, and nothing twice.
 func TestBrowsingAgainstModel(t *testing.T) {
-	first := seed.Logged(t)
-	for round := range seed.Rounds[uint64](8) {
-		newLibrary(t, rand.New(rand.NewPCG(first, round))).play()
-		if t.Failed() {
-			t.Fatalf("seed %d round %d", first, round)
-		}
-	}
+	playRounds(t, seed.Rounds[uint64](8), func(r *rand.Rand, _ uint64) { newLibrary(t, r).play() })
 }
 
 // library is a queue with consumers and browsers, and its expected contents.

@@ -11,13 +11,7 @@ import (
 // TestGroupsAgainstModel plays random operations on a queue with groups, and checks that no two consumers have messages of
 // one group at a time, that none is given before one of its group that waits, and that nothing waits that may be given.
 func TestGroupsAgainstModel(t *testing.T) {
-	first := seed.Logged(t)
-	for round := range seed.Rounds[uint64](12) {
-		newGrouper(t, rand.New(rand.NewPCG(first, round))).play()
-		if t.Failed() {
-			t.Fatalf("seed %d round %d", first, round)
-		}
-	}
+	playRounds(t, seed.Rounds[uint64](12), func(r *rand.Rand, _ uint64) { newGrouper(t, r).play() })
 }
 
 type grouper struct {

@@ -11,13 +11,7 @@ import (
 // TestLastValuesAgainstModel plays random operations on a queue of last values, and compares the ready messages with the
 // newest message of each key that is not finished, both in the queue and in one restored from a snapshot and the log.
 func TestLastValuesAgainstModel(t *testing.T) {
-	seed := seed.Logged(t)
-	for round := range uint64(8) {
-		lastValues(t, rand.New(rand.NewPCG(seed, round)))
-		if t.Failed() {
-			t.Fatalf("seed %d round %d", seed, round)
-		}
-	}
+	playRounds(t, 8, func(r *rand.Rand, _ uint64) { lastValues(t, r) })
 }
 
 func lastValues(t *testing.T, r *rand.Rand) {

@@ -197,15 +197,20 @@ func (s *stage) show() {
 	fmt.Fprintf(&s.out, "ready=%d unacked=%d bytes=%d\n", s.queue.Ready(), s.queue.Unacked(), s.queue.Bytes())
 }
 
-// TestAgainstModel plays random operations on a queue and on a naive model of it, and compares each consumer's deliveries.
-func TestAgainstModel(t *testing.T) {
+// playRounds plays each round with its own generator, until a round fails.
+func playRounds(t *testing.T, rounds uint64, play func(r *rand.Rand, round uint64)) {
 	first := seed.Logged(t)
-	for round := range seed.Rounds[uint64](200) {
-		compare(t, rand.New(rand.NewPCG(first, round)))
+	for round := range rounds {
+		play(rand.New(rand.NewPCG(first, round)), round)
 		if t.Failed() {
 			t.Fatalf("seed %d round %d", first, round)
 		}
 	}
+}
+
+// TestAgainstModel plays random operations on a queue and on a naive model of it, and compares each consumer's deliveries.
+func TestAgainstModel(t *testing.T) {
+	playRounds(t, seed.Rounds[uint64](200), func(r *rand.Rand, _ uint64) { compare(t, r) })
 }
 
 // model is the plainest queue that requeues to the original place: a sorted list of IDs.

@@ -13,13 +13,7 @@ import (
 // after each step that no consumer got an item twice, or one that it does not select or has refused, that deliveries that
 // are not returned come in order, and that no item waits while a consumer with capacity selects it.
 func TestSelectingAgainstModel(t *testing.T) {
-	first := seed.Logged(t)
-	for round := range seed.Rounds[uint64](20) {
-		newChooser(t, rand.New(rand.NewPCG(first, round))).play()
-		if t.Failed() {
-			t.Fatalf("seed %d round %d", first, round)
-		}
-	}
+	playRounds(t, seed.Rounds[uint64](20), func(r *rand.Rand, _ uint64) { newChooser(t, r).play() })
 }
 
 type chooser struct {

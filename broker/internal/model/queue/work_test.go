@@ -15,13 +15,7 @@ import (
 // TestWorkAgainstModel plays random operations on a work queue. After each one it compares the state of every item with a model, and
 // with a replica that has only seen what goes to the log.
 func TestWorkAgainstModel(t *testing.T) {
-	first := seed.Logged(t)
-	for round := range seed.Rounds[uint64](8) {
-		newWorkshop(t, rand.New(rand.NewPCG(first, round)), round%2 == 1).play()
-		if t.Failed() {
-			t.Fatalf("seed %d round %d", first, round)
-		}
-	}
+	playRounds(t, seed.Rounds[uint64](8), func(r *rand.Rand, round uint64) { newWorkshop(t, r, round%2 == 1).play() })
 }
 
 const modelLock, modelRetryMin, modelRetryMax, modelGroups = 100, 20, 70, 5

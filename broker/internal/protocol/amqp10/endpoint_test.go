@@ -53,6 +53,16 @@ func defaults() config.Config {
 	return c
 }
 
+// startWithQueues starts a broker with the default configuration, and declares queues without arguments.
+func startWithQueues(t testing.TB, names ...string) *broker {
+	t.Helper()
+	b := start(t, defaults())
+	for _, name := range names {
+		b.queue(name, nil)
+	}
+	return b
+}
+
 func start(t testing.TB, c config.Config) *broker {
 	t.Helper()
 	return startOn(t, c, vfs.NewMemory())
@@ -461,8 +471,7 @@ func TestPublishAndConsume(t *testing.T) {
 	for _, durable := range []bool{false, true} {
 		for _, settled := range []bool{false, true} {
 			t.Run(fmt.Sprintf("durable=%t,settled=%t", durable, settled), func(t *testing.T) {
-				b := start(t, defaults())
-				b.queue("orders", nil)
+				b := startWithQueues(t, "orders")
 				_, s := b.client()
 				mode := amqp.SenderSettleModeUnsettled
 				if settled {

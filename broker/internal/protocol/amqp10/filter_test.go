@@ -26,8 +26,7 @@ const (
 
 // TestPropertyFilters: a receiver gets the messages that meet all entries of its filters, and its selector, if it has one.
 func TestPropertyFilters(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	paint(t, s, "/queues/q", "red", "blue", "red", "green", "$cash", "&co", "redder")
 	for _, x := range []struct {
@@ -56,8 +55,7 @@ func TestPropertyFilters(t *testing.T) {
 
 // TestPropertyFiltersMatchNothing: a property that is missing, or is of another type, is not equal to anything.
 func TestPropertyFiltersMatchNothing(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	paint(t, s, "/queues/q", "red")
 	none := [][]amqp.LinkFilter{
@@ -82,8 +80,7 @@ func TestPropertyFiltersMatchNothing(t *testing.T) {
 
 // TestFiltersRefused: an error is reported when the link attaches.
 func TestFiltersRefused(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	for want, f := range map[string][]amqp.LinkFilter{
 		"no field of the section properties":      filters(propertiesFilter, map[string]any{"color": "red"}),
@@ -127,8 +124,7 @@ func TestBindingFilters(t *testing.T) {
 // TestNoLocal: a subscription does not get the messages that its own connection publishes; where that cannot be known, the filter is not in
 // the answer.
 func TestNoLocal(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	conn, s := b.client()
 	_, other := b.client()
 	noLocal := filters("apache.org:no-local-filter:list", []any{})

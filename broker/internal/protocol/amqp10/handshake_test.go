@@ -132,8 +132,7 @@ func TestSASLScram(t *testing.T) {
 
 // TestSASLAnonymous: while there is no user, a client on this machine needs no name.
 func TestSASLAnonymous(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.clientWith(&amqp.ConnOptions{SASLType: amqp.SASLTypeAnonymous()})
 	check(t, must(s.NewSender(soon(t), "/queues/q", nil)).Send(soon(t), amqp.NewMessage(nil), nil))
 	_, s = b.clientWith(nil) // and no SASL at all

@@ -53,8 +53,7 @@ func selecting(selector string) *frame.Attach {
 // TestHostile: malformed input is reported on the narrowest scope, takes no memory to speak of, and everything else continues.
 // 1 §1.2, 1 §1.4, 1 §1.5, 2 §2.7, 2 §2.8.13, 2 §2.8.14, 2 §2.8.15/frame-size-too-small, 2 §2.8.15/resource-limit-exceeded
 func TestHostile(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	transfer := func(p *peer, payload []byte) {
 		p.raw(0, append(composite(0x14, handle5, []byte{0x43}, []byte{0xa0, 1, 't'}), payload...))
 	}

@@ -18,8 +18,7 @@ import (
 // TestSessionErrors: errors that end the session, and leave the connection as it is.
 // 2 §2.5.4, 2 §2.7.8, 2 §2.8.15/invalid-field, 2 §2.8.17/handle-in-use, 2 §2.8.17/unattached-handle
 func TestSessionErrors(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	for name, x := range map[string]struct {
 		send      func(*peer)
 		condition frame.Condition
@@ -63,8 +62,7 @@ func TestSessionErrors(t *testing.T) {
 // TestWindowViolation: the broker widens the window as it reads, so that a peer has to send very much at once to overrun it.
 // 2 §2.5.6, 2 §2.8.17/window-violation
 func TestWindowViolation(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	p := b.open()
 	p.sender(1, "/queues/q")
 	p.send(0, &frame.Transfer{Handle: 1, DeliveryID: frame.Some[uint32](0), DeliveryTag: []byte("t"), More: true})
@@ -99,9 +97,7 @@ func TestWindowViolation(t *testing.T) {
 // TestRefusedLinks: an attach that cannot be is answered with one without a terminus, and a detach that says why.
 // 2 §2.6.3, 2 §2.8.15/not-found
 func TestRefusedLinks(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
-	b.queue("locked", nil)
+	b := startWithQueues(t, "q", "locked")
 	source := func(s frame.Source) frame.Attach { return frame.Attach{Role: frame.Receiver, Source: &s} }
 	target := func(s frame.Target) frame.Attach { return frame.Attach{Role: frame.Sender, Target: &s} }
 	address := func(a string) frame.Attach { return target(frame.Target{Address: a}) }
@@ -153,8 +149,7 @@ func TestRefusedLinks(t *testing.T) {
 // TestLinkErrors: errors that detach the link, and leave the session as it is.
 // 2 §2.6.5, 2 §2.7.7, 2 §2.8.11, 2 §2.8.14, 2 §2.8.15/resource-limit-exceeded, 2 §2.8.18/transfer-limit-exceeded, 2 §2.8.18/message-size-exceeded, 4 §4.5.8/unknown-id
 func TestLinkErrors(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	user := (&frame.Properties{UserID: []byte("somebody")}).Append(nil)
 	for name, x := range map[string]struct {
 		send      func(*peer)
@@ -237,8 +232,7 @@ func (p *peer) flood(handle uint32, n int) {
 
 // TestOutcomesOfTransfers: the outcomes that a sender gets, in ranges. 2 §2.6.12, 2 §2.7.6, 3 §3.4.2, 3 §3.4.3, 3 §3.4.4
 func TestOutcomesOfTransfers(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	full := object.Arguments{"x-max-length": 2, "x-overflow": "reject-publish"}
 	b.queue("full", full)
 	b.apply(object.KindQueue, "/", "transient", object.QueueSpec{Arguments: full})
@@ -302,8 +296,7 @@ func TestOutcomesOfTransfers(t *testing.T) {
 
 // TestMultiFrame: messages larger than frames, both ways, and one that is aborted. 2 §2.6.14, 2 §2.7.5
 func TestMultiFrame(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	p := b.open()
 	p.sender(1, "/queues/q")
 	p.send(0, &frame.Transfer{Handle: 1, DeliveryID: frame.Some[uint32](0), DeliveryTag: []byte("a"), More: true, Payload: data("gone")[:3]})
@@ -343,8 +336,7 @@ func TestMultiFrame(t *testing.T) {
 // TestOutgoingWindow: no more frames are sent than the peer takes, whatever the credit, and deliveries continue where they
 // stopped. 2 §2.5.6
 func TestOutgoingWindow(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
 	for i := range 20 {
@@ -416,8 +408,7 @@ func expectFlowOrNone(p *peer) *frame.Flow {
 
 // TestCreditAndDrain: a receiver gets as many messages as it has credit for; drained credit comes back as used. 2 §2.6.7, 2 §2.6.10, 2 §2.7.4
 func TestCreditAndDrain(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
 	for range 5 {
@@ -492,8 +483,7 @@ func TestAnnotationsOutliveRestart(t *testing.T) {
 
 // TestOutcomesOfDeliveries: a receiver's outcomes, and their effects on the queue. 3 §3.4, 3 §3.4.5, 3 §3.2.1
 func TestOutcomesOfDeliveries(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("dead", nil)
+	b := startWithQueues(t, "dead")
 	b.queue("q", object.Arguments{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
@@ -572,8 +562,7 @@ func TestUndeliverableHere(t *testing.T) {
 // TestLostReceiversCount: a message whose receivers fail is dead-lettered when it came back more often than its queue allows. A link that
 // is detached has not failed. 3 §3.2.1
 func TestLostReceiversCount(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("dead", nil)
+	b := startWithQueues(t, "dead")
 	_, s := b.client()
 	for name, x := range map[string]struct {
 		end    func(*peer)
@@ -613,8 +602,7 @@ func TestLostReceiversCount(t *testing.T) {
 
 // TestReceiverSettlesSecond: the broker settles deliveries whose outcome the receiver sends. 2 §2.8.3
 func TestReceiverSettlesSecond(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
 	mode := amqp.ReceiverSettleModeSecond
@@ -646,8 +634,7 @@ func TestReceiverSettlesSecond(t *testing.T) {
 // TestUnsettledIsRequeued: a message that a link held is in its queue again, in its place, when the link is closed, or the session or the
 // connection ends. 2 §2.6.5, 2 §2.6.6, 2 §2.5.4
 func TestUnsettledIsRequeued(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
 	for i := range 4 {
@@ -683,8 +670,7 @@ func TestUnsettledIsRequeued(t *testing.T) {
 
 // TestStolenLink: a link that is attached again ends where it was. 2 §2.6.1, 2 §2.8.18/stolen
 func TestStolenLink(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	p := b.open()
 	p.sender(1, "/queues/q")
 	p.send(0, &frame.Attach{Name: "s1", Handle: 2, Role: frame.Sender, InitialDeliveryCount: frame.Some[uint32](0), Target: &frame.Target{Address: "/queues/q", ExpiryPolicy: frame.ExpireSessionEnd}})
@@ -703,9 +689,7 @@ func TestStolenLink(t *testing.T) {
 
 // TestQueueDeleted: links from it and to it end. 2 §2.8.15/resource-deleted
 func TestQueueDeleted(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
-	b.queue("other", nil)
+	b := startWithQueues(t, "q", "other")
 	attached := map[string]func(*peer) *frame.Attach{
 		"receiver": func(p *peer) *frame.Attach { return p.receiver(1, "/queues/q") },
 		"sender":   func(p *peer) *frame.Attach { return p.sender(1, "/queues/q") },
@@ -752,8 +736,7 @@ func TestExchangeDeleted(t *testing.T) {
 
 // TestMaxMessageSize: a receiver is not sent a message above its limit. 2 §2.7.3, 2 §2.8.18/message-size-exceeded
 func TestMaxMessageSize(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
 	check(t, sender.Send(soon(t), amqp.NewMessage([]byte("small")), nil))
@@ -772,8 +755,7 @@ func TestMaxMessageSize(t *testing.T) {
 
 // TestExpiry: ttl and absolute-expiry-time end a message's life, and a consumer gets the remaining time. 3 §3.2.1, 3 §3.2.4
 func TestExpiry(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("dead", nil)
+	b := startWithQueues(t, "dead")
 	b.queue("q", object.Arguments{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
@@ -847,8 +829,7 @@ func TestReceiversMakeRoom(t *testing.T) {
 
 // TestRecoveredDefaultOutcome: a source keeps its default-outcome when later frames have overwritten the read buffer.
 func TestRecoveredDefaultOutcome(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	b.publish("/queues/q", "held")
 	want := (&frame.Modified{DeliveryFailed: true}).State()
 	p := b.as("c")

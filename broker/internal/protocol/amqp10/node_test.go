@@ -104,9 +104,7 @@ func TestAnonymousTerminus(t *testing.T) {
 
 // TestMoreKeys: the annotation x-cc names further keys.
 func TestMoreKeys(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("a", nil)
-	b.queue("b", nil)
+	b := startWithQueues(t, "a", "b")
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/a", nil))
 	check(t, sender.Send(soon(t), &amqp.Message{Annotations: amqp.Annotations{"x-cc": []any{"a", "b", "none"}}, Data: [][]byte{nil}}, nil))
@@ -119,8 +117,7 @@ func TestMoreKeys(t *testing.T) {
 
 // TestHeadersExchange: a headers exchange compares application properties and annotations.
 func TestHeadersExchange(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	s := object.BindingSpec{Source: "amq.headers", DestinationType: object.DestinationQueue, Destination: "q", Arguments: object.Arguments{"x-match": "all", "color": "red", "size": int64(3)}}
 	b.apply(object.KindBinding, "/", s.Name(), s)
 	_, session := b.client()
@@ -242,9 +239,7 @@ func TestUnsubscribe(t *testing.T) {
 
 // TestPermissions: links need the same permissions as the other protocols. 3 §3.2.4, 2 §2.8.15/unauthorized-access
 func TestPermissions(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("mine", nil)
-	b.queue("yours", nil)
+	b := startWithQueues(t, "mine", "yours")
 	b.user("ann", "secret", object.PermissionSpec{Configure: "^mine", Write: "^(mine|amq.default)", Read: "^mine"})
 	_, s := b.clientWith(&amqp.ConnOptions{SASLType: amqp.SASLTypePlain("ann", "secret")})
 	for address, allowed := range map[string]bool{"/queues/mine": true, "/queues/yours": false, "/queue/mine-too": true, "/queue/not-mine": false, "/topic/a": false} {

@@ -17,8 +17,7 @@ func TestPanicEndsTheConnection(t *testing.T) {
 		"writer": func(c *panics.Conn) { c.PanicInWrite.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := start(t, defaults())
-			b.queue("q", nil)
+			b := startWithQueues(t, "q")
 			client, server := panics.Pair(t)
 			check(t, client.SetDeadline(time.Now().Add(waitTimeout)))
 			go b.serve(server) // ends with the connection

@@ -24,8 +24,7 @@ func (b *broker) as(container string) *peer {
 
 // TestContainersWithoutAnID: two connections without a container-id do not take one another's links.
 func TestContainersWithoutAnID(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	first, second := b.as(""), b.as("")
 	first.sender(1, "/queues/q")
 	second.sender(1, "/queues/q")
@@ -154,8 +153,7 @@ func bodyOf(t testing.TB, message []byte) string {
 
 // TestResumeReceiver goes through the cases that there are where the broker sends. 2 §2.6.13
 func TestResumeReceiver(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	b.publish("/queues/q", "zero", "one", "two", "three", "four", "five", "six")
 	p := b.as("resuming")
 	reply := p.attachTo("r", 0, lasting("/queues/q"), true, nil)
@@ -237,8 +235,7 @@ func TestResumeReceiver(t *testing.T) {
 
 // TestIncompleteMap: a receiver that could not name all deliveries gets nothing new before it is attached again. 2 §2.7.3
 func TestIncompleteMap(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	b.publish("/queues/q", "zero", "one", "two")
 	p := b.as("resuming")
 	p.attachTo("r", 0, lasting("/queues/q"), false, nil)
@@ -272,8 +269,7 @@ func TestIncompleteMap(t *testing.T) {
 
 // TestMapLargerThanFrame: the broker names as many deliveries as fit, those of the receiver first.
 func TestMapLargerThanFrame(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	var bodies []string
 	for i := range 100 {
 		bodies = append(bodies, fmt.Sprint(i))
@@ -300,8 +296,7 @@ func TestMapLargerThanFrame(t *testing.T) {
 
 // TestReattach: in its session, a detached link continues: its deliveries have their ids still. 2 §2.6.5
 func TestReattach(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	b.publish("/queues/q", "zero", "one", "two", "three")
 	p := b.as("resuming")
 	source := &frame.Source{Address: "/queues/q", ExpiryPolicy: frame.ExpireSessionEnd}
@@ -358,8 +353,7 @@ func TestExpiryPolicies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := start(t, defaults())
-			b.queue("q", nil)
+			b := startWithQueues(t, "q")
 			b.publish("/queues/q", "x")
 			p := b.as("c")
 			source := x.source
@@ -408,8 +402,7 @@ func TestNeverExpires(t *testing.T) {
 // TestStolenByAnotherConnection: a client whose connection hangs has its links back at once. Another user that says it is the
 // same container has links of its own. 2 §2.6.1
 func TestStolenByAnotherConnection(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	b.publish("/queues/q", "zero", "one")
 	b.user("ann", "secret", everything)
 	b.user("bob", "secret", everything)
@@ -477,8 +470,7 @@ func TestStealFromUnresponsive(t *testing.T) {
 
 // TestMutualSteal: two connections that take one another's links at the same time both get on.
 func TestMutualSteal(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	p, o := b.as("c"), b.as("c")
 	p.sender(0, "/queues/q")
 	o.sender(1, "/queues/q")
@@ -666,8 +658,7 @@ func TestResumePart(t *testing.T) {
 		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := start(t, defaults())
-			b.queue("q", nil)
+			b := startWithQueues(t, "q")
 			attach := func(p *peer, unsettled frame.Map) *frame.Attach {
 				a := &frame.Attach{Name: "s", Role: frame.Sender, Unsettled: unsettled, Target: &frame.Target{Address: "/queues/q", ExpiryPolicy: frame.ExpireConnectionClose, Timeout: 60}}
 				if x.second {
@@ -708,8 +699,7 @@ func TestResumePart(t *testing.T) {
 
 // TestWrongMaps: bad input, each reported on its link or session.
 func TestWrongMaps(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	tag := []byte("t")
 	for name, x := range map[string]struct {
 		sender    bool
@@ -766,8 +756,7 @@ func manyTags(n int) frame.Map {
 
 // TestBadResumptions: errors that end the link of a sender.
 func TestBadResumptions(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	for name, send := range map[string]func(*peer){
 		"behind the part that the broker has": func(p *peer) {
 			p.deliver(0, "t", data("x"), func(t *frame.Transfer) { t.Resume, t.State = true, received(1, 1000) })
@@ -938,8 +927,7 @@ func TestSendersOutlivePowerLoss(t *testing.T) {
 
 // TestTransactionsAreNotRemembered: a delivery in a transaction is no part of its map.
 func TestTransactionsAreNotRemembered(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	c := b.controller()
 	c.attach(&frame.Attach{Name: "s", Handle: 7, Role: frame.Sender, ReceiverSettleMode: frame.ReceiverSecond, Target: target("/queues/q")})
 	txn := c.declare()
@@ -1039,8 +1027,7 @@ func TestReattachFreesPart(t *testing.T) {
 
 // TestLostReceiversOfALastingSourceCount: the delivery limit also ends a message that crashes a receiver which resumes its link.
 func TestLostReceiversOfALastingSourceCount(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("dead", nil)
+	b := startWithQueues(t, "dead")
 	b.queue("q", object.Arguments{"x-delivery-limit": int64(1), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
 	b.publish("/queues/q", "poison")
 	for range 2 {

@@ -9,8 +9,7 @@ import (
 
 // TestScheduledDelivery: a delayed message is overtaken by an immediate one, and arrives.
 func TestScheduledDelivery(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	sender := must(s.NewSender(soon(t), "/queues/q", nil))
 	in := func(d time.Duration) int64 { return time.Now().Add(d).UnixMilli() }

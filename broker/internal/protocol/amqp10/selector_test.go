@@ -49,8 +49,7 @@ func picked(t *testing.T, s *amqp.Session, address, selector string, n int) (bod
 // TestSelector: a receiver gets the messages that its selector matches, from anywhere in the queue, and the rest stays for others.
 // 3 §3.5.8/selector
 func TestSelector(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	paint(t, s, "/queues/q", "red", "blue", "red", "green", "red", "blue", "red")
 	for _, x := range []struct {
@@ -74,8 +73,7 @@ func TestSelector(t *testing.T) {
 
 // TestSelectorOverProtocols: a message of another protocol is seen as a receiver of AMQP 1.0 would be given it.
 func TestSelectorOverProtocols(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	host := must(b.hub.VirtualHost("/"))
 	access := must(b.hub.Authority().Authenticate(context.Background(), auth.Credentials{User: "guest", Password: "guest", Peer: netip.MustParseAddr("127.0.0.1"), VirtualHost: "/"}))
 	for i, color := range []string{"blue", "red"} {
@@ -121,8 +119,7 @@ func TestSelectorOfSubscription(t *testing.T) {
 
 // TestSelectorRefusals: an error is reported with its place. 3 §3.5.8, 2 §2.8.15/invalid-field
 func TestSelectorRefusals(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	for text, want := range map[string]string{
 		"color = ":                   "position",
@@ -140,8 +137,7 @@ func TestSelectorRefusals(t *testing.T) {
 // TestBrowse: with distribution-mode copy a receiver is shown the ready messages, settles them as it likes, and takes nothing.
 // 3 §3.5.7
 func TestBrowse(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	paint(t, s, "/queues/q", "red", "blue", "red")
 	selector := frame.AppendString(frame.AppendSymbolDescriptor(frame.AppendSymbol(nil, "s"), "apache.org:selector-filter:string"), "color = 'red'")

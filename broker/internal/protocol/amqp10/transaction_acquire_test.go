@@ -74,9 +74,7 @@ func (c *controller) detachedWith(handle uint32, condition frame.Condition) {
 func TestAcquisition(t *testing.T) {
 	for _, fail := range []bool{false, true} {
 		t.Run(fmt.Sprintf("fail=%t", fail), func(t *testing.T) {
-			b := start(t, defaults())
-			b.queue("q", nil)
-			b.queue("out", nil)
+			b := startWithQueues(t, "q", "out")
 			c := b.controller()
 			c.sender(1, "/queues/q")
 			c.sender(2, "/queues/out")
@@ -129,8 +127,7 @@ func TestAcquisition(t *testing.T) {
 // TestTransactionOfALink: flows say in which transaction a link acquires, until that is discharged. Credit that is left is for
 // deliveries in none. 4 §4.4.3
 func TestTransactionOfALink(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	c := b.controller()
 	c.sender(1, "/queues/q")
 	c.receiver(3, "/queues/q")
@@ -199,8 +196,7 @@ func TestSettledAcquisition(t *testing.T) {
 	} {
 		for _, durability := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s,durable=%t", name, durability), func(t *testing.T) {
-				b := start(t, defaults())
-				b.queue("q", nil)
+				b := startWithQueues(t, "q")
 				c := b.controller()
 				c.sender(1, "/queues/q")
 				for i := range 4 {
@@ -257,8 +253,7 @@ func TestPartialAcquisition(t *testing.T) {
 	for _, fail := range []bool{false, true} {
 		for _, settled := range []bool{false, true} {
 			t.Run(fmt.Sprintf("fail=%t,settled=%t", fail, settled), func(t *testing.T) {
-				b := start(t, defaults())
-				b.queue("q", nil)
+				b := startWithQueues(t, "q")
 				c := b.controller()
 				c.sender(1, "/queues/q")
 				c.large(1, 0, 10_000)
@@ -319,8 +314,7 @@ func TestPartialAcquisition(t *testing.T) {
 // TestAcquisitionErrors: each is reported where it belongs, and the session continues. 4 §4.4.2, 4 §4.4.3, 4 §4.4.4, 4 §4.5.4,
 // 4 §4.5.8/unknown-id
 func TestAcquisitionErrors(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	one := func(c *controller) []byte { // one delivery, acquired in a transaction
 		c.publish(1, "x")
 		c.receiver(2, "/queues/q")
@@ -445,8 +439,7 @@ func TestAcquisitionErrors(t *testing.T) {
 
 // TestResumedIsNotAcquired: a delivery that a link had before it acquires in a transaction is not of that, though it is sent again.
 func TestResumedIsNotAcquired(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	c := b.controller()
 	c.sender(1, "/queues/q")
 	c.publish(1, "old")
@@ -472,8 +465,7 @@ func TestResumedIsNotAcquired(t *testing.T) {
 // TestAcquisitionIsBounded: a session that has acquired too much in transactions cannot commit it.
 func TestAcquisitionIsBounded(t *testing.T) {
 	const limit = 100_000
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	_, s := b.client()
 	mode := amqp.SenderSettleModeSettled
 	sender := must(s.NewSender(soon(t), "/queues/q", &amqp.SenderOptions{SettlementMode: &mode}))

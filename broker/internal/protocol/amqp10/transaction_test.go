@@ -166,9 +166,7 @@ func (b *broker) are(what string, ready map[string]int) {
 // TestTransactions: messages over two links to two queues are there after the commit, all of them or none.
 // 4 §4.2, 4 §4.3, 4 §4.4.1, 4 §4.5, 4 §4.5.1, 4 §4.5.7
 func TestTransactions(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("a", nil)
-	b.queue("b", nil)
+	b := startWithQueues(t, "a", "b")
 	c := b.controller()
 	c.sender(1, "/queues/a")
 	c.sender(2, "/queues/b")
@@ -194,9 +192,7 @@ func TestTransactions(t *testing.T) {
 // TestRetirement: outcomes in a transaction take effect with its messages. After a rollback, deliveries that the peer has not
 // settled are still its own, and others are back. 4 §4.4.2
 func TestRetirement(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("in", nil)
-	b.queue("out", nil)
+	b := startWithQueues(t, "in", "out")
 	c := b.controller()
 	c.sender(1, "/queues/in")
 	c.sender(2, "/queues/out")
@@ -243,8 +239,7 @@ func TestRetirement(t *testing.T) {
 
 // TestSettledAtCommit: deliveries that the peer has not settled are settled when the transaction is.
 func TestSettledAtCommit(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	c := b.controller()
 	c.sender(1, "/queues/q")
 	for i := range 4 {
@@ -270,9 +265,7 @@ func TestSettledAtCommit(t *testing.T) {
 
 // TestInterleavedTransactions: several at a time, over the same links and over sessions.
 func TestInterleavedTransactions(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("a", nil)
-	b.queue("b", nil)
+	b := startWithQueues(t, "a", "b")
 	c := b.controller()
 	c.sender(1, "/queues/a")
 	c.sender(2, "/queues/b")
@@ -477,8 +470,7 @@ func TestCoordinatorEnds(t *testing.T) {
 		"disconnect": func(c *controller) { check(c, c.conn.Close()) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := start(t, defaults())
-			b.queue("q", nil)
+			b := startWithQueues(t, "q")
 			c := b.controller()
 			c.sender(1, "/queues/q")
 			c.publish(1, "x")
@@ -557,8 +549,7 @@ func TestTransactionsOutlivePowerLoss(t *testing.T) {
 
 // TestRateInTransaction: where a rate drops messages, it slows down a transaction instead.
 func TestRateInTransaction(t *testing.T) {
-	b := start(t, defaults())
-	b.queue("q", nil)
+	b := startWithQueues(t, "q")
 	b.apply(object.KindUser, "", "ann", object.UserSpec{Password: "pw", Limits: object.UserLimits{Client: object.Rate{MessagesPerSecond: 5}, OnExcess: object.Drop}})
 	b.apply(object.KindPermission, "/", "ann", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 	p := b.dial()
