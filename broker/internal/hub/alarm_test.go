@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -70,8 +69,7 @@ func TestFullDiskHoldsPublishersBack(t *testing.T) {
 			t.Errorf("message %d: %v", r.Token, r.Err)
 		}
 	}
-	s := newSink()
-	b.consume("stored", s, hub.ConsumerOptions{NoAck: true})
+	s := b.collect("stored")
 	s.wait(t, "the confirmed messages", func() bool { return len(s.bodies) >= maxMessages-len(refused) })
 	t.Logf("%d of %d were refused before the alarm was raised", len(refused), maxMessages)
 }
@@ -82,10 +80,7 @@ func TestSmallMessagesCountWithTheirPlace(t *testing.T) {
 	b.queue("q", object.QueueSpec{})
 	p := b.publisher(message.AMQP091)
 	const many = 100
-	for range many {
-		p.send("", "q", transientDelay("x"))
-	}
-	p.settle()
+	p.fill("q", many, transientDelay("x"))
 	if n := b.hub.Storage().MemoryBytes(); n < many*message.Overhead {
 		t.Errorf("%d messages of a byte count as %d bytes", many, n)
 	}

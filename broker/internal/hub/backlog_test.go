@@ -115,8 +115,7 @@ func TestStalledConsumerGetsItsBacklogFromTheDisk(t *testing.T) {
 					t.Errorf("%d bytes are in memory", n)
 				}
 				stalled.Close()
-				s := newSink()
-				b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+				s := b.collect("q")
 				synctest.Wait()
 				expectBodies(t, s.all(), want)
 				b.expectNoScratchFiles(disk)
@@ -144,8 +143,7 @@ func TestEvictedMessagesBecomeDeadLetters(t *testing.T) {
 		b.queue("dead", object.QueueSpec{Durable: true})
 		b.queue("q", object.QueueSpec{Arguments: object.Arguments{"x-message-ttl": int64(60_000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}})
 		b.feed("", "q", 0, want)
-		s := newSink()
-		b.consume("dead", s, hub.ConsumerOptions{NoAck: true})
+		s := b.collect("dead")
 		time.Sleep(2 * time.Minute)
 		expectBodies(t, s.all(), want)
 		b.expectNoScratchFiles(disk)
@@ -211,8 +209,7 @@ func TestOnlyThePublishersOfAFullBacklogWait(t *testing.T) {
 					t.Error("a new publisher adds a message")
 				}
 				b.expectServed()
-				s := newSink()
-				b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+				s := b.collect("q")
 				time.Sleep(5 * time.Second)
 				expectBodies(t, slices.Sorted(slices.Values(s.all())), want)
 			})
@@ -252,8 +249,7 @@ func TestDeadLettersWaitForAFullBacklog(t *testing.T) {
 		if f := b.feed("", "q", 0, want); f.sent.Load() > 700 || dead.Stats().Ready > 500 {
 			t.Errorf("%d messages are confirmed, and %d are dead letters", f.sent.Load(), dead.Stats().Ready)
 		}
-		s := newSink()
-		b.consume("dead", s, hub.ConsumerOptions{NoAck: true})
+		s := b.collect("dead")
 		time.Sleep(time.Minute)
 		expectBodies(t, slices.Sorted(slices.Values(s.all())), want)
 	})
@@ -325,8 +321,7 @@ func TestQueuesShareTheCopyOfALargeEvictedMessage(t *testing.T) {
 			t.Errorf("the message takes the scratch files %q", names)
 		}
 		for i := range queues {
-			s := newSink()
-			b.consume(fmt.Sprint(i), s, hub.ConsumerOptions{NoAck: true})
+			s := b.collect(fmt.Sprint(i))
 			expectBodies(t, s.all(), want)
 		}
 		b.expectNoScratchFiles(disk)
@@ -383,8 +378,7 @@ func TestDueMessagesWaitForAFullBacklog(t *testing.T) {
 					t.Errorf("the queue has %d of %d confirmed messages, and the other queue has %d", n, len(want), other.Stats().Ready)
 				}
 				check(t, b.hub.Audit())
-				s := newSink()
-				b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+				s := b.collect("q")
 				time.Sleep(time.Minute)
 				expectBodies(t, s.all(), want)
 				if more := b.delay("", "q", time.Hour, true, bulk(80)); len(more) != 80 {

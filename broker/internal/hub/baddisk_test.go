@@ -179,8 +179,7 @@ func TestFlippedBodiesAreRepaired(t *testing.T) {
 		for _, text := range append(want, "the retained one", "the one of a session") {
 			f.flip(n, text)
 		}
-		s := newSink()
-		n.consume("q", s, hub.ConsumerOptions{NoAck: true})
+		s := n.collect("q")
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if got := slices.Sorted(slices.Values(s.bodies)); !slices.Equal(got, want) {

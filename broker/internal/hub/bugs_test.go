@@ -48,10 +48,7 @@ func TestDifferenceInABigStateIsFoundAtOnce(t *testing.T) {
 		b.queue("big", object.QueueSpec{Durable: true})
 		b.queue("ttl", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-message-ttl": 1000}})
 		p := b.publisher(message.AMQP091)
-		for range 20_000 {
-			p.send("", "big", durable("x"))
-		}
-		p.settle()
+		p.fill("big", 20_000, durable("x"))
 		for _, name := range []string{"big", "big", "ttl"} {
 			p.send("", name, durable("x"))
 			p.settle()

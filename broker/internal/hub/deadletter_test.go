@@ -69,10 +69,7 @@ func TestDeadLettersWait(t *testing.T) {
 				b.queue("dead", object.QueueSpec{Durable: true, Arguments: object.Arguments{"x-max-length": 3, "x-overflow": "reject-publish"}})
 				b.bind("dlx", "dead", "")
 				p := b.publisher(message.AMQP091)
-				for range 3 {
-					p.send("", "dead", durable("in the way"))
-				}
-				p.settle()
+				p.fill("dead", 3, durable("in the way"))
 			},
 			func(b *bench) {
 				s := newSink()
@@ -130,8 +127,7 @@ func TestDeadLettersWait(t *testing.T) {
 					c.remedy(b)
 					time.Sleep(time.Minute)
 					synctest.Wait()
-					s := newSink()
-					b.consume("dead", s, hub.ConsumerOptions{NoAck: true})
+					s := b.collect("dead")
 					synctest.Wait()
 					slices.Sort(s.bodies)
 					var want []string
@@ -179,8 +175,7 @@ func TestDeadLettersGoToEachQueueOnce(t *testing.T) {
 		if n := b.waiting("q"); n != 1 {
 			t.Errorf("%d dead letters wait", n)
 		}
-		s := newSink()
-		b.consume("dead2", s, hub.ConsumerOptions{NoAck: true})
+		s := b.collect("dead2")
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		s.expect(t, "in the way", "x")
@@ -273,8 +268,7 @@ func TestDeadLettersWaitForEachFullQueue(t *testing.T) {
 		b.reject("q")
 		synctest.Wait()
 		for _, name := range targets {
-			s := newSink()
-			b.consume(name, s, hub.ConsumerOptions{NoAck: true})
+			s := b.collect(name)
 			s.expect(t, "in the way", "x")
 		}
 		synctest.Wait()

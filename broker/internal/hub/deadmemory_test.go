@@ -57,8 +57,7 @@ func TestDeadLettersOfOneEncodingAreSentTogether(t *testing.T) {
 				want = append(want, body)
 			}
 		}
-		dead := newSink()
-		b.consume("dead", dead, hub.ConsumerOptions{NoAck: true})
+		dead := b.collect("dead")
 		c := b.consume("q", newSink(), hub.ConsumerOptions{})
 		synctest.Wait()
 		c.Settle(queue.Reject, hub.Range{From: 1, To: uint64(len(want))})

@@ -124,8 +124,7 @@ func TestDeathsTogether(t *testing.T) {
 				if c.letters == 0 {
 					return
 				}
-				s := newSink()
-				b.consume("dead", s, hub.ConsumerOptions{NoAck: true})
+				s := b.collect("dead")
 				synctest.Wait()
 				for i, body := range s.bodies {
 					if body != strconv.Itoa(i) {
@@ -154,10 +153,7 @@ func TestRefusedMessagesCountAsMemory(t *testing.T) {
 			"x-max-length": 0, "x-overflow": "reject-publish-dlx", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead",
 		}})
 		p := b.publisher(message.AMQP091)
-		for range 100 {
-			p.send("", "q", durable("refused"))
-		}
-		p.settle()
+		p.fill("q", 100, durable("refused"))
 		synctest.Wait()
 		if n := b.ready("dead"); n != 100 {
 			t.Errorf("%d dead letters came", n)

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -43,8 +42,7 @@ func TestDelayedMessagesComeInTheOrderOfTheirTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := open(t, vfs.NewMemory(), small())
 		b.queue("q", object.QueueSpec{Durable: true})
-		s := newSink()
-		b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+		s := b.collect("q")
 		p := b.publisher(message.AMQP091)
 		p.later(time.Hour, "", "q", durable("hour"))
 		p.later(2*time.Second, "", "q", durable("two"))
@@ -179,10 +177,7 @@ func (p *publisher) turnOver(queue string) {
 	p.Helper()
 	body := string(make([]byte, 8<<10))
 	for range 50 {
-		for range 20 {
-			p.send("", queue, durable(body))
-		}
-		p.settle()
+		p.fill(queue, 20, durable(body))
 		time.Sleep(time.Second)
 	}
 }
@@ -235,8 +230,7 @@ func TestDelayedMessagesOutliveCheckpointsAndCompaction(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		s := newSink()
-		b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+		s := b.collect("q")
 		s.wait(t, "all", func() bool { return len(s.bodies) == count })
 		for i, body := range s.bodies {
 			if want := fmt.Sprint(2*i%count + 2*i/count); body != want {

@@ -153,8 +153,7 @@ func TestAFailedTransactionChangesAndPublishesNothing(t *testing.T) {
 		}
 	}
 	b.count("owner", 0)
-	s := newSink()
-	b.consume("counts", s, hub.ConsumerOptions{NoAck: true})
+	s := b.collect("counts")
 	s.expect(t, "owner 1")
 }
 
@@ -285,8 +284,7 @@ func TestAResponseStaysBehindEarlierNotices(t *testing.T) {
 		check(t, b.host.Documents().Publish(t.Context(), "owner", "counted", func() []byte { return []byte("read") }))
 		want = append(want, fmt.Sprint("owner ", version), "read")
 	}
-	s := newSink()
-	b.consume("counts", s, hub.ConsumerOptions{NoAck: true})
+	s := b.collect("counts")
 	s.expect(t, want...)
 }
 

@@ -309,8 +309,7 @@ func TestPublishersWaitForTheBacklogOnAnotherNode(t *testing.T) {
 		if n := other.Stats().Ready; n != 3 {
 			f.Errorf("%d of 3 messages have reached another queue of the node", n)
 		}
-		s := newSink()
-		home.consume("mine", s, hub.ConsumerOptions{NoAck: true})
+		s := home.collect("mine")
 		time.Sleep(5 * time.Second)
 		expectBodies(f.T, s.all(), want)
 	})

@@ -191,8 +191,7 @@ func TestDeadLetterStaysPendingForAFullExclusiveQueue(t *testing.T) {
 			p.send("", "source", durable("m"))
 			p.settle()
 			time.Sleep(5 * time.Second)
-			s := newSink()
-			home.consume("full", s, hub.ConsumerOptions{NoAck: true})
+			s := home.collect("full")
 			if time.Sleep(20 * time.Second); !slices.Equal(s.all(), []string{"filler", "m"}) || roomy.Stats().Ready != 1 {
 				f.Errorf("on node %d the full queue has had %q, and the other has %d messages", number, s.all(), roomy.Stats().Ready)
 			}

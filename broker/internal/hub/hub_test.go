@@ -130,6 +130,15 @@ func (p *publisher) send(exchange, key string, m message.Message) (routed int) {
 	return routed
 }
 
+// fill sends a message to a queue n times, and waits until everything is confirmed.
+func (p *publisher) fill(queue string, n int, m message.Message) {
+	p.Helper()
+	for range n {
+		p.send("", queue, m)
+	}
+	p.settle()
+}
+
 func durable(body string) message.Message {
 	return message.Message{Durable: true, QoS: 1, Payload: []byte(body)}
 }
@@ -276,6 +285,14 @@ func (b *bench) consume(name string, s hub.Sink, o hub.ConsumerOptions) *hub.Con
 	return c
 }
 
+// collect consumes a queue without acknowledgements, into a new sink.
+func (b *bench) collect(name string) *sink {
+	b.Helper()
+	s := newSink()
+	b.consume(name, s, hub.ConsumerOptions{NoAck: true})
+	return s
+}
+
 func TestPublishConsumeSettle(t *testing.T) {
 	for name, spec := range map[string]object.QueueSpec{"durable": {Durable: true}, "transient": {}} {
 		t.Run(name, func(t *testing.T) {
@@ -301,8 +318,7 @@ func TestPublishConsumeSettle(t *testing.T) {
 			if st := q.Stats(); st.Ready != 2 || st.Unacked != 0 {
 				t.Errorf("after the consumer left: %+v", st)
 			}
-			again := newSink()
-			b.consume("q", again, hub.ConsumerOptions{NoAck: true})
+			again := b.collect("q")
 			again.expect(t, "b", "c")
 			if !again.got[0].Returned {
 				t.Error("a redelivery does not say so")
@@ -336,8 +352,7 @@ func TestRestartKeepsConfirmedUnsettledMessages(t *testing.T) {
 		b.close()
 	}()
 	b := open(t, fs, small())
-	s := newSink()
-	b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+	s := b.collect("q")
 	s.wait(t, "the backlog", func() bool { return len(s.bodies) >= count-5 })
 	want := []string{"5"}
 	for i := 7; i < count; i++ {
@@ -377,8 +392,7 @@ func TestSpaceIsGivenBack(t *testing.T) {
 	consumer.Close()
 	b.close()
 	b = open(t, fs, c)
-	kept := newSink()
-	b.consume("keeps", kept, hub.ConsumerOptions{NoAck: true})
+	kept := b.collect("keeps")
 	kept.wait(t, "kept messages", func() bool { return len(kept.bodies) >= 20 })
 	for i, got := range kept.bodies {
 		if got != fmt.Sprint("kept", i) {
@@ -527,8 +541,7 @@ func TestDeadLetters(t *testing.T) {
 		p.send("", "q", m)
 	}
 	p.settle()
-	s := newSink()
-	b.consume("dead", s, hub.ConsumerOptions{NoAck: true})
+	s := b.collect("dead")
 	live := newSink()
 	c := b.consume("q", live, hub.ConsumerOptions{})
 	live.wait(t, "live deliveries", func() bool { return len(live.got) == 2 })

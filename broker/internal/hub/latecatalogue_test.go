@@ -45,10 +45,7 @@ func TestFollowerReleasesABacklogThatCameBeforeItsQueue(t *testing.T) {
 		late := f.withLateCatalogue(func() {
 			leader.queue("early", object.QueueSpec{Durable: true})
 			p := leader.publisher(message.AMQP091)
-			for range 100 {
-				p.send("", "early", durable("x"))
-			}
-			p.settle()
+			p.fill("early", 100, durable("x"))
 		})
 		_, err := leader.host.Queues.Delete(f.Context(), leader.access, "early", 0, false, false)
 		check(f.T, err)

@@ -14,10 +14,7 @@ func TestPurgedMessagesDoNotReturn(t *testing.T) {
 	b := open(t, disk, small())
 	q := b.queue("q", object.QueueSpec{Durable: true})
 	p := b.publisher(message.AMQP091)
-	for range 3 {
-		p.send("", "q", durable("x"))
-	}
-	p.settle()
+	p.fill("q", 3, durable("x"))
 	if n, err := q.Purge(); err != nil || n != 3 {
 		t.Errorf("%d messages were purged", n)
 	}

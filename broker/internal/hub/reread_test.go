@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -115,8 +114,7 @@ func TestInterleavedBacklogsAreReadAboutOnce(t *testing.T) {
 				for i := q; i < messages; i += c.queues {
 					want = append(want, padded(i))
 				}
-				s := newSink()
-				b.consume(fmt.Sprint(q), s, hub.ConsumerOptions{NoAck: true})
+				s := b.collect(fmt.Sprint(q))
 				s.expect(t, want...)
 			}
 			disk.expectFewReads(t, messages)
@@ -138,8 +136,7 @@ func TestDelayedMessagesAreReadAboutOnce(t *testing.T) {
 		}
 		b = b.reopen(disk)
 		disk.read.Store(0)
-		s := newSink()
-		b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+		s := b.collect("q")
 		s.wait(t, "the delivery of all messages", func() bool { return len(s.got) == messages })
 		disk.expectFewReads(t, messages)
 	})

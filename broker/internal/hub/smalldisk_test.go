@@ -161,8 +161,7 @@ func TestStopOnAFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		b = open(t, disk, small())
-		s := newSink()
-		b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+		s := b.collect("q")
 		synctest.Wait()
 		s.expect(t, "due")
 	})

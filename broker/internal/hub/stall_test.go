@@ -23,8 +23,7 @@ func (n *failoverNode) boundQueue(name string, keys ...string) *sink {
 	for _, key := range keys {
 		n.bind("amq.topic", name, key)
 	}
-	s := newSink()
-	n.consume(name, s, hub.ConsumerOptions{NoAck: true})
+	s := n.collect(name)
 	return s
 }
 

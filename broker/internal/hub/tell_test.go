@@ -61,8 +61,7 @@ func TestEventsReachQueues(t *testing.T) {
 			version = e.Version
 		}
 	}
-	s := newSink()
-	b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+	s := b.collect("q")
 	for _, client := range []string{"a/b", "a", "b"} {
 		b.host.PublishEvent(connectedEvent(client))
 	}

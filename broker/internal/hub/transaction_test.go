@@ -230,8 +230,7 @@ func TestKeep(t *testing.T) {
 		}
 		c.Settle(queue.Accept, hub.Range{From: 1, To: 1})
 		c.Close()
-		again := newSink()
-		b.consume("q", again, hub.ConsumerOptions{NoAck: true})
+		again := b.collect("q")
 		again.wait(t, "the requeued message", func() bool { return len(again.got) == 1 && again.bodies[0] == "failed" && again.got[0].Returned })
 	}
 }

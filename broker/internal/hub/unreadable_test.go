@@ -32,8 +32,7 @@ func TestUnreadableMessagesStay(t *testing.T) {
 			return s.bodies
 		},
 		"consumer without acknowledgements": func(b *bench) []string {
-			s := newSink()
-			b.consume("q", s, hub.ConsumerOptions{NoAck: true})
+			s := b.collect("q")
 			synctest.Wait()
 			return s.bodies
 		},

@@ -373,8 +373,7 @@ func TestDynamicNodeKeepsItsMessages(t *testing.T) {
 			time.Sleep(time.Second)
 			creator.put(0, 0)
 			creator.detach(0, true)
-			p.receiver(1, address)
-			p.credit(1, 0, 1, false)
+			p.receiverWithCredit(1, address, 1)
 			p.deliveries(1)
 			p.send(0, &frame.Disposition{Role: frame.Receiver, Settled: true, State: frame.Accepted})
 			if policy == frame.CodeDeleteOnNoLinksOrMessages {
@@ -410,8 +409,7 @@ func TestTransactionThroughAChangeOfLeader(t *testing.T) {
 		txn := c.declare()
 		c.posted(1, txn, "x")
 		k.lose(k.a)
-		c.discharge(txn, false)
-		c.accepted()
+		c.discharged(txn, false)
 		k.b.are("after the commit", map[string]int{"q": 1, "other": 1})
 
 		txn = c.declare()

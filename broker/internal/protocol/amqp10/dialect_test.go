@@ -167,8 +167,7 @@ func (b *broker) lockedMessage() (*busClient, *frame.Transfer) {
 	c := &busClient{controller{peer: b.open()}}
 	c.coordinate(nil) // before the token, as the SDKs for .NET and Java do
 	empty, early := c.declare(), c.declare()
-	c.discharge(empty, false)
-	c.accepted()
+	c.discharged(empty, false)
 	c.attachNode(tokenLink, "$cbs")
 	if status := c.putToken("", signature("", emulatorKey, time.Hour)); status != http.StatusAccepted {
 		b.Fatalf("the token has the status %d", status)
@@ -177,8 +176,7 @@ func (b *broker) lockedMessage() (*busClient, *frame.Transfer) {
 	c.sender(1, "in")
 	c.sender(sendingLink, "out")
 	c.post(1, early, "job")
-	c.discharge(early, false)
-	c.accepted()
+	c.discharged(early, false)
 	source := &frame.Source{Address: "in", ExpiryPolicy: frame.ExpireSessionEnd}
 	c.attach(&frame.Attach{Name: "r", Handle: receivingLink, Role: frame.Receiver, ReceiverSettleMode: frame.ReceiverSecond, MaxMessageSize: 1, Source: source})
 	c.credit(receivingLink, 0, 1, false)
@@ -422,8 +420,7 @@ func TestWideBatchIsPublishedInParts(t *testing.T) {
 	send("nobody", in(txn, frame.State{}))
 	c.outcome()
 	expectCopies(2 * messages)
-	c.discharge(txn, false)
-	c.accepted()
+	c.discharged(txn, false)
 	expectCopies(3 * messages)
 }
 

@@ -152,8 +152,7 @@ func TestDeleteOnNoLinksOrMessages(t *testing.T) {
 	if n := b.nodes(); n != 1 {
 		t.Fatalf("%d nodes with a message", n)
 	}
-	other.receiver(0, address)
-	other.credit(0, 0, 1, false)
+	other.receiverWithCredit(0, address, 1)
 	other.deliveries(1)
 	other.send(0, &frame.Disposition{Role: frame.Receiver, First: 0, State: frame.Accepted}) // and gets a disposition when that is done
 	expect[*frame.Disposition](other)

@@ -452,6 +452,12 @@ func (p *peer) receiver(handle uint32, address string) *frame.Attach {
 	return p.attach(&frame.Attach{Name: fmt.Sprint("r", handle), Handle: handle, Role: frame.Receiver, Source: &frame.Source{Address: address, ExpiryPolicy: frame.ExpireSessionEnd}})
 }
 
+func (p *peer) receiverWithCredit(handle uint32, address string, credit uint32) {
+	p.Helper()
+	p.receiver(handle, address)
+	p.credit(handle, 0, credit, false)
+}
+
 func (p *peer) credit(handle, count, credit uint32, drain bool) {
 	p.Helper()
 	p.send(0, &frame.Flow{NextIncomingID: frame.Some[uint32](0), IncomingWindow: 1000, OutgoingWindow: 1000,

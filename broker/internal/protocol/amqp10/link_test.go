@@ -313,8 +313,7 @@ func TestMultiFrame(t *testing.T) {
 	}
 	check(t, r.ReleaseMessage(soon(t), m))
 	check(t, r.Close(soon(t)))
-	p.receiver(2, "/queues/q")
-	p.credit(2, 0, 1, false)
+	p.receiverWithCredit(2, "/queues/q", 1)
 	var whole []byte
 	for frames := 0; ; frames++ {
 		x := expect[*frame.Transfer](p)
@@ -415,8 +414,7 @@ func TestCreditAndDrain(t *testing.T) {
 		check(t, sender.Send(soon(t), amqp.NewMessage(nil), nil))
 	}
 	p := b.open()
-	p.receiver(1, "/queues/q")
-	p.credit(1, 0, 2, false)
+	p.receiverWithCredit(1, "/queues/q", 2)
 	expect[*frame.Transfer](p)
 	expect[*frame.Transfer](p)
 	p.send(0, &frame.Flow{NextIncomingID: frame.Some[uint32](0), IncomingWindow: 1000, Handle: frame.Some[uint32](1), DeliveryCount: frame.Some[uint32](2), LinkCredit: frame.Some[uint32](0), Echo: true})
@@ -579,8 +577,7 @@ func TestLostReceiversCount(t *testing.T) {
 			check(t, must(s.NewSender(soon(t), "/queues/"+name, nil)).Send(soon(t), amqp.NewMessage([]byte(name)), nil))
 			for range 2 {
 				p := b.open()
-				p.receiver(1, "/queues/"+name)
-				p.credit(1, 0, 1, false)
+				p.receiverWithCredit(1, "/queues/"+name, 1)
 				expect[*frame.Transfer](p)
 				b.leaving(x.ends, func() { x.end(p) })
 			}
@@ -613,8 +610,7 @@ func TestReceiverSettlesSecond(t *testing.T) {
 	}
 	check(t, r.Close(soon(t)))
 	p := b.open()
-	p.receiver(1, "/queues/q")
-	p.credit(1, 0, 3, false)
+	p.receiverWithCredit(1, "/queues/q", 3)
 	for range 3 {
 		check(t, sender.Send(soon(t), amqp.NewMessage(nil), nil))
 		expect[*frame.Transfer](p)
@@ -647,8 +643,7 @@ func TestUnsettledIsRequeued(t *testing.T) {
 		"nothing": func(p *peer) { check(p, p.conn.Close()) },
 	} {
 		p := b.open()
-		p.receiver(1, "/queues/q")
-		p.credit(1, 0, 4, false)
+		p.receiverWithCredit(1, "/queues/q", 4)
 		for range 4 {
 			expect[*frame.Transfer](p)
 		}
@@ -792,8 +787,7 @@ func TestConsumerTimeout(t *testing.T) {
 	p.sender(1, "/queues/q")
 	p.transfer(1, 0, data("x"))
 	expect[*frame.Disposition](p)
-	p.receiver(2, "/queues/q")
-	p.credit(2, 0, 1, false)
+	p.receiverWithCredit(2, "/queues/q", 1)
 	expect[*frame.Transfer](p)
 	if d := expect[*frame.Detach](p); d.Handle != 2 || d.Error == nil || d.Error.Condition != frame.DetachForced {
 		t.Errorf("detach %+v", d)

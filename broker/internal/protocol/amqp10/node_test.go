@@ -163,8 +163,7 @@ func TestDynamicNodes(t *testing.T) {
 	a := p.attach(&frame.Attach{Name: "temporary", Handle: 1, Role: frame.Sender, Target: &frame.Target{Dynamic: true, ExpiryPolicy: frame.ExpireSessionEnd}})
 	p.transfer(1, 0, data("x"))
 	expect[*frame.Disposition](p)
-	p.receiver(2, a.Target.Address)
-	p.credit(2, 0, 1, false)
+	p.receiverWithCredit(2, a.Target.Address, 1)
 	expect[*frame.Transfer](p)
 }
 

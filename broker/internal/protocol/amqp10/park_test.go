@@ -24,8 +24,7 @@ func TestParking(t *testing.T) {
 	for i := range clients {
 		p := b.as(fmt.Sprint("client ", i))
 		p.sender(1, fmt.Sprint("/queues/", (i+1)%clients))
-		p.receiver(2, fmt.Sprint("/queues/", i))
-		p.credit(2, 0, 5, false)
+		p.receiverWithCredit(2, fmt.Sprint("/queues/", i), 5)
 		all = append(all, p)
 	}
 	parked()

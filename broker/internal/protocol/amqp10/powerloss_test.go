@@ -35,8 +35,7 @@ func (d *losses) record(on bool) { <-d.recording; d.recording <- on }
 func (d *losses) commits(c *controller, txn []byte, queues []string, before, after string) {
 	c.Helper()
 	d.record(true)
-	c.discharge(txn, false)
-	c.accepted()
+	c.discharged(txn, false)
 	d.record(false)
 	accepted := d.PowerLoss(1)
 	states := map[string]int{}

@@ -942,8 +942,7 @@ func TestTransactionsAreNotRemembered(t *testing.T) {
 	if known := tagsIn(reply.Unsettled); len(known) != 0 {
 		t.Errorf("the broker's map is %v", known)
 	}
-	c.discharge(txn, false)
-	c.accepted()
+	c.discharged(txn, false)
 	b.are("after the commit", map[string]int{"q": 1})
 }
 

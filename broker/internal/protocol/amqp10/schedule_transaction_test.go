@@ -63,11 +63,9 @@ func TestScheduledInTransaction(t *testing.T) {
 		if n := b.hub.DelayedCount(); n != 0 {
 			t.Errorf("%d messages wait before the discharge", n)
 		}
-		c.discharge(txn, fail)
-		c.accepted()
+		c.discharged(txn, fail)
 	}
-	c.receiver(3, "/queues/q")
-	c.credit(3, 0, 4, false)
+	c.receiverWithCredit(3, "/queues/q", 4)
 	for range 3 { // at once, and after 10 and 20 ms
 		c.receive()
 	}

@@ -168,8 +168,7 @@ func TestTransactionOfALink(t *testing.T) {
 	next(nil)
 	c.acquire(3, two, 9, false)
 	next(two)
-	c.discharge(two, false)
-	c.accepted()
+	c.discharged(two, false)
 	next(nil) // and with it the credit is used up
 	c.discharge(one, true)
 	c.settledBy(1, 2, frame.CodeModified)
@@ -333,8 +332,7 @@ func TestAcquisitionErrors(t *testing.T) {
 		},
 		"discharged transaction": func(_ *testing.T, c *controller) {
 			txn := one(c)
-			c.discharge(txn, false)
-			c.accepted()
+			c.discharged(txn, false)
 			c.acquire(2, txn, 2, false)
 			c.detachedWith(2, frame.UnknownTransaction)
 		},
@@ -388,8 +386,7 @@ func TestAcquisitionErrors(t *testing.T) {
 			c.send(0, &frame.Detach{Handle: 2, Closed: true})
 			expect[*frame.Detach](c.peer)
 			c.posted(1, txn, "y")
-			c.discharge(txn, false)
-			c.accepted()
+			c.discharged(txn, false)
 			b.are("the transaction did not need it", map[string]int{"q": 1})
 		},
 		"coordinator ends": func(_ *testing.T, c *controller) {

@@ -90,6 +90,13 @@ func (c *controller) discharge(txn []byte, fail bool) {
 	c.request((&frame.Discharge{TxnID: txn, Fail: fail}).Append(nil))
 }
 
+// discharged ends a transaction, and expects that the coordinator accepts the request.
+func (c *controller) discharged(txn []byte, fail bool) {
+	c.Helper()
+	c.discharge(txn, fail)
+	c.accepted()
+}
+
 func in(txn []byte, outcome frame.State) frame.State {
 	return (&frame.TransactionalState{TxnID: txn, Outcome: outcome}).State()
 }
@@ -181,8 +188,7 @@ func TestTransactions(t *testing.T) {
 		}
 		c.publish(1, "at once")
 		b.are("before the discharge", map[string]int{"b": 0})
-		c.discharge(txn, fail)
-		c.accepted()
+		c.discharged(txn, fail)
 		c.discharge(txn, false)
 		c.rejected(frame.UnknownTransaction)
 	}
@@ -199,8 +205,7 @@ func TestRetirement(t *testing.T) {
 	for i := range 4 {
 		c.publish(1, fmt.Sprint(i))
 	}
-	c.receiver(3, "/queues/in")
-	c.credit(3, 0, 4, false)
+	c.receiverWithCredit(3, "/queues/in", 4)
 	for range 4 {
 		c.receive()
 	}
@@ -208,8 +213,7 @@ func TestRetirement(t *testing.T) {
 	c.posted(2, txn, "never")
 	c.retire(0, 1, txn, frame.Accepted, false)
 	c.retire(3, 3, txn, frame.Accepted, true)
-	c.discharge(txn, true)
-	c.accepted()
+	c.discharged(txn, true)
 	b.are("after the rollback", map[string]int{"in": 1, "out": 0})
 
 	c.credit(3, 4, 1, false)
@@ -224,8 +228,7 @@ func TestRetirement(t *testing.T) {
 	// Another outcome of a delivery does not count while the transaction is open; that of its neighbours does.
 	c.send(0, &frame.Disposition{Role: frame.Receiver, First: 0, Last: frame.Some[uint32](4), Settled: true, State: frame.Released})
 	b.are("before the commit", map[string]int{"in": 0, "out": 0})
-	c.discharge(txn, false)
-	c.accepted()
+	c.discharged(txn, false)
 	b.are("after the commit", map[string]int{"in": 2, "out": 1})
 	c.credit(3, 5, 2, false)
 	if _, h, body := c.receive(); body != "2" || h.DeliveryCount != 0 {
@@ -245,8 +248,7 @@ func TestSettledAtCommit(t *testing.T) {
 	for i := range 4 {
 		c.publish(1, fmt.Sprint(i))
 	}
-	c.receiver(2, "/queues/q")
-	c.credit(2, 0, 4, false)
+	c.receiverWithCredit(2, "/queues/q", 4)
 	for range 4 {
 		c.receive()
 	}
@@ -275,8 +277,7 @@ func TestInterleavedTransactions(t *testing.T) {
 	c.posted(2, two, "2")
 	c.posted(2, one, "1")
 	c.posted(1, one, "1")
-	c.discharge(two, false)
-	c.accepted()
+	c.discharged(two, false)
 	b.are("after the second's commit", map[string]int{"a": 1, "b": 1})
 	c.send(1, &frame.Begin{IncomingWindow: 10, OutgoingWindow: 10, HandleMax: 10})
 	expect[*frame.Begin](c.peer)
@@ -290,8 +291,7 @@ func TestInterleavedTransactions(t *testing.T) {
 	}
 	c.send(1, &frame.End{})
 	expect[*frame.End](c.peer)
-	c.discharge(one, false)
-	c.accepted()
+	c.discharged(one, false)
 	b.are("after both commits", map[string]int{"a": 3, "b": 3})
 }
 
@@ -315,8 +315,7 @@ func TestTransactionErrors(t *testing.T) {
 		},
 		"outcome in none": func(_ *testing.T, c *controller) {
 			c.publish(1, "x")
-			c.receiver(2, "/queues/q")
-			c.credit(2, 0, 1, false)
+			c.receiverWithCredit(2, "/queues/q", 1)
 			c.receive()
 			c.retire(0, 0, []byte("none"), frame.Accepted, true)
 			detached(c, 2, frame.UnknownTransaction)
@@ -348,8 +347,7 @@ func TestTransactionErrors(t *testing.T) {
 			}
 			c.request((&frame.Declare{}).Append(nil))
 			c.rejected(frame.ResourceLimitExceeded)
-			c.discharge(first, true)
-			c.accepted()
+			c.discharged(first, true)
 			c.declare()
 		},
 		"too large": func(_ *testing.T, c *controller) {
@@ -363,16 +361,14 @@ func TestTransactionErrors(t *testing.T) {
 			c.discharge(one, false)
 			c.rejected(frame.TransactionRollback)
 			c.posted(1, two, string(make([]byte, 1000))) // there is room again
-			c.discharge(two, true)
-			c.accepted()
+			c.discharged(two, true)
 			b.are("nothing was committed", map[string]int{"q": 0})
 		},
 		"full queue": func(_ *testing.T, c *controller) {
 			c.sender(2, "/queues/full")
 			c.publish(2, "first")
 			c.publish(1, "source")
-			c.receiver(3, "/queues/q")
-			c.credit(3, 0, 1, false)
+			c.receiverWithCredit(3, "/queues/q", 1)
 			c.receive()
 			txn := c.declare()
 			c.posted(1, txn, "x")
@@ -408,8 +404,7 @@ func TestTransactionErrors(t *testing.T) {
 		},
 		"link with deliveries ends": func(_ *testing.T, c *controller) {
 			c.publish(1, "x")
-			c.receiver(2, "/queues/q")
-			c.credit(2, 0, 1, false)
+			c.receiverWithCredit(2, "/queues/q", 1)
 			c.receive()
 			txn := c.declare()
 			c.posted(1, txn, "y")
@@ -422,8 +417,7 @@ func TestTransactionErrors(t *testing.T) {
 		},
 		"two transactions for one delivery": func(_ *testing.T, c *controller) {
 			c.publish(1, "x")
-			c.receiver(2, "/queues/q")
-			c.credit(2, 0, 1, false)
+			c.receiverWithCredit(2, "/queues/q", 1)
 			c.receive()
 			one, two := c.declare(), c.declare()
 			c.retire(0, 0, one, frame.Accepted, false)
@@ -474,8 +468,7 @@ func TestCoordinatorEnds(t *testing.T) {
 			c := b.controller()
 			c.sender(1, "/queues/q")
 			c.publish(1, "x")
-			c.receiver(2, "/queues/q")
-			c.credit(2, 0, 1, false)
+			c.receiverWithCredit(2, "/queues/q", 1)
 			c.receive()
 			txn := c.declare()
 			c.posted(1, txn, "y")
@@ -502,8 +495,7 @@ func TestTransactionTimeout(t *testing.T) {
 	c := b.controller()
 	c.sender(1, "/queues/q")
 	c.publish(1, "x")
-	c.receiver(2, "/queues/q")
-	c.credit(2, 0, 1, false)
+	c.receiverWithCredit(2, "/queues/q", 1)
 	c.receive()
 	b.are("the delivery is with the receiver", map[string]int{"q": 0})
 	txn := c.declare()
@@ -517,8 +509,7 @@ func TestTransactionTimeout(t *testing.T) {
 	c.rejected(frame.TransactionTimeout)
 	other := c.declare()
 	c.posted(1, other, "y")
-	c.discharge(other, false)
-	c.accepted()
+	c.discharged(other, false)
 	b.are("another one is committed", map[string]int{"q": 2})
 }
 
@@ -536,8 +527,7 @@ func TestTransactionsOutlivePowerLoss(t *testing.T) {
 		c.sender(uint32(i), "/queues/"+q)
 	}
 	c.publish(0, "x")
-	c.receiver(9, "/queues/in")
-	c.credit(9, 0, 1, false)
+	c.receiverWithCredit(9, "/queues/in", 1)
 	c.receive()
 	txn := c.declare()
 	for i := range queues[1:] {
@@ -570,8 +560,7 @@ func TestRateInTransaction(t *testing.T) {
 	for range 7 {
 		c.posted(1, txn, "x")
 	}
-	c.discharge(txn, false)
-	c.accepted()
+	c.discharged(txn, false)
 	if took := time.Since(began); took < 200*time.Millisecond { // five at once, and two that are due within 400 ms
 		t.Errorf("seven messages took %v", took)
 	}
