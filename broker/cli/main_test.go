@@ -35,6 +35,7 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/testkit/digests"
 	"github.com/turnstone-mq/turnstone/internal/testkit/objecttest"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
+	"github.com/turnstone-mq/turnstone/internal/testkit/sockets"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
@@ -410,11 +411,7 @@ func TestAdministratorFollowsItsPasswordFile(t *testing.T) {
 func TestConfigurationReloads(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "turnstone.yaml")
-	write := func(content string) {
-		t.Helper()
-		testfile.Write(t, file, content)
-	}
-	write("limits: {connections: 100}\n")
+	testfile.Write(t, file, "limits: {connections: 100}\n")
 	p := start(t, "--config", file, "--data", filepath.Join(dir, "data"), "--listen", anyHTTP)
 	api := p.api("guest", "guest")
 	state := func() (client.ConfigState, int) {
@@ -433,20 +430,20 @@ func TestConfigurationReloads(t *testing.T) {
 	if n != 100 || len(before.Pending) > 0 {
 		t.Fatalf("at start: %d %v", n, before.Pending)
 	}
-	write("limits: {connections: 200}\nstorage: {shards: 4}\nlog: {level: debug}\n")
+	testfile.Write(t, file, "limits: {connections: 200}\nstorage: {shards: 4}\nlog: {level: debug}\n")
 	p.signal(syscall.SIGHUP)
 	p.await("configuration changed in keys that wait for a restart")
 	after, n := state()
 	if n != 200 || fmt.Sprint(after.Pending) != "[storage.shards]" || after.Content != "" || after.Hash != before.Hash {
 		t.Errorf("after the change: %d, pending %v, hash %s, which was %s", n, after.Pending, after.Hash, before.Hash)
 	}
-	write("limits: {connections: -1}\n")
+	testfile.Write(t, file, "limits: {connections: -1}\n")
 	p.await("configuration file cannot be used; the former configuration stays in force")
 	broken, n := state()
 	if n != 200 || !strings.Contains(broken.Problem, "limits.connections: must be greater than 0") {
 		t.Errorf("with a broken file: %d %q", n, broken.Problem)
 	}
-	write("limits: {connections: 300}\n")
+	testfile.Write(t, file, "limits: {connections: 300}\n")
 	p.await("configuration changed")
 	sum := sha256.Sum256([]byte("limits: {connections: 300}\n"))
 	if fixed, n := state(); n != 300 || fixed.Problem != "" || len(fixed.Pending) > 0 || fixed.Content != hex.EncodeToString(sum[:]) {
@@ -719,11 +716,7 @@ func TestStopEndsWatches(t *testing.T) {
 // TestSecondSignalEndsAtOnce: while the first one drains. A request that does not come to its end holds that up.
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	p := start(t, "--data", t.TempDir(), "--listen", anyHTTP)
-	conn, err := net.Dial("tcp", p.address("http"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close() //nolint:errcheck // the broker ends it
+	conn := sockets.Dial(t, p.address("http"), 0)
 	if _, err := conn.Write([]byte("GET /healthz HT")); err != nil {
 		t.Fatal(err)
 	}
@@ -762,11 +755,7 @@ func TestPanicOfSharedState(t *testing.T) {
 	args := []string{"--data", t.TempDir(), "--listen", anyHTTP, "--listen", "mqtt://127.0.0.1:0", "--log-level", "debug"}
 	t.Setenv(panicAt, "session expired")
 	p := start(t, args...)
-	conn, err := net.Dial("tcp", p.address("mqtt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close() //nolint:errcheck // the broker ends it
+	conn := sockets.Dial(t, p.address("mqtt"), 0)
 	// CONNECT of MQTT 5 with a session that lives for a second, and the end of the connection.
 	if _, err := conn.Write([]byte{0x10, 19, 0, 4, 'M', 'Q', 'T', 'T', 5, 2, 0, 0, 5, 0x11, 0, 0, 0, 1, 0, 1, 'a', 0xe0, 0}); err != nil {
 		t.Fatal(err)
@@ -812,15 +801,11 @@ func TestStopClosesLingeringConnections(t *testing.T) {
 func TestDefinitions(t *testing.T) {
 	dir := t.TempDir()
 	file, config := filepath.Join(dir, "definitions.json"), filepath.Join(dir, "turnstone.yaml")
-	write := func(name, content string) {
-		t.Helper()
-		testfile.Write(t, name, content)
-	}
-	write(file, `{"rabbit_version": "3.12.1", "vhosts": [{"name": "/"}], "queues": [
+	testfile.Write(t, file, `{"rabbit_version": "3.12.1", "vhosts": [{"name": "/"}], "queues": [
 		{"name": "orders", "vhost": "/", "durable": true, "auto_delete": false, "arguments": {"x-queue-mode": "lazy"}},
 		{"name": "log", "vhost": "/", "durable": true, "auto_delete": false, "arguments": {"x-queue-type": "stream"}}],
 		"policies": [{"vhost": "/", "name": "cap", "pattern": "^orders$", "apply-to": "queues", "priority": 0, "definition": {"max-length": 10}}]}`)
-	write(config, "definitions: "+file+"\n")
+	testfile.Write(t, config, "definitions: "+file+"\n")
 	first := start(t, "--config", config, "--data", t.TempDir(), "--listen", anyHTTP)
 	queues := func(p *process) []client.QueueState {
 		t.Helper()
@@ -842,7 +827,7 @@ func TestDefinitions(t *testing.T) {
 		return string(out)
 	}
 	exported := filepath.Join(dir, "exported.json")
-	write(exported, run(first, "export"))
+	testfile.Write(t, exported, run(first, "export"))
 	second := start(t, "--data", t.TempDir(), "--listen", anyHTTP)
 	if got := run(second, "import", "--dry-run", exported); got != "2 would be created, 1 would be updated, 0 unchanged, 0 not imported\n" {
 		t.Errorf("dry run printed %q", got)
@@ -856,12 +841,12 @@ func TestDefinitions(t *testing.T) {
 	if got := queues(second); len(got) != 1 || got[0].Policy != "cap" {
 		t.Errorf("queues %+v", got)
 	}
-	write(exported, "<html>\n")
+	testfile.Write(t, exported, "<html>\n")
 	wrong := command("definitions", "import", "--url", "http://"+second.address("http"), exported)
 	if out, err := wrong.CombinedOutput(); err == nil || !strings.Contains(string(out), "definitions are not JSON: the file is HTML") {
 		t.Errorf("import of a web page: %v: %s", err, out)
 	}
-	write(exported, `{"error": "not_authorised", "reason": "Login failed"}`)
+	testfile.Write(t, exported, `{"error": "not_authorised", "reason": "Login failed"}`)
 	wrong = command("definitions", "import", "--url", "http://"+second.address("http"), exported)
 	if out, err := wrong.CombinedOutput(); err == nil || !strings.Contains(string(out), "nothing was imported from the file") {
 		t.Errorf("import of a refusal: %v: %s", err, out)

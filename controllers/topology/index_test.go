@@ -102,20 +102,16 @@ func BenchmarkRecordSetAgainstMap(b *testing.B) {
 	for i := range all {
 		all[i] = numbered(i)
 	}
-	b.Run("set", func(b *testing.B) {
-		churn.Benchmark(b, size, churn.Cycling, func() churn.Structure {
-			s := newRecordSet()
-			return churn.Structure{
-				Add:    func(key int) { s.put(all[key]) },
-				Remove: func(key int) { s.drop(all[key]) },
-				Has:    func(key int) bool { return s.get(all[key].id) != nil },
-			}
-		})
+	churn.Benchmark(b, "set", size, churn.Cycling, func() churn.Structure {
+		s := newRecordSet()
+		return churn.Structure{
+			Add:    func(key int) { s.put(all[key]) },
+			Remove: func(key int) { s.drop(all[key]) },
+			Has:    func(key int) bool { return s.get(all[key].id) != nil },
+		}
 	})
-	b.Run("map", func(b *testing.B) {
-		churn.Benchmark(b, size, churn.Cycling, func() churn.Structure {
-			return churn.Map(func(key int) id { return all[key].id }, func(key int) *record { return all[key] })
-		})
+	churn.Benchmark(b, "map", size, churn.Cycling, func() churn.Structure {
+		return churn.Map(func(key int) id { return all[key].id }, func(key int) *record { return all[key] })
 	})
 }
 

@@ -15,36 +15,37 @@ const (
 )
 
 // Benchmark measures a structure of a size in which the oldest key is replaced again and again: the time of an Add, a Has
-// and a Remove together, and the heap for each key.
-func Benchmark(b *testing.B, size int, keys Keys, create func() Structure) {
-	b.Helper()
-	key := func(i int) int {
-		if keys == Rising {
-			return 1 + i
+// and a Remove together, and the heap for each key. It runs as a sub-benchmark with a name.
+func Benchmark(b *testing.B, name string, size int, keys Keys, create func() Structure) {
+	b.Run(name, func(b *testing.B) {
+		key := func(i int) int {
+			if keys == Rising {
+				return 1 + i
+			}
+			return i % (2 * size)
 		}
-		return i % (2 * size)
-	}
-	copies := max(1, 50_000/size) // so that small structures outweigh the noise
-	all := make([]Structure, copies)
-	for i := range all {
-		all[i] = create()
-	}
-	before := float64(heap.Live())
-	for _, s := range all {
-		for i := range size {
-			s.Add(key(i))
+		copies := max(1, 50_000/size) // so that small structures outweigh the noise
+		all := make([]Structure, copies)
+		for i := range all {
+			all[i] = create()
 		}
-	}
-	bytes := (float64(heap.Live()) - before) / float64(size*copies)
-	s := all[0]
-	for i := 0; b.Loop(); i++ {
-		if s.Has != nil && !s.Has(key(i)) {
-			b.Fatalf("key %d is missing", key(i))
+		before := float64(heap.Live())
+		for _, s := range all {
+			for i := range size {
+				s.Add(key(i))
+			}
 		}
-		s.Remove(key(i))
-		s.Add(key(i + size))
-	}
-	b.ReportMetric(bytes, "B/key")
+		bytes := (float64(heap.Live()) - before) / float64(size*copies)
+		s := all[0]
+		for i := 0; b.Loop(); i++ {
+			if s.Has != nil && !s.Has(key(i)) {
+				b.Fatalf("key %d is missing", key(i))
+			}
+			s.Remove(key(i))
+			s.Add(key(i + size))
+		}
+		b.ReportMetric(bytes, "B/key")
+	})
 }
 
 // Map returns a built-in map as a Structure for Benchmark, with the keys and values of the structure that it is compared with.

@@ -234,13 +234,8 @@ func TestTakeover(t *testing.T) {
 	b := start(t)
 	first := b.connect5(t, "same", nil)
 	b.connect5(t, "same", nil)
-	select {
-	case d := <-first.ended:
-		if d.ReasonCode != 0x8e {
-			t.Errorf("DISCONNECT with %#x", d.ReasonCode)
-		}
-	case <-time.After(waitTimeout):
-		t.Error("the first connection goes on")
+	if d := first.end(); d.ReasonCode != 0x8e {
+		t.Errorf("DISCONNECT with %#x", d.ReasonCode)
 	}
 }
 
@@ -248,13 +243,8 @@ func TestShutdownNotifiesClients(t *testing.T) {
 	b := start(t)
 	c := b.connect5(t, "c", nil)
 	b.stop()
-	select {
-	case d := <-c.ended:
-		if d.ReasonCode != 0x8b {
-			t.Errorf("DISCONNECT with %#x", d.ReasonCode)
-		}
-	case <-time.After(waitTimeout):
-		t.Error("no DISCONNECT")
+	if d := c.end(); d.ReasonCode != 0x8b {
+		t.Errorf("DISCONNECT with %#x", d.ReasonCode)
 	}
 }
 

@@ -242,20 +242,16 @@ func TestSettlingChurn(t *testing.T) {
 
 func BenchmarkHoldingAgainstMap(b *testing.B) {
 	const prefetch = 256
-	b.Run("holding", func(b *testing.B) {
-		churn.Benchmark(b, prefetch, churn.Rising, func() churn.Structure {
-			var h holding
-			return churn.Structure{
-				Add:    func(int) { h.add(&Item{}) },
-				Remove: func(key int) { h.each(uint64(key), uint64(key), func(*Item) {}) },
-				Has:    func(key int) bool { return h.has(uint64(key), 0) },
-			}
-		})
+	churn.Benchmark(b, "holding", prefetch, churn.Rising, func() churn.Structure {
+		var h holding
+		return churn.Structure{
+			Add:    func(int) { h.add(&Item{}) },
+			Remove: func(key int) { h.each(uint64(key), uint64(key), func(*Item) {}) },
+			Has:    func(key int) bool { return h.has(uint64(key), 0) },
+		}
 	})
-	b.Run("map", func(b *testing.B) {
-		churn.Benchmark(b, prefetch, churn.Rising, func() churn.Structure {
-			return churn.Map(func(key int) uint64 { return uint64(key) }, func(int) Item { return Item{} })
-		})
+	churn.Benchmark(b, "map", prefetch, churn.Rising, func() churn.Structure {
+		return churn.Map(func(key int) uint64 { return uint64(key) }, func(int) Item { return Item{} })
 	})
 }
 
@@ -264,23 +260,17 @@ func BenchmarkLevelAgainstList(b *testing.B) {
 		item := func(key int) Item {
 			return Item{ID: uint64(key), Durable: true, Size: 256, Ref: Ref{Index: uint64(key / 50), Share: 256}}
 		}
-		b.Run(fmt.Sprint("level/", size), func(b *testing.B) {
-			churn.Benchmark(b, size, churn.Rising, func() churn.Structure {
-				var l level
-				return churn.Structure{Add: func(key int) { l.insert(item(key)) }, Remove: func(int) { l.popFront() }}
-			})
+		churn.Benchmark(b, fmt.Sprint("level/", size), size, churn.Rising, func() churn.Structure {
+			var l level
+			return churn.Structure{Add: func(key int) { l.insert(item(key)) }, Remove: func(int) { l.popFront() }}
 		})
-		b.Run(fmt.Sprint("list/", size), func(b *testing.B) {
-			churn.Benchmark(b, size, churn.Rising, func() churn.Structure {
-				var l list.List
-				return churn.Structure{Add: func(key int) { l.PushBack(item(key)) }, Remove: func(int) { l.Remove(l.Front()) }}
-			})
+		churn.Benchmark(b, fmt.Sprint("list/", size), size, churn.Rising, func() churn.Structure {
+			var l list.List
+			return churn.Structure{Add: func(key int) { l.PushBack(item(key)) }, Remove: func(int) { l.Remove(l.Front()) }}
 		})
-		b.Run(fmt.Sprint("slice/", size), func(b *testing.B) {
-			churn.Benchmark(b, size, churn.Rising, func() churn.Structure {
-				var l []Item
-				return churn.Structure{Add: func(key int) { l = append(l, item(key)) }, Remove: func(int) { l[0], l = Item{}, l[1:] }}
-			})
+		churn.Benchmark(b, fmt.Sprint("slice/", size), size, churn.Rising, func() churn.Structure {
+			var l []Item
+			return churn.Structure{Add: func(key int) { l = append(l, item(key)) }, Remove: func(int) { l[0], l = Item{}, l[1:] }}
 		})
 	}
 }

@@ -179,20 +179,16 @@ func BenchmarkLinksAgainstMap(b *testing.B) {
 		for i := range all {
 			all[i] = &binding[int]{key: fmt.Sprintf("plant/007/line/42/sensor/%07d", i)}
 		}
-		b.Run(fmt.Sprint("links/", size), func(b *testing.B) {
-			churn.Benchmark(b, size, churn.Cycling, func() churn.Structure {
-				var l links[int]
-				return churn.Structure{
-					Add:    func(key int) { l.add(all[key]) },
-					Remove: func(key int) { l.remove(all[key]) },
-					Has:    func(key int) bool { return l.has(all[key]) },
-				}
-			})
+		churn.Benchmark(b, fmt.Sprint("links/", size), size, churn.Cycling, func() churn.Structure {
+			var l links[int]
+			return churn.Structure{
+				Add:    func(key int) { l.add(all[key]) },
+				Remove: func(key int) { l.remove(all[key]) },
+				Has:    func(key int) bool { return l.has(all[key]) },
+			}
 		})
-		b.Run(fmt.Sprint("map/", size), func(b *testing.B) {
-			churn.Benchmark(b, size, churn.Cycling, func() churn.Structure {
-				return churn.Map(func(key int) identity[int] { return all[key].identity() }, func(key int) *binding[int] { return all[key] })
-			})
+		churn.Benchmark(b, fmt.Sprint("map/", size), size, churn.Cycling, func() churn.Structure {
+			return churn.Map(func(key int) identity[int] { return all[key].identity() }, func(key int) *binding[int] { return all[key] })
 		})
 	}
 }

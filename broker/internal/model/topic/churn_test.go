@@ -194,20 +194,16 @@ func BenchmarkChildrenAgainstMap(b *testing.B) {
 			level := fmt.Sprintf("plant/007/line/42/sensor/%07d", i)
 			nodes[i] = &node[int]{level: level, hash: hashOf(level)}
 		}
-		b.Run(fmt.Sprint("children/", size), func(b *testing.B) {
-			churn.Benchmark(b, size, churn.Cycling, func() churn.Structure {
-				var table children[int]
-				return churn.Structure{
-					Add:    func(key int) { nodes[key].hash = hashOf(nodes[key].level); table.put(nodes[key], 0) },
-					Remove: func(key int) { table.remove(nodes[key], 0) },
-					Has:    func(key int) bool { return table.get(nodes[key].level, hashOf(nodes[key].level)) != nil },
-				}
-			})
+		churn.Benchmark(b, fmt.Sprint("children/", size), size, churn.Cycling, func() churn.Structure {
+			var table children[int]
+			return churn.Structure{
+				Add:    func(key int) { nodes[key].hash = hashOf(nodes[key].level); table.put(nodes[key], 0) },
+				Remove: func(key int) { table.remove(nodes[key], 0) },
+				Has:    func(key int) bool { return table.get(nodes[key].level, hashOf(nodes[key].level)) != nil },
+			}
 		})
-		b.Run(fmt.Sprint("map/", size), func(b *testing.B) {
-			churn.Benchmark(b, size, churn.Cycling, func() churn.Structure {
-				return churn.Map(func(key int) string { return nodes[key].level }, func(key int) *node[int] { return nodes[key] })
-			})
+		churn.Benchmark(b, fmt.Sprint("map/", size), size, churn.Cycling, func() churn.Structure {
+			return churn.Map(func(key int) string { return nodes[key].level }, func(key int) *node[int] { return nodes[key] })
 		})
 	}
 }

@@ -51,7 +51,7 @@ func TestScheduleChurn(t *testing.T) {
 }
 
 func BenchmarkAddAndTake(b *testing.B) {
-	churn.Benchmark(b, 100_000, churn.Rising, func() churn.Structure {
+	churn.Benchmark(b, "schedule", 100_000, churn.Rising, func() churn.Structure {
 		var s Schedule[int]
 		return churn.Structure{
 			Add:    func(key int) { s.Add(int64(key+key*7919%10007), key) },

@@ -39,12 +39,8 @@ func TestMapChurn(t *testing.T) {
 
 func BenchmarkAgainstBuiltinMap(b *testing.B) {
 	const links = 2
-	b.Run("smallmap", func(b *testing.B) {
-		churn.Benchmark(b, links, churn.Rising, func() churn.Structure { return structureOf(new(Map[uint32, int])) })
-	})
-	b.Run("map", func(b *testing.B) {
-		churn.Benchmark(b, links, churn.Rising, func() churn.Structure {
-			return churn.Map(func(key int) uint32 { return uint32(key) }, func(key int) int { return key })
-		})
+	churn.Benchmark(b, "smallmap", links, churn.Rising, func() churn.Structure { return structureOf(new(Map[uint32, int])) })
+	churn.Benchmark(b, "map", links, churn.Rising, func() churn.Structure {
+		return churn.Map(func(key int) uint32 { return uint32(key) }, func(key int) int { return key })
 	})
 }

@@ -145,19 +145,15 @@ func TestAliasesAgainstSlice(t *testing.T) {
 func BenchmarkInflightAgainstMap(b *testing.B) {
 	const window = 100
 	id := func(key int) uint16 { return uint16((key-1)%maxPacketIDs) + 1 }
-	b.Run("inflight", func(b *testing.B) {
-		churn.Benchmark(b, window, churn.Rising, func() churn.Structure {
-			var f inflight
-			return churn.Structure{
-				Add:    func(key int) { f.add(uint64(key), uint64(key), awaitsPuback) },
-				Remove: func(key int) { f.take(id(key)) },
-				Has:    func(key int) bool { return f.find(id(key)).tag != 0 },
-			}
-		})
+	churn.Benchmark(b, "inflight", window, churn.Rising, func() churn.Structure {
+		var f inflight
+		return churn.Structure{
+			Add:    func(key int) { f.add(uint64(key), uint64(key), awaitsPuback) },
+			Remove: func(key int) { f.take(id(key)) },
+			Has:    func(key int) bool { return f.find(id(key)).tag != 0 },
+		}
 	})
-	b.Run("map", func(b *testing.B) {
-		churn.Benchmark(b, window, churn.Rising, func() churn.Structure {
-			return churn.Map(id, func(key int) flight { return flight{tag: uint64(key)} })
-		})
+	churn.Benchmark(b, "map", window, churn.Rising, func() churn.Structure {
+		return churn.Map(id, func(key int) flight { return flight{tag: uint64(key)} })
 	})
 }

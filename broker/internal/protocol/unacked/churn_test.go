@@ -42,25 +42,21 @@ func TestSetChurn(t *testing.T) {
 func BenchmarkSetAgainstMap(b *testing.B) {
 	const prefetch = 256
 	to := new(consumer)
-	b.Run("set", func(b *testing.B) {
-		churn.Benchmark(b, prefetch, churn.Rising, func() churn.Structure {
-			s := &Set[consumer]{next: 1}
-			var settled []Settled[consumer]
-			return churn.Structure{
-				Add:    func(key int) { s.Add(to, uint64(key), 0) },
-				Remove: func(key int) { settled = s.Settle(uint64(key), uint64(key), settled[:0]) },
-				Has:    func(key int) bool { return s.Has(uint64(key)) },
-			}
-		})
-	})
-	b.Run("map", func(b *testing.B) {
-		type delivery struct {
-			to    *consumer
-			tag   uint64
-			since uint32
+	churn.Benchmark(b, "set", prefetch, churn.Rising, func() churn.Structure {
+		s := &Set[consumer]{next: 1}
+		var settled []Settled[consumer]
+		return churn.Structure{
+			Add:    func(key int) { s.Add(to, uint64(key), 0) },
+			Remove: func(key int) { settled = s.Settle(uint64(key), uint64(key), settled[:0]) },
+			Has:    func(key int) bool { return s.Has(uint64(key)) },
 		}
-		churn.Benchmark(b, prefetch, churn.Rising, func() churn.Structure {
-			return churn.Map(func(key int) uint64 { return uint64(key) }, func(key int) delivery { return delivery{to, uint64(key), 0} })
-		})
+	})
+	type delivery struct {
+		to    *consumer
+		tag   uint64
+		since uint32
+	}
+	churn.Benchmark(b, "map", prefetch, churn.Rising, func() churn.Structure {
+		return churn.Map(func(key int) uint64 { return uint64(key) }, func(key int) delivery { return delivery{to, uint64(key), 0} })
 	})
 }

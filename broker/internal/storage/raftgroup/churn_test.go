@@ -103,19 +103,15 @@ func TestLogChurn(t *testing.T) {
 
 func BenchmarkPlacesAgainstMap(b *testing.B) {
 	const entries = 1_000_000
-	b.Run("places", func(b *testing.B) {
-		churn.Benchmark(b, entries, churn.Rising, func() churn.Structure {
-			var ps places
-			return churn.Structure{
-				Add:    func(key int) { ps.set(uint64(key), 1) },
-				Remove: func(key int) { ps.set(uint64(key), gone) },
-				Has:    func(key int) bool { return ps.get(uint64(key)) != gone },
-			}
-		})
+	churn.Benchmark(b, "places", entries, churn.Rising, func() churn.Structure {
+		var ps places
+		return churn.Structure{
+			Add:    func(key int) { ps.set(uint64(key), 1) },
+			Remove: func(key int) { ps.set(uint64(key), gone) },
+			Has:    func(key int) bool { return ps.get(uint64(key)) != gone },
+		}
 	})
-	b.Run("map", func(b *testing.B) {
-		churn.Benchmark(b, entries, churn.Rising, func() churn.Structure {
-			return churn.Map(func(key int) uint64 { return uint64(key) }, func(int) place { return 1 })
-		})
+	churn.Benchmark(b, "map", entries, churn.Rising, func() churn.Structure {
+		return churn.Map(func(key int) uint64 { return uint64(key) }, func(int) place { return 1 })
 	})
 }
