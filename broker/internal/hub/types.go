@@ -24,16 +24,13 @@ type (
 	Consumer        = client.Consumer
 	ConsumerOptions = client.ConsumerOptions
 	ConsumerInfo    = client.ConsumerInfo
-	Located         = client.Located
 	QueueMetrics    = tally.QueueMetrics
 	Sink            = client.Sink
-	CreditSink      = client.CreditSink
 	Range           = client.Range
 	Settlement      = client.Settlement
 	LockChange      = client.LockChange
 	Work            = client.Work
 	GroupLock       = client.GroupLock
-	Tally           = client.Tally
 	Confirmation    = batch.Confirmation
 	Refusal         = batch.Refusal
 	Subscription    = state.Subscription
@@ -61,7 +58,6 @@ type (
 	SessionClient  = session.Client
 	FlowSink       = session.FlowSink
 	SessionOptions = session.OpenOptions
-	SessionSink    = session.Sink
 )
 
 // FullError is the error of a queue that has no room.

@@ -142,7 +142,7 @@ func (s *Subscription) endIfDryLocked() {
 	}
 }
 
-// Credit implements hub.CreditSink.
+// Credit implements client.CreditSink.
 func (k *source) Credit(_ *hub.Consumer, state queue.Credit) {
 	c := k.subscription.client
 	defer crash.ContainCallback(c)

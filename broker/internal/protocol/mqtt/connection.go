@@ -21,7 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/crash"
 )
 
-// A connection is one client's connection. It is its endpoint.Handler, and the hub's SessionSink. It is live when CONNACK is in the
+// A connection is one client's connection. It is its endpoint.Handler, and the sink of its session. It is live when CONNACK is in the
 // outbox, so that deliveries may follow. [MQTT-3.2.0-1]
 type connection struct {
 	endpoint.Conn
