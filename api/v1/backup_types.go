@@ -84,11 +84,3 @@ type Backup struct {
 	// +optional
 	Status BackupStatus `json:"status,omitzero"`
 }
-
-// BackupList is a list of Backups.
-// +kubebuilder:object:root=true
-type BackupList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Backup `json:"items"`
-}

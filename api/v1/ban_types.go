@@ -76,14 +76,6 @@ type Ban struct {
 	Status BanStatus `json:"status,omitzero"`
 }
 
-// BanList is a list of Ban objects.
-// +kubebuilder:object:root=true
-type BanList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Ban `json:"items"`
-}
-
 // VirtualHost implements Topology.
 func (o *Ban) VirtualHost() string { return "" }
 

@@ -119,13 +119,5 @@ type Binding struct {
 	Status BindingStatus `json:"status,omitzero"`
 }
 
-// BindingList is a list of Binding objects.
-// +kubebuilder:object:root=true
-type BindingList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Binding `json:"items"`
-}
-
 // NameInBroker implements Topology.
 func (o *Binding) NameInBroker() string { return o.Name }

@@ -106,11 +106,3 @@ type Device struct {
 	// +optional
 	Status DeviceStatus `json:"status,omitzero"`
 }
-
-// DeviceList is a list of Device objects.
-// +kubebuilder:object:root=true
-type DeviceList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Device `json:"items"`
-}

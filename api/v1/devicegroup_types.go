@@ -84,11 +84,3 @@ type DeviceGroup struct {
 	// +optional
 	Status DeviceGroupStatus `json:"status,omitzero"`
 }
-
-// DeviceGroupList is a list of DeviceGroup objects.
-// +kubebuilder:object:root=true
-type DeviceGroupList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []DeviceGroup `json:"items"`
-}

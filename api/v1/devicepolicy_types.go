@@ -119,11 +119,3 @@ type DevicePolicy struct {
 	// +optional
 	Status DevicePolicyStatus `json:"status,omitzero"`
 }
-
-// DevicePolicyList is a list of DevicePolicy objects.
-// +kubebuilder:object:root=true
-type DevicePolicyList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []DevicePolicy `json:"items"`
-}

@@ -95,11 +95,3 @@ type Exchange struct {
 	// +optional
 	Status ExchangeStatus `json:"status,omitzero"`
 }
-
-// ExchangeList is a list of Exchange objects.
-// +kubebuilder:object:root=true
-type ExchangeList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Exchange `json:"items"`
-}

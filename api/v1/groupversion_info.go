@@ -25,28 +25,7 @@ func IsServed(apiVersion string) bool {
 
 // AddToScheme adds the types to a scheme.
 func AddToScheme(s *runtime.Scheme) error {
-	s.AddKnownTypes(GroupVersion,
-		&MessageBroker{}, &MessageBrokerList{},
-		&Backup{}, &BackupList{},
-		&VirtualHost{}, &VirtualHostList{},
-		&Exchange{}, &ExchangeList{},
-		&Queue{}, &QueueList{},
-		&Binding{}, &BindingList{},
-		&TopicPolicy{}, &TopicPolicyList{},
-		&Policy{}, &PolicyList{},
-		&OperatorPolicy{}, &OperatorPolicyList{},
-		&User{}, &UserList{},
-		&Permission{}, &PermissionList{},
-		&Role{}, &RoleList{},
-		&Link{}, &LinkList{},
-		&Rule{}, &RuleList{},
-		&DevicePolicy{}, &DevicePolicyList{},
-		&DeviceGroup{}, &DeviceGroupList{},
-		&ProvisioningTemplate{}, &ProvisioningTemplateList{},
-		&Device{}, &DeviceList{},
-		&Ban{}, &BanList{},
-		&Subscription{}, &SubscriptionList{},
-	)
+	s.AddKnownTypes(GroupVersion, knownTypes()...)
 	metav1.AddToGroupVersion(s, GroupVersion)
 	return nil
 }

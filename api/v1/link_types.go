@@ -376,11 +376,3 @@ type Link struct {
 	// +optional
 	Status LinkStatus `json:"status,omitzero"`
 }
-
-// LinkList is a list of Link objects.
-// +kubebuilder:object:root=true
-type LinkList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Link `json:"items"`
-}

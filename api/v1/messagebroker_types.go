@@ -240,14 +240,6 @@ type MessageBroker struct {
 	Status MessageBrokerStatus `json:"status,omitzero"`
 }
 
-// MessageBrokerList is a list of MessageBrokers.
-// +kubebuilder:object:root=true
-type MessageBrokerList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []MessageBroker `json:"items"`
-}
-
 // WantedReplicas returns spec.replicas with its default.
 func (b *MessageBroker) WantedReplicas() int {
 	if b.Spec.Replicas == nil {

@@ -78,11 +78,3 @@ type OperatorPolicy struct {
 	// +optional
 	Status OperatorPolicyStatus `json:"status,omitzero"`
 }
-
-// OperatorPolicyList is a list of OperatorPolicy objects.
-// +kubebuilder:object:root=true
-type OperatorPolicyList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []OperatorPolicy `json:"items"`
-}

@@ -133,13 +133,5 @@ type Permission struct {
 	Status PermissionStatus `json:"status,omitzero"`
 }
 
-// PermissionList is a list of Permission objects.
-// +kubebuilder:object:root=true
-type PermissionList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Permission `json:"items"`
-}
-
 // NameInBroker implements Topology.
 func (o *Permission) NameInBroker() string { return o.Spec.User }

@@ -81,11 +81,3 @@ type Policy struct {
 	// +optional
 	Status PolicyStatus `json:"status,omitzero"`
 }
-
-// PolicyList is a list of Policy objects.
-// +kubebuilder:object:root=true
-type PolicyList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Policy `json:"items"`
-}

@@ -68,11 +68,3 @@ type ProvisioningTemplate struct {
 	// +optional
 	Status ProvisioningTemplateStatus `json:"status,omitzero"`
 }
-
-// ProvisioningTemplateList is a list of ProvisioningTemplate objects.
-// +kubebuilder:object:root=true
-type ProvisioningTemplateList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []ProvisioningTemplate `json:"items"`
-}

@@ -205,11 +205,3 @@ type Queue struct {
 	// +optional
 	Status QueueStatus `json:"status,omitzero"`
 }
-
-// QueueList is a list of Queue objects.
-// +kubebuilder:object:root=true
-type QueueList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Queue `json:"items"`
-}

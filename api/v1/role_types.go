@@ -176,11 +176,3 @@ type Role struct {
 	// +optional
 	Status RoleStatus `json:"status,omitzero"`
 }
-
-// RoleList is a list of Role objects.
-// +kubebuilder:object:root=true
-type RoleList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Role `json:"items"`
-}

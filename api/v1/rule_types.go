@@ -283,11 +283,3 @@ type Rule struct {
 	// +optional
 	Status LinkStatus `json:"status,omitzero"`
 }
-
-// RuleList is a list of Rule objects.
-// +kubebuilder:object:root=true
-type RuleList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Rule `json:"items"`
-}

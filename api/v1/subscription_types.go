@@ -133,11 +133,3 @@ type Subscription struct {
 	// +optional
 	Status SubscriptionStatus `json:"status,omitzero"`
 }
-
-// SubscriptionList is a list of Subscription objects.
-// +kubebuilder:object:root=true
-type SubscriptionList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []Subscription `json:"items"`
-}

@@ -182,11 +182,3 @@ type TopicPolicy struct {
 	// +optional
 	Status TopicPolicyStatus `json:"status,omitzero"`
 }
-
-// TopicPolicyList is a list of TopicPolicy objects.
-// +kubebuilder:object:root=true
-type TopicPolicyList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []TopicPolicy `json:"items"`
-}

@@ -171,14 +171,6 @@ type User struct {
 	Status UserStatus `json:"status,omitzero"`
 }
 
-// UserList is a list of User objects.
-// +kubebuilder:object:root=true
-type UserList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []User `json:"items"`
-}
-
 // VirtualHost implements Topology.
 func (o *User) VirtualHost() string { return "" }
 

@@ -94,13 +94,5 @@ type VirtualHost struct {
 	Status VirtualHostStatus `json:"status,omitzero"`
 }
 
-// VirtualHostList is a list of VirtualHost objects.
-// +kubebuilder:object:root=true
-type VirtualHostList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
-	Items           []VirtualHost `json:"items"`
-}
-
 // VirtualHost implements Topology.
 func (o *VirtualHost) VirtualHost() string { return o.NameInBroker() }

@@ -2,6 +2,27 @@
 
 package v1
 
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// BackupList is a list of Backup objects.
+// +kubebuilder:object:root=true
+type BackupList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Backup `json:"items"`
+}
+
+// BanList is a list of Ban objects.
+// +kubebuilder:object:root=true
+type BanList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Ban `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *Ban) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -16,6 +37,14 @@ func (o *Ban) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *Ban) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// BindingList is a list of Binding objects.
+// +kubebuilder:object:root=true
+type BindingList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Binding `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *Binding) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -34,6 +63,14 @@ func (o *Binding) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *Binding) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// DeviceList is a list of Device objects.
+// +kubebuilder:object:root=true
+type DeviceList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Device `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *Device) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -56,6 +93,14 @@ func (o *Device) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *Device) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// DeviceGroupList is a list of DeviceGroup objects.
+// +kubebuilder:object:root=true
+type DeviceGroupList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []DeviceGroup `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *DeviceGroup) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -76,6 +121,14 @@ func (o *DeviceGroup) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *DeviceGroup) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// DevicePolicyList is a list of DevicePolicy objects.
+// +kubebuilder:object:root=true
+type DevicePolicyList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []DevicePolicy `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *DevicePolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -98,6 +151,14 @@ func (o *DevicePolicy) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *DevicePolicy) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// ExchangeList is a list of Exchange objects.
+// +kubebuilder:object:root=true
+type ExchangeList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Exchange `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *Exchange) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -118,6 +179,14 @@ func (o *Exchange) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *Exchange) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// LinkList is a list of Link objects.
+// +kubebuilder:object:root=true
+type LinkList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Link `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *Link) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -140,6 +209,22 @@ func (o *Link) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *Link) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// MessageBrokerList is a list of MessageBroker objects.
+// +kubebuilder:object:root=true
+type MessageBrokerList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []MessageBroker `json:"items"`
+}
+
+// OperatorPolicyList is a list of OperatorPolicy objects.
+// +kubebuilder:object:root=true
+type OperatorPolicyList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []OperatorPolicy `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *OperatorPolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -161,6 +246,14 @@ func (o *OperatorPolicy) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *OperatorPolicy) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// PermissionList is a list of Permission objects.
+// +kubebuilder:object:root=true
+type PermissionList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Permission `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *Permission) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -178,6 +271,14 @@ func (o *Permission) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *Permission) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// PolicyList is a list of Policy objects.
+// +kubebuilder:object:root=true
+type PolicyList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Policy `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *Policy) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -200,6 +301,14 @@ func (o *Policy) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *Policy) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// ProvisioningTemplateList is a list of ProvisioningTemplate objects.
+// +kubebuilder:object:root=true
+type ProvisioningTemplateList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []ProvisioningTemplate `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *ProvisioningTemplate) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -220,6 +329,14 @@ func (o *ProvisioningTemplate) Managed() *Management { return &o.Spec.Management
 
 // Common implements Topology.
 func (o *ProvisioningTemplate) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// QueueList is a list of Queue objects.
+// +kubebuilder:object:root=true
+type QueueList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Queue `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *Queue) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -242,6 +359,14 @@ func (o *Queue) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *Queue) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// RoleList is a list of Role objects.
+// +kubebuilder:object:root=true
+type RoleList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Role `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *Role) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -262,6 +387,14 @@ func (o *Role) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *Role) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// RuleList is a list of Rule objects.
+// +kubebuilder:object:root=true
+type RuleList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Rule `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *Rule) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -284,6 +417,22 @@ func (o *Rule) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *Rule) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// SubscriptionList is a list of Subscription objects.
+// +kubebuilder:object:root=true
+type SubscriptionList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []Subscription `json:"items"`
+}
+
+// TopicPolicyList is a list of TopicPolicy objects.
+// +kubebuilder:object:root=true
+type TopicPolicyList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []TopicPolicy `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *TopicPolicy) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -305,6 +454,14 @@ func (o *TopicPolicy) Managed() *Management { return &o.Spec.Management }
 // Common implements Topology.
 func (o *TopicPolicy) Common() *TopologyStatus { return &o.Status.TopologyStatus }
 
+// UserList is a list of User objects.
+// +kubebuilder:object:root=true
+type UserList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []User `json:"items"`
+}
+
 // BrokerName implements Topology.
 func (o *User) BrokerName() string { return o.Spec.BrokerRef.Name }
 
@@ -319,6 +476,14 @@ func (o *User) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *User) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// VirtualHostList is a list of VirtualHost objects.
+// +kubebuilder:object:root=true
+type VirtualHostList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+	Items           []VirtualHost `json:"items"`
+}
 
 // BrokerName implements Topology.
 func (o *VirtualHost) BrokerName() string { return o.Spec.BrokerRef.Name }
@@ -337,3 +502,29 @@ func (o *VirtualHost) Managed() *Management { return &o.Spec.Management }
 
 // Common implements Topology.
 func (o *VirtualHost) Common() *TopologyStatus { return &o.Status.TopologyStatus }
+
+// knownTypes returns an object and a list of each kind.
+func knownTypes() []runtime.Object {
+	return []runtime.Object{
+		&Backup{}, &BackupList{},
+		&Ban{}, &BanList{},
+		&Binding{}, &BindingList{},
+		&Device{}, &DeviceList{},
+		&DeviceGroup{}, &DeviceGroupList{},
+		&DevicePolicy{}, &DevicePolicyList{},
+		&Exchange{}, &ExchangeList{},
+		&Link{}, &LinkList{},
+		&MessageBroker{}, &MessageBrokerList{},
+		&OperatorPolicy{}, &OperatorPolicyList{},
+		&Permission{}, &PermissionList{},
+		&Policy{}, &PolicyList{},
+		&ProvisioningTemplate{}, &ProvisioningTemplateList{},
+		&Queue{}, &QueueList{},
+		&Role{}, &RoleList{},
+		&Rule{}, &RuleList{},
+		&Subscription{}, &SubscriptionList{},
+		&TopicPolicy{}, &TopicPolicyList{},
+		&User{}, &UserList{},
+		&VirtualHost{}, &VirtualHostList{},
+	}
+}
