@@ -35,10 +35,8 @@ func (s *scope) run(ctx context.Context, t resource.Task) (resource.JobResult, c
 func (s *scope) getJob(ctx context.Context, t resource.Task) (*batchv1.Job, error) {
 	j := &batchv1.Job{}
 	key := client.ObjectKey{Namespace: s.backup.Namespace, Name: resource.TaskName(s.backup, t)}
-	if err := s.Live.Get(ctx, key, j); apierrors.IsNotFound(err) {
-		return nil, nil
-	} else if err != nil {
-		return nil, fmt.Errorf("get Job %s: %w", key.Name, err)
+	if err := s.Live.Get(ctx, key, j); err != nil {
+		return nil, client.IgnoreNotFound(fmt.Errorf("get Job %s: %w", key.Name, err))
 	}
 	return j, nil
 }

@@ -2,11 +2,9 @@ package broker
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -54,10 +52,8 @@ func (s *scope) recordCapability(ctx context.Context) error {
 		image = s.served
 	}
 	if s.set != nil && s.set.Annotations[annotationCapable] != image {
-		next := s.set.DeepCopy()
-		metav1.SetMetaDataAnnotation(&next.ObjectMeta, annotationCapable, image)
-		if err := s.Client.Patch(ctx, next, client.MergeFrom(s.set), recordOwner); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("annotate StatefulSet %s: %w", s.key(), err)
+		if err := s.patchMetadata(ctx, s.set.DeepCopy(), recordOwner, withAnnotation(annotationCapable, image)); client.IgnoreNotFound(err) != nil {
+			return err
 		}
 	}
 	return s.record(ctx, annotationCapable, image)

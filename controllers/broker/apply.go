@@ -6,12 +6,14 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -84,6 +86,24 @@ func (s *scope) mergeManagers(ctx context.Context, u *unstructured.Unstructured)
 	})
 }
 
+// patchMetadata changes the labels and annotations of an object, and writes them unless they stay the same.
+func (s *scope) patchMetadata(ctx context.Context, o client.Object, owner client.FieldOwner, change func(metav1.Object)) error {
+	before := o.DeepCopyObject().(client.Object)
+	change(o)
+	if maps.Equal(before.GetLabels(), o.GetLabels()) && maps.Equal(before.GetAnnotations(), o.GetAnnotations()) {
+		return nil
+	}
+	if err := s.Client.Patch(ctx, o, client.MergeFrom(before), owner); err != nil {
+		return fmt.Errorf("annotate %s %s: %w", reflect.TypeOf(o).Elem().Name(), o.GetName(), err)
+	}
+	return nil
+}
+
+// withAnnotation returns the change for patchMetadata that sets an annotation.
+func withAnnotation(key, value string) func(metav1.Object) {
+	return func(o metav1.Object) { o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{key: value})) }
+}
+
 func (s *scope) own(o client.Object) {
 	o.SetOwnerReferences([]metav1.OwnerReference{{
 		APIVersion: v1.GroupVersion.String(), Kind: "MessageBroker", Name: s.broker.Name, UID: s.broker.UID, Controller: new(true),
@@ -109,18 +129,14 @@ func (s *scope) observe(ctx context.Context, wanted client.Object) (client.Objec
 	}
 	// The cache holds labelled objects only: others may still exist.
 	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(wanted), o); err != nil {
-		if apierrors.IsNotFound(err) {
-			return nil, false, nil
-		}
-		return nil, false, fmt.Errorf("get %s: %w", describe(wanted), err)
+		return nil, false, client.IgnoreNotFound(fmt.Errorf("get %s: %w", describe(wanted), err))
 	}
 	return o, true, s.ours(o, wanted)
 }
 
 // labelled reports whether an object has the labels of the broker's objects.
 func (s *scope) labelled(o client.Object) bool {
-	labels := o.GetLabels()
-	return labels[resource.LabelManagedBy] == resource.ManagedBy && labels[resource.LabelInstance] == s.broker.Name
+	return o.GetLabels()[resource.LabelManagedBy] == resource.ManagedBy && o.GetLabels()[resource.LabelInstance] == s.broker.Name
 }
 
 func (s *scope) ours(o, wanted client.Object) error {
@@ -143,12 +159,7 @@ func declaration(o client.Object) (*unstructured.Unstructured, error) {
 		return nil, err
 	}
 	sum := sha256.Sum256(text)
-	annotations := u.GetAnnotations()
-	if annotations == nil {
-		annotations = map[string]string{}
-	}
-	annotations[annotationApplied] = hex.EncodeToString(sum[:8])
-	u.SetAnnotations(annotations)
+	u.SetAnnotations(labels.Merge(u.GetAnnotations(), labels.Set{annotationApplied: hex.EncodeToString(sum[:8])}))
 	return u, nil
 }
 

@@ -84,7 +84,7 @@ func (s *scope) givenAuthority(ctx context.Context) (certificate.Pair, *trouble,
 		}
 		no = &trouble{condition.SecretUnusable, fmt.Sprintf("Secret %q of spec.tls.authority.secretRef: %v", name, err), true, pollInterval}
 	}
-	s.noteCredentials(no)
+	s.noteTrouble(condition.CredentialsReady, no)
 	return certificate.Pair{}, no, nil
 }
 

@@ -266,12 +266,12 @@ func (s *scope) notBegun(ctx context.Context, jobs []batchv1.Job, cronJob string
 			why = append(why, resource.Problems(&pods[p])...)
 		}
 		if len(pods) == 0 {
-			refused, err := s.refusedPod(ctx, j.UID)
+			refusals, err := s.eventsOf(ctx, j.UID, "FailedCreate") // by a quota, a missing PriorityClass, a webhook or Pod Security
 			if err != nil {
 				return "", err
 			}
-			if refused != "" {
-				why = append(why, "its pod cannot be created: "+refused)
+			if len(refusals) > 0 {
+				why = append(why, "its pod cannot be created: "+refusals[0])
 			}
 		}
 		if len(why) > 0 {

@@ -210,10 +210,8 @@ func (s *scope) recordVerified(ctx context.Context, name string, at time.Time) e
 		if name == "" || storedName(o) != name {
 			continue
 		}
-		before := o.DeepCopy()
-		metav1.SetMetaDataAnnotation(&o.ObjectMeta, resource.AnnotationVerified, at.UTC().Format(time.RFC3339))
-		if err := s.Client.Patch(ctx, o, client.MergeFrom(before), Owner); client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("annotate Backup %s: %w", o.Name, err)
+		if err := s.patchMetadata(ctx, o, Owner, withAnnotation(resource.AnnotationVerified, at.UTC().Format(time.RFC3339))); client.IgnoreNotFound(err) != nil {
+			return err
 		}
 	}
 	return err

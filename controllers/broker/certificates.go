@@ -129,8 +129,7 @@ func (s *scope) certificate(ctx context.Context, was resource.Shown) (next resou
 	}
 	switch {
 	case no != nil:
-		s.note(condition.CertificateReady, metav1.ConditionFalse, no.reason, no.message)
-		s.again(no.after)
+		s.noteTrouble(condition.CertificateReady, no)
 		if next.Source != "" {
 			break
 		}
@@ -278,8 +277,7 @@ func (s *scope) clientAuthorities(ctx context.Context, was resource.Shown, next 
 		if no == nil {
 			continue
 		}
-		s.note(condition.CertificateReady, metav1.ConditionFalse, no.reason, no.message)
-		s.again(no.after)
+		s.noteTrouble(condition.CertificateReady, no)
 		*p.to = p.was
 		if p.to == &next.ClientCRL && len(p.was) > 0 && p.check(p.was) != nil { // the former lists do not fit the new authorities
 			next.ClientCA = was.ClientCA

@@ -24,10 +24,7 @@ import (
 // the spec names, or are generated once, and anew when a Secret is deleted or loses its password. The resulting password
 // is sent to the broker: by readmit and syncBinding, and for the administrator also by the file that the pod mounts.
 func credentials(ctx context.Context, s *scope) (wait, error) {
-	from := s.broker.Spec.Credentials
-	if from == nil {
-		from = &v1.Credentials{}
-	}
+	from := cmp.Or(s.broker.Spec.Credentials, &v1.Credentials{})
 	s.clear(condition.CredentialsReady)
 	admin, w, err := s.keepCredential(ctx, resource.AdminSecret(s.broker.Name), resource.AdminUser, from.Admin)
 	if admin == nil {
@@ -85,14 +82,8 @@ func (s *scope) givenPassword(ctx context.Context, from v1.PasswordReference) (s
 		}
 		no = &trouble{condition.SecretNotFound, fmt.Sprintf("Secret %q has no key %q, or it holds no password: spec.credentials reads it", from.Name, from.Key), true, pollInterval}
 	}
-	s.noteCredentials(no)
+	s.noteTrouble(condition.CredentialsReady, no)
 	return "", no, nil
-}
-
-// noteCredentials reports a Secret that the spec names and that is not in use.
-func (s *scope) noteCredentials(no *trouble) {
-	s.note(condition.CredentialsReady, metav1.ConditionFalse, no.reason, no.message)
-	s.again(no.after)
 }
 
 // passwordOverlap is how long a password stays valid beside its successor, in seconds.

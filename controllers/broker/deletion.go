@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -76,12 +75,8 @@ func (s *scope) orphans(ctx context.Context) (bool, error) {
 		return true, nil
 	}
 	set := &appsv1.StatefulSet{}
-	err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.broker), set)
-	if apierrors.IsNotFound(err) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("get StatefulSet %s: %w", s.broker.Name, err)
+	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.broker), set); err != nil {
+		return false, client.IgnoreNotFound(fmt.Errorf("get StatefulSet %s: %w", s.broker.Name, err))
 	}
 	return set.DeletionTimestamp.IsZero() && metav1.GetControllerOf(set) == nil, nil
 }
@@ -126,8 +121,7 @@ func (s *scope) retain(ctx context.Context) (done bool, err error) {
 		}
 	}
 	set, err := s.statefulSet(ctx)
-	var foreign *refusal
-	if err != nil && !errors.As(err, &foreign) {
+	if err != nil && !errors.As(err, new(*refusal)) {
 		return false, err
 	}
 	if set != nil {
@@ -161,12 +155,8 @@ func (s *scope) removeOwner(ctx context.Context, o client.Object, name, kind str
 
 // changeOwners writes the owner references of an object, if there is such an object.
 func (s *scope) changeOwners(ctx context.Context, o client.Object, name string, change func(client.Object) []metav1.OwnerReference) error {
-	err := s.Live.Get(ctx, types.NamespacedName{Namespace: s.broker.Namespace, Name: name}, o)
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("get %T %s: %w", o, name, err)
+	if err := s.Live.Get(ctx, types.NamespacedName{Namespace: s.broker.Namespace, Name: name}, o); err != nil {
+		return client.IgnoreNotFound(fmt.Errorf("get %T %s: %w", o, name, err))
 	}
 	before := o.DeepCopyObject().(client.Object)
 	o.SetOwnerReferences(change(o))

@@ -35,7 +35,7 @@ func encryptionKey(ctx context.Context, s *scope) (wait, error) {
 	case err != nil:
 		return wait{}, err
 	case no != nil:
-		s.noteCredentials(no)
+		s.noteTrouble(condition.CredentialsReady, no)
 		if len(key) == 0 {
 			return wait{no.reason, no.message, no.after}, nil
 		}
@@ -47,7 +47,7 @@ func encryptionKey(ctx context.Context, s *scope) (wait, error) {
 		no = &trouble{condition.SecretUnusable, fmt.Sprintf(
 			"spec.credentials.encryptionKey differs from the key that seals the broker's secrets, which stays in use: copy %s of Secret %s to Secret %s",
 			resource.KeyEncryption, old.Name, s.broker.Spec.Credentials.EncryptionKey.Name), true, pollInterval}
-		s.noteCredentials(no)
+		s.noteTrouble(condition.CredentialsReady, no)
 		s.hold(no) // a recovery would get a key that opens nothing
 	}
 	_, err = s.keep(ctx, old, resource.Encryption(s.broker, key))

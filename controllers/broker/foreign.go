@@ -46,8 +46,7 @@ func readyMessage(o client.Object) string {
 // remove deletes an object of the operator, if it exists.
 func (s *scope) remove(ctx context.Context, o client.Object) error {
 	observed, found, err := s.observe(ctx, o)
-	var no *refusal
-	if noSuchKind(err) || errors.As(err, &no) || err == nil && !found {
+	if noSuchKind(err) || errors.As(err, new(*refusal)) || err == nil && !found {
 		return nil
 	}
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -104,10 +103,8 @@ func (s *scope) isOfPredecessor(o client.Object) bool {
 func (s *scope) claimOf(ctx context.Context, ordinal int) (*corev1.PersistentVolumeClaim, error) {
 	claim := &corev1.PersistentVolumeClaim{}
 	key := types.NamespacedName{Namespace: s.broker.Namespace, Name: resource.Claim(s.broker.Name, ordinal)}
-	if err := s.Live.Get(ctx, key, claim); apierrors.IsNotFound(err) {
-		return nil, nil
-	} else if err != nil {
-		return nil, fmt.Errorf("get PersistentVolumeClaim %s: %w", key.Name, err)
+	if err := s.Live.Get(ctx, key, claim); err != nil {
+		return nil, client.IgnoreNotFound(fmt.Errorf("get PersistentVolumeClaim %s: %w", key.Name, err))
 	}
 	return claim, nil
 }
@@ -168,10 +165,5 @@ func (s *scope) annotate(ctx context.Context, claim *corev1.PersistentVolumeClai
 	if claim == nil || claim.Annotations[annotation] == value {
 		return nil
 	}
-	before := claim.DeepCopy()
-	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, annotation, value)
-	if err := s.Client.Patch(ctx, claim, client.MergeFrom(before), Owner); err != nil {
-		return fmt.Errorf("annotate PersistentVolumeClaim %s: %w", claim.Name, err)
-	}
-	return nil
+	return s.patchMetadata(ctx, claim, Owner, withAnnotation(annotation, value))
 }

@@ -53,12 +53,7 @@ func (s *scope) recordLinked(ctx context.Context, all map[linkedBroker]bool) err
 	if err != nil || m == nil || m.Annotations[annotationLinked] == text {
 		return err
 	}
-	next := m.DeepCopy()
-	metav1.SetMetaDataAnnotation(&next.ObjectMeta, annotationLinked, text)
-	if err := s.Client.Patch(ctx, next, client.MergeFrom(m), recordOwner); err != nil {
-		return fmt.Errorf("annotate ConfigMap %s: %w", m.Name, err)
-	}
-	return nil
+	return s.patchMetadata(ctx, m.DeepCopy(), recordOwner, withAnnotation(annotationLinked, text))
 }
 
 // addressesOf returns the addresses of a broker's Service, if the Link's namespace has that broker or one of its users.

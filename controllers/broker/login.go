@@ -107,10 +107,8 @@ func refreshLoginFiles(ctx context.Context, s *scope) (wait, error) {
 		if pod == nil || pod.Annotations[annotationLoginFiles] == mark {
 			continue
 		}
-		before := pod.DeepCopy()
-		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, annotationLoginFiles, mark)
-		if err := s.Client.Patch(ctx, pod, client.MergeFrom(before), Owner); client.IgnoreNotFound(err) != nil {
-			return wait{}, fmt.Errorf("annotate Pod %s: %w", pod.Name, err)
+		if err := s.patchMetadata(ctx, pod, Owner, withAnnotation(annotationLoginFiles, mark)); client.IgnoreNotFound(err) != nil {
+			return wait{}, err
 		}
 	}
 	return wait{}, nil

@@ -44,8 +44,7 @@ func monitoring(ctx context.Context, s *scope) (wait, error) {
 	}
 	if err := s.apply(ctx, resource.PodMonitor(s.broker, *s.PodMonitors, s.serverName)); err != nil {
 		no := s.kindMissing(ctx, err, condition.PrometheusMissing, "install prometheus-operator, or switch monitoring.allBrokers off in the operator's chart")
-		s.note(condition.MetricsScraped, metav1.ConditionFalse, no.reason, no.message)
-		s.again(no.after)
+		s.noteTrouble(condition.MetricsScraped, no)
 	}
 	return wait{}, ctx.Err()
 }
@@ -94,10 +93,7 @@ func (s *scope) mark(ctx context.Context, secret *corev1.Secret, annotation, val
 		return nil
 	}
 	before := secret.DeepCopy()
-	if secret.Annotations == nil {
-		secret.Annotations = map[string]string{}
-	}
-	secret.Annotations[annotation] = value
+	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, annotation, value)
 	if err := s.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner); err != nil {
 		return fmt.Errorf("annotate Secret %s: %w", secret.Name, err)
 	}

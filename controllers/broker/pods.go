@@ -112,16 +112,6 @@ func (s *scope) lastWords(ctx context.Context, pod *corev1.Pod) string {
 	return line
 }
 
-// refusedPod returns why a Job cannot create its pod: a quota, a missing PriorityClass, a webhook, the level of Pod Security.
-// It is empty if no reason is known.
-func (s *scope) refusedPod(ctx context.Context, of types.UID) (string, error) {
-	messages, err := s.eventsOf(ctx, of, "FailedCreate")
-	if len(messages) == 0 {
-		return "", err
-	}
-	return messages[0], nil
-}
-
 // eventsOf returns the messages of an object's events, the newest first. An empty reason selects all events.
 func (s *scope) eventsOf(ctx context.Context, object types.UID, reason string) (messages []string, err error) {
 	fields := client.MatchingFields{"involvedObject.uid": string(object)}

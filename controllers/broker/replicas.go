@@ -13,6 +13,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -64,10 +65,7 @@ func (s *scope) wantsPeers(running *appsv1.StatefulSet) bool {
 }
 
 func replicasOf(set *appsv1.StatefulSet) int {
-	if set.Spec.Replicas == nil {
-		return 1
-	}
-	return int(*set.Spec.Replicas)
+	return int(ptr.Deref(set.Spec.Replicas, 1))
 }
 
 // decided returns the broker with the number of pods that its cluster needs now, and with spec.standalone set.

@@ -42,9 +42,8 @@ func routes(ctx context.Context, s *scope) (wait, error) {
 	for _, w := range wanted {
 		if err := s.apply(ctx, w.route); err != nil {
 			no := s.kindMissing(ctx, err, condition.GatewayMissing, "install the Gateway API, or use "+w.instead)
-			s.note(condition.RouteReady, metav1.ConditionFalse, no.reason, no.message)
+			s.noteTrouble(condition.RouteReady, no)
 			s.hold(no)
-			s.again(no.after)
 			return wait{}, ctx.Err()
 		}
 	}

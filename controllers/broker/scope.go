@@ -151,6 +151,12 @@ func (s *scope) clear(kind string) {
 	}
 }
 
+// noteTrouble sets a condition to False because of a trouble, and requests a reconcile within the trouble's time.
+func (s *scope) noteTrouble(kind string, no *trouble) {
+	s.note(kind, metav1.ConditionFalse, no.reason, no.message)
+	s.again(no.after)
+}
+
 // noteIsOld reports whether the status has a condition that concerns an earlier spec.
 func (s *scope) noteIsOld(kind string) bool {
 	c := meta.FindStatusCondition(s.broker.Status.Conditions, kind)

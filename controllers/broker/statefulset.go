@@ -8,9 +8,7 @@ import (
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -79,10 +77,8 @@ func statefulSet(ctx context.Context, s *scope) (wait, error) {
 func scale(ctx context.Context, s *scope) (wait, error) {
 	set := &appsv1.StatefulSet{}
 	// The cache may still have the version from before the apply, and the previous pods would count as current.
-	if err := s.Live.Get(ctx, s.key(), set); apierrors.IsNotFound(err) {
-		return wait{}, nil
-	} else if err != nil {
-		return wait{}, fmt.Errorf("get StatefulSet %s: %w", s.key(), err)
+	if err := s.Live.Get(ctx, s.key(), set); err != nil {
+		return wait{}, client.IgnoreNotFound(fmt.Errorf("get StatefulSet %s: %w", s.key(), err))
 	}
 	s.set = set
 	wanted := len(s.members)
@@ -190,25 +186,14 @@ func (s *scope) relabel(ctx context.Context, running *appsv1.StatefulSet) error 
 	if running == nil || s.given.InheritedMetadata == nil && running.Annotations[resource.AnnotationInherited] == "" {
 		return nil
 	}
+	inherit := func(o metav1.Object) { resource.Inherit(o, s.given.InheritedMetadata) }
 	for _, pod := range s.pods[:s.replicas] {
-		if err := s.relabelPod(ctx, pod); err != nil {
+		if pod == nil {
+			continue
+		}
+		if err := s.patchMetadata(ctx, pod, Owner, inherit); client.IgnoreNotFound(err) != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-func (s *scope) relabelPod(ctx context.Context, pod *corev1.Pod) error {
-	if pod == nil {
-		return nil
-	}
-	before := pod.DeepCopy()
-	resource.Inherit(pod, s.given.InheritedMetadata)
-	if maps.Equal(before.Labels, pod.Labels) && maps.Equal(before.Annotations, pod.Annotations) {
-		return nil
-	}
-	if err := s.Client.Patch(ctx, pod, client.MergeFrom(before), Owner); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("label Pod %s: %w", pod.Name, err)
 	}
 	return nil
 }

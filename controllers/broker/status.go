@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -70,18 +71,14 @@ func (s *scope) status(st *v1.MessageBrokerStatus) {
 		}
 	}
 	st.Pods = fmt.Sprintf("%d/%d", st.ReadyReplicas, s.broker.WantedReplicas())
-	if s.served != "" {
-		st.Image = s.served
-	}
+	st.Image = cmp.Or(s.served, st.Image)
 	if s.health != nil {
 		st.Version = s.health.Version
 	}
 	if !s.expires.IsZero() {
 		st.CertificateExpires, st.CertificateSerial = &metav1.Time{Time: s.expires.Local()}, s.serial
 	}
-	if s.inForce != nil {
-		st.Configuration = s.inForce
-	}
+	st.Configuration = cmp.Or(s.inForce, st.Configuration)
 	if s.broker.Spec.Backup == nil || s.backup != nil {
 		st.Backup = s.backup
 	}

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -49,9 +48,8 @@ func deletedClaim(_ context.Context, s *scope) (wait, error) {
 		"PersistentVolumeClaim %s is being deleted, and the next pod starts on an empty volume: %smake a backup, set persistentVolumeReclaimPolicy of PersistentVolume %s to Retain, "+
 			"then delete pod %s to go on; until then, the operator does not restart or stop the pod",
 		claim.Name, rescue, claim.Spec.VolumeName, pod), true, pollInterval}
-	s.note(condition.StorageReady, metav1.ConditionFalse, no.reason, no.message)
+	s.noteTrouble(condition.StorageReady, no)
 	s.hold(no)
-	s.again(no.after)
 	s.clear(condition.StorageExpanding)
 	s.clear(condition.UpgradeAvailable) // the upgrades of other brokers do not wait for this one
 	s.turn.end(s.key())
@@ -162,13 +160,7 @@ func (s *scope) forgetPods(ctx context.Context) error {
 	if s.left == nil || s.recreating {
 		return nil
 	}
-	claim := s.volume
-	before := claim.DeepCopy()
-	resource.ForgetPods(claim)
-	if err := s.Client.Patch(ctx, claim, client.MergeFrom(before), Owner); err != nil {
-		return fmt.Errorf("annotate PersistentVolumeClaim %s: %w", claim.Name, err)
-	}
-	return nil
+	return s.patchMetadata(ctx, s.volume, Owner, resource.ForgetPods)
 }
 
 // reconcileClaims updates the pods' claims. One volume grows at a time, because a driver may have to take it away for that. Refused
@@ -178,11 +170,15 @@ func (s *scope) reconcileClaims(ctx context.Context) (refused bool, err error) {
 	if s.volume != nil {
 		s.left = resource.NotedPods(s.volume)
 	}
+	relabel := func(claim metav1.Object) {
+		resource.KeepFromPruning(claim)
+		resource.Inherit(claim, s.given.InheritedMetadata)
+	}
 	for _, claim := range s.claimsInUse() {
 		if claim == nil || isDeleted(claim) {
 			continue
 		}
-		if err := s.relabelClaim(ctx, claim); err != nil {
+		if err := s.patchMetadata(ctx, claim, Owner, relabel); err != nil {
 			return false, err
 		}
 		if err := s.changeAttributes(ctx, claim); err != nil {
@@ -229,19 +225,6 @@ func (s *scope) changeAttributes(ctx context.Context, claim *corev1.PersistentVo
 	return err
 }
 
-func (s *scope) relabelClaim(ctx context.Context, claim *corev1.PersistentVolumeClaim) error {
-	before := claim.DeepCopy()
-	resource.KeepFromPruning(claim)
-	resource.Inherit(claim, s.given.InheritedMetadata)
-	if maps.Equal(before.Annotations, claim.Annotations) && maps.Equal(before.Labels, claim.Labels) {
-		return nil
-	}
-	if err := s.Client.Patch(ctx, claim, client.MergeFrom(before), Owner); err != nil {
-		return fmt.Errorf("annotate PersistentVolumeClaim %s: %w", claim.Name, err)
-	}
-	return nil
-}
-
 // resize requests the size in the spec. A claim accepts no less than its volume has: a request that was never
 // granted can be reduced, a volume that has grown stays as it is.
 func (s *scope) resize(ctx context.Context, claim *corev1.PersistentVolumeClaim) (refused bool, err error) {
@@ -279,9 +262,8 @@ func (s *scope) notResized(claim string, asked, next apiresource.Quantity, err e
 	no := &trouble{condition.ExpansionRefused, fmt.Sprintf(
 		"PersistentVolumeClaim %s cannot grow to %s: %s: %s, and it is tried again; or set storage.size back",
 		claim, s.size.String(), serverText(err), resizeRemedy(err)), true, refusedEvery}
-	s.note(condition.StorageExpanding, metav1.ConditionFalse, no.reason, no.message)
+	s.noteTrouble(condition.StorageExpanding, no)
 	s.hold(no)
-	s.again(no.after)
 	return true
 }
 

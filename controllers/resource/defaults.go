@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
@@ -165,7 +166,7 @@ func NotedPods(claim *corev1.PersistentVolumeClaim) *appsv1.StatefulSet {
 }
 
 // ForgetPods removes the record of NotePods from a claim.
-func ForgetPods(claim *corev1.PersistentVolumeClaim) { delete(claim.Annotations, annotationPods) }
+func ForgetPods(claim metav1.Object) { delete(claim.GetAnnotations(), annotationPods) }
 
 // TemplateAnnotations returns the annotations that other clients added to the template of a StatefulSet, such as
 // kubectl rollout restart.
