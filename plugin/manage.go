@@ -2,7 +2,6 @@ package plugin
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 
@@ -53,7 +52,7 @@ func (t *target) Connect(ctx context.Context, _ bool) (manage.Broker, error) {
 		return manage.Broker{}, err
 	}
 	remedy := func(err error) error {
-		if refusal, ok := errors.AsType[*admin.Error](err); ok && refusal.Status == http.StatusUnauthorized {
+		if admin.HasStatus(err, http.StatusUnauthorized) {
 			return err // unchanged, so that Run explains it
 		}
 		return nil

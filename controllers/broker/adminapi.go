@@ -68,7 +68,7 @@ func (s *scope) adminClients(ctx context.Context) (all []*adminapi.Client, err e
 	return []*adminapi.Client{c}, err
 }
 
-func unauthorized(err error) bool { return hasStatus(err, http.StatusUnauthorized) }
+func unauthorized(err error) bool { return adminapi.HasStatus(err, http.StatusUnauthorized) }
 
 func unreachable(s *scope, err error) (wait, error) {
 	switch {

@@ -123,16 +123,11 @@ func (s *scope) hand(ctx context.Context, c *adminapi.Client, state adminapi.Con
 		return state, nil
 	}
 	taken, err := c.TakeConfig(ctx, s.text)
-	var refused *adminapi.Error
-	switch {
+	switch refused, _ := errors.AsType[*adminapi.Error](err); {
 	case err == nil:
 		return taken, nil
-	case !errors.As(err, &refused):
-		return state, err
-	}
-	switch refused.Status {
-	case http.StatusConflict: // keys that need a restart: the current pod is about to be replaced
-	case http.StatusBadRequest:
+	case adminapi.HasStatus(err, http.StatusConflict): // keys that need a restart: the current pod is about to be replaced
+	case adminapi.HasStatus(err, http.StatusBadRequest):
 		state.Problem = refused.Message
 	default:
 		return state, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -169,8 +168,7 @@ func (s *scope) admits(ctx context.Context, user, password string) (bool, error)
 	}
 	defer c.Close()
 	_, err = c.Overview(ctx)
-	var answer *adminapi.Error
-	if errors.As(err, &answer) && answer.Status == http.StatusForbidden { // the password is right, but the user is no administrator
+	if adminapi.HasStatus(err, http.StatusForbidden) { // the password is right, but the user is no administrator
 		return true, nil
 	}
 	if unauthorized(err) {

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
+	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -89,7 +90,7 @@ func (s *scope) countDevices(ctx context.Context) error {
 	}
 	s.counted.Store(s.key(), s.now)
 	page, err := s.admin.Fleets(ctx)
-	if hasStatus(err, http.StatusNotFound) { // the previous release
+	if adminapi.HasStatus(err, http.StatusNotFound) { // the previous release
 		return nil
 	}
 	if err != nil {

@@ -104,7 +104,7 @@ func (s *scope) resizeCluster(ctx context.Context, wanted int) {
 	s.members, s.asked = s.describePods(max(wanted, s.replicas)), true
 	failures := s.askPods(ctx)
 	switch {
-	case s.replicas == 1 && hasStatus(failures[0], http.StatusNotFound):
+	case s.replicas == 1 && adminapi.HasStatus(failures[0], http.StatusNotFound):
 		s.requireUpgrade("its image does not support clusters: set spec.image to a newer version")
 		s.asked = false
 	case wanted > s.replicas && s.canGrow(ctx), wanted < s.replicas && s.members[:s.replicas].SettledAt(wanted):
@@ -171,7 +171,7 @@ func askProcess(ctx context.Context, c *adminapi.Client, p *replica.Pod) error {
 	switch {
 	case err == nil:
 		p.View = &view
-	case hasStatus(err, http.StatusServiceUnavailable), errors.Is(err, adminapi.ErrGone):
+	case adminapi.HasStatus(err, http.StatusServiceUnavailable), errors.Is(err, adminapi.ErrGone):
 		health, err := c.Alive(ctx)
 		p.Waiting = health.Waiting
 		return err
@@ -179,9 +179,4 @@ func askProcess(ctx context.Context, c *adminapi.Client, p *replica.Pod) error {
 		p.Problems = append(p.Problems, "its admin API does not answer: "+err.Error())
 	}
 	return err
-}
-
-func hasStatus(err error, status int) bool {
-	var answer *adminapi.Error
-	return errors.As(err, &answer) && answer.Status == status
 }

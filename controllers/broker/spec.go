@@ -174,9 +174,9 @@ func (s *scope) checkValues(ctx context.Context) error {
 		_, err = c.TakeConfig(ctx, m.Data[resource.ConfigFile])
 	}
 	switch answer, _ := errors.AsType[*adminapi.Error](err); {
-	case hasStatus(err, http.StatusConflict):
-	case hasStatus(err, http.StatusNotFound), hasStatus(err, http.StatusMethodNotAllowed): // it cannot check; checkKeys has to do
-	case hasStatus(err, http.StatusBadRequest):
+	case adminapi.HasStatus(err, http.StatusConflict):
+	case adminapi.HasStatus(err, http.StatusNotFound), adminapi.HasStatus(err, http.StatusMethodNotAllowed): // it cannot check; checkKeys has to do
+	case adminapi.HasStatus(err, http.StatusBadRequest):
 		return &refusal{condition.InvalidConfiguration, fmt.Sprintf(
 			"image %s refuses the configuration (%s): upgrade the broker with spec.image, or remove the settings", image, strings.TrimPrefix(answer.Message, "text: "))}
 	default:

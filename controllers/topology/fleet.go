@@ -2,7 +2,6 @@ package topology
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -99,8 +98,7 @@ func (s *scope) lostInFleet(ctx context.Context, e *entry, isLost map[object.Key
 			} else {
 				_, err = s.admin.DevicePolicy(ctx, k.VirtualHost, k.Name)
 			}
-			answer, isAnswer := errors.AsType[*admin.Error](err)
-			isLost[k] = isAnswer && answer.Status == http.StatusNotFound
+			isLost[k] = admin.HasStatus(err, http.StatusNotFound)
 		}
 		if isLost[k] {
 			return k, true

@@ -55,8 +55,7 @@ func (r *Reconciler) findExternal(key types.NamespacedName, s *scope) {
 // deleteByLast completes deletions by the previous connection of a broker whose connection Secret was deleted or is
 // invalid, so that a Secret may be deleted together with its objects; without one, the deletion waits a while.
 func (r *Reconciler) deleteByLast(ctx context.Context, s *scope, err error) {
-	var bad *connection.SecretError
-	if !errors.As(err, &bad) {
+	if !errors.As(err, new(*connection.SecretError)) {
 		return
 	}
 	if s.admin, s.incarnation = r.options.Connections.Last(s.brokerState.key), s.brokerState.incarnation; s.admin == nil {
@@ -107,16 +106,12 @@ func unquotedReason(err error) string {
 
 // refusal returns the reason for objects whose broker cannot be reached.
 func refusal(err error) string {
-	var bad *connection.SecretError
-	switch {
-	case !errors.As(err, &bad):
-	case bad.Missing:
+	switch bad, isBad := errors.AsType[*connection.SecretError](err); {
+	case isBad && bad.Missing:
 		return condition.SecretNotFound
-	default:
+	case isBad:
 		return condition.InvalidConnection
-	}
-	var api *admin.Error
-	if errors.As(err, &api) && (api.Status == http.StatusUnauthorized || api.Status == http.StatusForbidden) {
+	case admin.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden):
 		return condition.CredentialsRejected
 	}
 	return condition.BrokerUnavailable
@@ -124,8 +119,7 @@ func refusal(err error) string {
 
 // certain reports whether another call soon is useless: the objects get their status at once.
 func certain(err error) bool {
-	var bad *connection.SecretError
-	return errors.As(err, &bad) || errors.Is(err, connection.ErrHibernated)
+	return errors.As(err, new(*connection.SecretError)) || errors.Is(err, connection.ErrHibernated)
 }
 
 // errorClass returns the part of an error whose change requires new statuses: it is the same for all texts of an unreachable network.

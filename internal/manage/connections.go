@@ -179,7 +179,7 @@ func (c *call) closeListed(ctx context.Context, args []string, q client.Query, r
 	}
 	for _, n := range chosen {
 		err := c.Client.CloseConnection(ctx, n.ID, reason)
-		if hasStatus(err, http.StatusNotFound) { // it has ended meanwhile
+		if client.HasStatus(err, http.StatusNotFound) { // it has ended meanwhile
 			continue
 		}
 		if err != nil {

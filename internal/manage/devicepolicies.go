@@ -104,7 +104,7 @@ const ownTopics = "own-topics"
 
 // provideOwnTopics creates the policy ownTopics, unless it exists.
 func (c *call) provideOwnTopics(ctx context.Context) error {
-	if _, err := c.Client.DevicePolicy(ctx, c.vhost(), ownTopics); !hasStatus(err, http.StatusNotFound) {
+	if _, err := c.Client.DevicePolicy(ctx, c.vhost(), ownTopics); !client.HasStatus(err, http.StatusNotFound) {
 		return err
 	}
 	_, err := c.Client.PutDevicePolicy(ctx, c.vhost(), ownTopics, client.DevicePolicySpec{Statements: []client.Statement{

@@ -285,8 +285,3 @@ func (c *call) explain(err error) error {
 	}
 	return err
 }
-
-func hasStatus(err error, status int) bool {
-	refusal, ok := errors.AsType[*client.Error](err)
-	return ok && refusal.Status == status
-}

@@ -207,7 +207,7 @@ func (c *call) followChange(ctx context.Context, m client.Members) (client.Membe
 			return afterRemoval(m), nil
 		case errors.Is(err, client.ErrGone):
 			return m, errRemoved
-		case hasStatus(err, http.StatusUnauthorized), hasStatus(err, http.StatusForbidden):
+		case client.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden):
 			return m, err
 		case err != nil && ctx.Err() == nil:
 			c.showOnce(shown, "", "no progress is known: "+c.explain(err).Error())

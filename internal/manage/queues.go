@@ -138,7 +138,7 @@ type removal struct {
 func (c *call) forEach(names []string, ifExists bool, do func(name string) error) error {
 	for _, name := range names {
 		switch err := do(name); {
-		case ifExists && hasStatus(err, http.StatusNotFound):
+		case ifExists && client.HasStatus(err, http.StatusNotFound):
 			c.remark("%v", c.explain(err))
 		case err != nil:
 			return err

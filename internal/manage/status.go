@@ -57,7 +57,7 @@ func status() verb {
 }
 
 func (c *call) health(ctx context.Context, readyOnly bool) (h health, err error) {
-	if _, err := c.Client.Ready(ctx); hasStatus(err, http.StatusServiceUnavailable) {
+	if _, err := c.Client.Ready(ctx); client.HasStatus(err, http.StatusServiceUnavailable) {
 		h.Problems = append(h.Problems, "not ready: "+c.explain(err).Error())
 	} else if err != nil {
 		return h, err

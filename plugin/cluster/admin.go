@@ -78,11 +78,10 @@ func (c *Cluster) adminAt(ctx context.Context, b *v1.MessageBroker, address stri
 
 // ExplainAdmin adds the remedy to an error of the admin API.
 func ExplainAdmin(err error) error {
-	var answer *admin.Error
 	switch {
-	case errors.As(err, &answer) && answer.Status == http.StatusUnauthorized:
+	case admin.HasStatus(err, http.StatusUnauthorized):
 		return fmt.Errorf("%w: the broker's password differs from the one in the administrator's Secret", err)
-	case errors.As(err, &answer) && answer.Status == http.StatusNotFound:
+	case admin.HasStatus(err, http.StatusNotFound):
 		return fmt.Errorf("%w: the broker is older than this plugin", err)
 	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.HostnameError)):
 		return fmt.Errorf("%w: the server at this address does not have this broker's certificate", err)

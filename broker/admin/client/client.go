@@ -175,6 +175,12 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("admin API: %s (HTTP %d)", e.Message, e.Status) }
 
+// HasStatus reports whether an error is or wraps an Error with one of some HTTP status codes.
+func HasStatus(err error, statuses ...int) bool {
+	answer, ok := errors.AsType[*Error](err)
+	return ok && slices.Contains(statuses, answer.Status)
+}
+
 // ErrGone: the broker no longer has the revisions since the asked one; list again and watch from there. Of Members: the node was
 // removed from its cluster.
 var ErrGone = errors.New("revision is too old")
