@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/config"
@@ -139,45 +140,33 @@ func choose(c *config.Config, u *v1.Configuration) error {
 	if u == nil {
 		return nil
 	}
-	if u.LogLevel != "" {
-		c.Log.Level = u.LogLevel
-	}
-	if u.DrainSeconds != nil {
-		c.DrainSeconds = *u.DrainSeconds
-	}
-	if u.MinTLSVersion != "" {
-		c.TLS.MinVersion = u.MinTLSVersion
-	}
+	c.Log.Level = cmp.Or(u.LogLevel, c.Log.Level)
+	c.DrainSeconds = ptr.Deref(u.DrainSeconds, c.DrainSeconds)
+	c.TLS.MinVersion = cmp.Or(u.MinTLSVersion, c.TLS.MinVersion)
 	c.TLS.CipherSuites = u.CipherSuites
 	if u.Anonymous {
 		c.Auth.Anonymous = "always"
 	}
 	c.Auth.DefaultPasswords = u.DefaultPasswords
-	if u.ScramIterations != nil {
-		c.Auth.ScramIterations = *u.ScramIterations
-	}
-	if u.Durability != "" {
-		c.Storage.Durability = u.Durability
-	}
+	c.Auth.ScramIterations = ptr.Deref(u.ScramIterations, c.Auth.ScramIterations)
+	c.Storage.Durability = cmp.Or(u.Durability, c.Storage.Durability)
 	if u.ProxyProtocol != nil {
 		c.ProxyProtocol.TrustedNetworks = u.ProxyProtocol.TrustedNetworks
 	}
-	if u.SyncIntervalMillis != nil {
-		c.Storage.SyncIntervalMillis = *u.SyncIntervalMillis
-	}
-	if err := overlay(&c.MQTT, u.MQTT); err != nil {
+	c.Storage.SyncIntervalMillis = ptr.Deref(u.SyncIntervalMillis, c.Storage.SyncIntervalMillis)
+	if err := Overlay(&c.MQTT, u.MQTT); err != nil {
 		return fmt.Errorf("configuration.mqtt: %w", err)
 	}
-	if err := overlay(&c.AMQP, u.AMQP); err != nil {
+	if err := Overlay(&c.AMQP, u.AMQP); err != nil {
 		return fmt.Errorf("configuration.amqp: %w", err)
 	}
-	if err := overlay(&c.Limits, u.Limits); err != nil {
+	if err := Overlay(&c.Limits, u.Limits); err != nil {
 		return fmt.Errorf("configuration.limits: %w", err)
 	}
-	if err := overlay(&c.Audit, u.Audit); err != nil {
+	if err := Overlay(&c.Audit, u.Audit); err != nil {
 		return fmt.Errorf("configuration.audit: %w", err)
 	}
-	if err := overlay(&c.Auth.Flapping, u.Flapping); err != nil {
+	if err := Overlay(&c.Auth.Flapping, u.Flapping); err != nil {
 		return fmt.Errorf("configuration.flapping: %w", err)
 	}
 	if u.Links != nil {
@@ -188,8 +177,8 @@ func choose(c *config.Config, u *v1.Configuration) error {
 	return files.checkNames()
 }
 
-// overlay sets the fields of to that are set in from; the two have the same JSON names, which a test compares.
-func overlay(to, from any) error {
+// Overlay sets the fields of to that are set in from; the two have the same JSON names, which a test compares.
+func Overlay(to, from any) error {
 	b, err := json.Marshal(from)
 	if err != nil {
 		return err

@@ -76,7 +76,7 @@ func loginSource(b *v1.MessageBroker, given v1.LoginSource, issuer Issuer) ([]co
 
 // convertSource returns an entry of the spec with files in place of its Secrets, and those files.
 func convertSource(given v1.LoginSource) (s config.LoginSource, files loginFiles) {
-	if err := overlay(&s, given); err != nil {
+	if err := Overlay(&s, given); err != nil {
 		panic("resource: a field of a login source has another type than its key: " + err.Error())
 	}
 	if t := given.Token; t != nil {

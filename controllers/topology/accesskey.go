@@ -40,10 +40,7 @@ func (e *entry) passwordVersion() string { return e.secret.version + e.accessKey
 
 // awaitKeyStorage delays users with keys until all pods of their MessageBroker can store keys.
 func (s *scope) awaitKeyStorage() {
-	if s.broker == nil || takesKeys(s.broker) {
-		return
-	}
-	if _, external := connection.SecretOf(s.broker.Name); external { // its listeners are not known
+	if s.broker == nil || takesKeys(s.broker) || s.isExternal() { // the listeners of an external broker are not known
 		return
 	}
 	why := "the MessageBroker has no listener for access keys: add serviceBus: {} or fleets to its spec"

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,13 +46,8 @@ func settleClaims(group []*entry) {
 
 // holder returns the owner of a group's resource.
 func holder(group []*entry) *entry {
-	oldest := group[0]
-	for _, e := range group {
-		if !e.forbidden { // objects that are not allowed claim nothing
-			oldest = e
-			break
-		}
-	}
+	isAllowed := func(e *entry) bool { return !e.forbidden } // other objects claim nothing
+	oldest := group[max(0, slices.IndexFunc(group, isAllowed))]
 	has := oldest
 	for _, e := range group {
 		if e != oldest && !(e.shared() && oldest.shared() && e.same(oldest)) {
@@ -128,16 +124,9 @@ func (e *entry) difference(has *entry) string {
 			texts = append(texts, fmt.Sprintf("%d more", len(differences)-limit))
 			break
 		}
-		texts = append(texts, fmt.Sprintf("%s is %s there and %s here", d.Field, orUnset(d.Old), orUnset(d.New)))
+		texts = append(texts, fmt.Sprintf("%s is %s there and %s here", d.Field, cmp.Or(d.Old, "unset"), cmp.Or(d.New, "unset")))
 	}
 	return strings.Join(texts, ", ")
-}
-
-func orUnset(v string) string {
-	if v == "" {
-		return "unset"
-	}
-	return v
 }
 
 // vanish decides about an object that was deleted before it had a finalizer: nothing is created for it.

@@ -21,7 +21,6 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
-	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
@@ -160,8 +159,7 @@ func (r *Reconciler) loadGivenCredential(ctx context.Context, e *entry, ref *v1.
 
 // hasFleetIn reports whether devices can reach a virtual host. The operator does not know an external broker's fleets.
 func (s *scope) hasFleetIn(vhost string) bool {
-	_, external := connection.SecretOf(s.broker.Name)
-	return external || resource.FleetHost(s.broker, vhost) != ""
+	return s.isExternal() || resource.FleetHost(s.broker, vhost) != ""
 }
 
 func (r *Reconciler) writeDeviceSecret(ctx context.Context, s *scope, e *entry, d *v1.Device, had *corev1.Secret) error {
@@ -170,7 +168,7 @@ func (r *Reconciler) writeDeviceSecret(ctx context.Context, s *scope, e *entry, 
 		return r.newBroker(e, err)
 	}
 	broker := s.broker
-	if _, external := connection.SecretOf(broker.Name); external {
+	if s.isExternal() {
 		broker = nil
 	}
 	wanted := resource.DeviceSecret(broker, d, e.credential.token, e.credential.certificate, from.Data[resource.KeyCA])

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -102,7 +103,7 @@ func difference(wanted object.Object, found *object.Object, o order) string {
 		parts = append(parts, fmt.Sprintf("%s: %s -> %s", name, want, have))
 	}
 	if found.Owner != wanted.Owner {
-		addDifference("owner", ownerText(wanted.Owner), ownerText(found.Owner))
+		addDifference("owner", cmp.Or(wanted.Owner, "nobody"), cmp.Or(found.Owner, "nobody"))
 	}
 	if found.Owner == wanted.Owner && ObjectOf(found.Ref) != ObjectOf(wanted.Ref) {
 		addDifference("ref", ObjectOf(wanted.Ref), ObjectOf(found.Ref))
@@ -119,13 +120,6 @@ func difference(wanted object.Object, found *object.Object, o order) string {
 		return recreated
 	}
 	return namesIn(parts)
-}
-
-func ownerText(owner string) string {
-	if owner == "" {
-		return "nobody"
-	}
-	return owner
 }
 
 // fields returns the values of a spec by their path, such as arguments.x-max-length.

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -148,8 +149,6 @@ func (e *entry) fleetDetails(o v1.Topology) {
 			o.Status.CredentialID, o.Status.Binding = e.credential.id, &v1.LocalReference{Name: DeviceSecret(o.Name)}
 		}
 	case *v1.DeviceGroup:
-		if e.members != nil {
-			o.Status.Members = e.members
-		}
+		o.Status.Members = cmp.Or(e.members, o.Status.Members)
 	}
 }

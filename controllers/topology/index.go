@@ -469,17 +469,11 @@ func (x *index) usersOf(o v1.Topology) map[types.NamespacedName]*v1.User {
 	if ref == nil {
 		return nil
 	}
-	x.mu.Lock()
-	r := x.records.get(idOf(userKind, o.GetNamespace(), ref.Name))
-	x.mu.Unlock()
-	if r == nil || r.brokerState.key != brokerOf(o) {
+	u, _ := x.user(o.GetNamespace(), ref.Name) // the user's own reconcile reports an error
+	if u == nil || brokerOf(u) != brokerOf(o) {
 		return nil
 	}
-	u, err := x.object(r)
-	if err != nil {
-		return nil // it is reconciled, which reports the error
-	}
-	return map[types.NamespacedName]*v1.User{client.ObjectKeyFromObject(u): u.(*v1.User)}
+	return map[types.NamespacedName]*v1.User{client.ObjectKeyFromObject(u): u}
 }
 
 // moved updates the key of a record, which may depend on the current users; it reports whether the key changed. Then

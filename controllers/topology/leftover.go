@@ -91,10 +91,9 @@ func (r *Reconciler) unclaimedLogins(ctx context.Context, s *scope) (due []remov
 	}
 	r.index.mu.Unlock()
 	maps.DeleteFunc(waiting, func(key object.Sum, _ uint8) bool { return claimed[key] })
-	_, external := connection.SecretOf(s.broker.Name)
 	err = s.list(ctx, waiting, func(_ object.Sum, o *object.Object) {
 		l := r.leftoverOf(s, o)
-		if l == nil || external || l.mark.deletion == v1.DeletionRetain {
+		if l == nil || s.isExternal() || l.mark.deletion == v1.DeletionRetain {
 			return
 		}
 		if own, err := r.index.objectOf(l.id); err == nil && (own == nil || !v1.IsPlanned(own) && own.Common().Applied == nil) {
@@ -322,8 +321,11 @@ func (r *Reconciler) remove(ctx context.Context, s *scope, batch []removal) erro
 	return nil
 }
 
-// call applies or plans changes, if there are any.
-func (s *scope) call(ctx context.Context, how func(context.Context, admin.ApplyRequest) (admin.ApplyResponse, error), changes []object.Change) (admin.ApplyResponse, error) {
+// A method applies or plans changes.
+type method func(context.Context, admin.ApplyRequest) (admin.ApplyResponse, error)
+
+// request applies or plans changes, if there are any. The response has a result for each change.
+func (s *scope) request(ctx context.Context, how method, changes []object.Change) (admin.ApplyResponse, error) {
 	if len(changes) == 0 {
 		return admin.ApplyResponse{}, nil
 	}
@@ -333,6 +335,12 @@ func (s *scope) call(ctx context.Context, how func(context.Context, admin.ApplyR
 	if err == nil && len(response.Results) != len(changes) {
 		err = fmt.Errorf("broker answered %d results for %d changes", len(response.Results), len(changes))
 	}
+	return response, err
+}
+
+// call is request, and also fails if a user or a device cannot be changed now.
+func (s *scope) call(ctx context.Context, how method, changes []object.Change) (admin.ApplyResponse, error) {
+	response, err := s.request(ctx, how, changes)
 	for _, r := range response.Results {
 		if err == nil && logsIn(r.Kind) && r.Reason == object.ReasonUnavailable { // the logins must not be released without this change
 			err = fmt.Errorf("cannot change %s: %s", r.Key, r.Message)

@@ -49,11 +49,7 @@ func rule(o v1.Topology, sc *scope) (object.Object, error) {
 // runner translates a Link or a Rule. The function finish completes the spec, and returns its user.
 func runner[S any](o v1.Runner, sc *scope, kind object.Kind, given any, finish func(*S) (user *string)) (object.Object, error) {
 	var spec S
-	text, err := json.Marshal(given) // the two specs have the same names, apart from references
-	if err == nil {
-		err = json.Unmarshal(text, &spec)
-	}
-	if err != nil {
+	if err := resource.Overlay(&spec, given); err != nil { // the two specs have the same names, apart from references
 		return object.Object{}, fmt.Errorf("spec: %w", err)
 	}
 	user := finish(&spec)

@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
-	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
@@ -56,18 +55,13 @@ func (r *Reconciler) propose(ctx context.Context, s *scope, planned []*entry) er
 }
 
 func (r *Reconciler) ask(ctx context.Context, s *scope, planned []*entry) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	request, asked, err := s.request(planned)
+	changes, asked, err := changesOf(planned)
 	if err != nil || len(asked) == 0 {
 		return err
 	}
-	response, err := s.admin.Plan(ctx, request)
+	response, err := s.request(ctx, s.admin.Plan, changes)
 	if err != nil {
 		return err
-	}
-	if len(response.Results) != len(asked) {
-		return fmt.Errorf("broker planned %d results for %d changes", len(response.Results), len(asked))
 	}
 	var successors []*entry
 	for i, e := range asked {
@@ -83,20 +77,19 @@ func (r *Reconciler) ask(ctx context.Context, s *scope, planned []*entry) error 
 	return nil
 }
 
-// request returns the request to the broker for entries, and the entries that are part of it.
-func (s *scope) request(batch []*entry) (request admin.ApplyRequest, asked []*entry, err error) {
-	request.Owner = s.owner
+// changesOf returns the changes to send for entries, and the entries that have a change.
+func changesOf(batch []*entry) (changes []object.Change, asked []*entry, err error) {
 	for _, e := range batch {
 		c, ask, err := e.change()
 		if err != nil {
-			return request, nil, err
+			return nil, nil, err
 		}
 		if ask {
 			asked = append(asked, e)
-			request.Changes = append(request.Changes, c)
+			changes = append(changes, c)
 		}
 	}
-	return request, asked, nil
+	return changes, asked, nil
 }
 
 // proposed handles the result of a dry run for an entry.

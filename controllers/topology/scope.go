@@ -18,6 +18,7 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
+	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/undecodable"
 )
 
@@ -99,6 +100,12 @@ type entry struct {
 
 // DefaultOwner is the default owner of the operator's objects in a broker.
 const DefaultOwner = "turnstone-operator"
+
+// isExternal reports whether the broker has a connection Secret in place of a MessageBroker.
+func (s *scope) isExternal() bool {
+	_, external := connection.SecretOf(s.broker.Name)
+	return external
+}
 
 func (e *entry) ref() string {
 	return e.object.GetNamespace() + "/" + e.object.GetName()

@@ -3,7 +3,6 @@ package topology
 import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
-	"github.com/turnstone-mq/turnstone/controllers/connection"
 )
 
 // noPassword is the secret of a User that is a service account. It removes the password of a user that the broker had before.
@@ -21,10 +20,7 @@ func namesServiceAccount(o v1.Topology) bool {
 
 // awaitLoginSource delays objects that name service accounts while their MessageBroker admits none.
 func (s *scope) awaitLoginSource() {
-	if s.broker == nil || s.broker.AdmitsServiceAccounts() {
-		return
-	}
-	if _, external := connection.SecretOf(s.broker.Name); external { // its sources are not known
+	if s.broker == nil || s.broker.AdmitsServiceAccounts() || s.isExternal() { // the sources of an external broker are not known
 		return
 	}
 	for _, e := range s.entries {

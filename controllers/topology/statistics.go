@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -214,12 +213,8 @@ func (r *Reconciler) writeDepth(ctx context.Context, q *record) error {
 	before := o.DeepCopyObject().(client.Object)
 	st := &o.(*v1.Queue).Status
 	st.Messages, st.Consumers, st.PublishRate, st.DeliverRate, st.DeadLetters = n.messages, n.consumers, n.in, n.out, n.deadLetters
-	err = r.calling(func() error { return r.Status().Patch(ctx, o, client.MergeFrom(before)) })
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("status of Queue %s/%s: %w", o.GetNamespace(), o.GetName(), err)
+	if err := r.calling(func() error { return r.Status().Patch(ctx, o, client.MergeFrom(before)) }); err != nil {
+		return client.IgnoreNotFound(fmt.Errorf("status of Queue %s/%s: %w", o.GetNamespace(), o.GetName(), err))
 	}
 	r.index.mu.Lock()
 	d.shown = n

@@ -100,10 +100,7 @@ func (e *entry) premature(arriving bool) bool {
 func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error {
 	o := e.object.DeepCopyObject().(v1.Topology)
 	st := o.Common()
-	var before metav1.Condition
-	if c := meta.FindStatusCondition(st.Conditions, condition.Ready); c != nil {
-		before = *c
-	}
+	before := readyOf(o)
 	st.ObservedGeneration = o.GetGeneration()
 	if e.state.Ready && e.state.Message == "" {
 		e.state.Message = advice(o)
@@ -130,12 +127,8 @@ func (r *Reconciler) writeStatus(ctx context.Context, s *scope, e *entry) error 
 		r.eventOfDrift(e)
 		return nil
 	}
-	err := r.calling(func() error { return r.Status().Patch(ctx, o, client.MergeFrom(e.before)) })
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("status of %s %s: %w", e.kind.name, e.ref(), err)
+	if err := r.calling(func() error { return r.Status().Patch(ctx, o, client.MergeFrom(e.before)) }); err != nil {
+		return client.IgnoreNotFound(fmt.Errorf("status of %s %s: %w", e.kind.name, e.ref(), err))
 	}
 	r.eventOfDrift(e)
 	r.eventOfState(e, shown, before, wasStalled)

@@ -96,7 +96,7 @@ func (r *Reconciler) unavailable(s *scope, err error) {
 		if e.postponed = !lasts; e.postponed {
 			continue
 		}
-		if _, external := connection.SecretOf(s.broker.Name); e.hasStaleMark() && !external {
+		if e.hasStaleMark() && !s.isExternal() {
 			e.unreached = true
 			e.decide(condition.Waiting(condition.DeletionBlocked, "the broker has yet to learn of the changed spec.deletionPolicy: "+s.unreachedText(err)))
 			continue
@@ -252,12 +252,10 @@ func (e *entry) newSecrets() bool {
 // apply sends differing entries, in batches, and handles the results.
 func (r *Reconciler) apply(ctx context.Context, s *scope, differing []*entry) error {
 	slices.SortFunc(differing, inOrder)
-	for len(differing) > 0 {
-		n := min(len(differing), batchSize)
-		if err := r.send(ctx, s, differing[:n]); err != nil {
+	for batch := range slices.Chunk(differing, batchSize) {
+		if err := r.send(ctx, s, batch); err != nil {
 			return err
 		}
-		differing = differing[n:]
 	}
 	return nil
 }
@@ -276,19 +274,14 @@ func inOrder(a, b *entry) int {
 }
 
 func (r *Reconciler) send(ctx context.Context, s *scope, batch []*entry) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	request, asked, err := s.request(batch)
+	changes, asked, err := changesOf(batch)
 	if err != nil || len(asked) == 0 {
 		return err
 	}
 	metrics.Batch(len(asked))
-	response, err := s.admin.Apply(ctx, request)
+	response, err := s.request(ctx, s.admin.Apply, changes)
 	if err != nil {
 		return err
-	}
-	if len(response.Results) != len(asked) {
-		return fmt.Errorf("broker answered %d results for %d changes", len(response.Results), len(asked))
 	}
 	if response.Incarnation != s.incarnation {
 		return fmt.Errorf("its data directory was replaced")

@@ -93,12 +93,12 @@ type Reconciler struct {
 
 // SetupWithManager registers the reconciler of all topology kinds.
 func SetupWithManager(ctx context.Context, m ctrl.Manager, o Options) error {
-	o.Gather = orElse(o.Gather, 100*time.Millisecond)
-	o.Refresh = orElse(o.Refresh, 30*time.Second)
-	o.ReleaseAfter = orElse(o.ReleaseAfter, 5*time.Minute)
-	o.Concurrency = orElse(o.Concurrency, 16)
-	o.QueueStatusWrites = orElse(o.QueueStatusWrites, 10)
-	o.Owner = orElse(o.Owner, DefaultOwner)
+	o.Gather = cmp.Or(o.Gather, 100*time.Millisecond)
+	o.Refresh = cmp.Or(o.Refresh, 30*time.Second)
+	o.ReleaseAfter = cmp.Or(o.ReleaseAfter, 5*time.Minute)
+	o.Concurrency = cmp.Or(o.Concurrency, 16)
+	o.QueueStatusWrites = cmp.Or(o.QueueStatusWrites, 10)
+	o.Owner = cmp.Or(o.Owner, DefaultOwner)
 	if o.Foreign == nil {
 		var err error
 		if o.Foreign, err = foreign.New(m, nil); err != nil {
@@ -146,14 +146,6 @@ func (r *Reconciler) everywhere() bool { return len(r.options.Namespaces) == 0 }
 // serves reports whether the objects of a namespace are reconciled.
 func (r *Reconciler) serves(namespace string) bool {
 	return r.everywhere() || slices.Contains(r.options.Namespaces, namespace)
-}
-
-func orElse[T comparable](v, otherwise T) T {
-	var zero T
-	if v == zero {
-		return otherwise
-	}
-	return v
 }
 
 // matters reports whether an update of a MessageBroker requires a reconcile: not when only statistics in its status changed.

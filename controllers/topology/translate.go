@@ -2,7 +2,6 @@ package topology
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -12,9 +11,12 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
 func virtualHost(o v1.Topology, _ *scope) (object.Object, error) {
@@ -44,8 +46,8 @@ func rateOf(r *v1.Rate) object.Rate {
 		return object.Rate{}
 	}
 	return object.Rate{
-		MessagesPerSecond: float64(valueOf(r.MessagesPerSecond)), BytesPerSecond: float64(valueOf(r.BytesPerSecond)),
-		ConnectsPerSecond: float64(valueOf(r.ConnectsPerSecond)),
+		MessagesPerSecond: float64(ptr.Deref(r.MessagesPerSecond, 0)), BytesPerSecond: float64(ptr.Deref(r.BytesPerSecond, 0)),
+		ConnectsPerSecond: float64(ptr.Deref(r.ConnectsPerSecond, 0)),
 	}
 }
 
@@ -73,13 +75,12 @@ func topicPolicy(o v1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1.TopicPolicy).Spec
 	spec := object.TopicPolicySpec{
 		Priority: int(s.Priority), Filter: s.Filter, Publishers: s.Publishers, Subscribers: s.Subscribers, RetainAllowed: s.RetainAllowed,
-		MessageExpirySeconds: valueOf(s.MessageExpirySeconds), MaxPayloadBytes: valueOf(s.MaxPayloadBytes),
-		MaxMessagesPerSecond: float64(valueOf(s.MaxMessagesPerSecond)), MaxBytesPerSecond: float64(valueOf(s.MaxBytesPerSecond)),
+		MessageExpirySeconds: ptr.Deref(s.MessageExpirySeconds, 0), MaxPayloadBytes: ptr.Deref(s.MaxPayloadBytes, 0),
+		MaxMessagesPerSecond: float64(ptr.Deref(s.MaxMessagesPerSecond, 0)), MaxBytesPerSecond: float64(ptr.Deref(s.MaxBytesPerSecond, 0)),
 		OnExcess: object.OnExcess(s.OnExcess),
 	}
 	if s.MaxQoS != nil {
-		q := uint8(*s.MaxQoS)
-		spec.MaxQoS = &q
+		spec.MaxQoS = new(uint8(*s.MaxQoS))
 	}
 	if r := s.Rewrite; r != nil {
 		spec.Rewrite = &object.TopicRewrite{To: r.To, Publish: r.Publish, Subscribe: r.Subscribe}
@@ -250,20 +251,8 @@ func setValue[T any](a object.Arguments, name string, v *T) {
 	}
 }
 
-func valueOf(v *int64) int64 {
-	if v == nil {
-		return 0
-	}
-	return *v
-}
-
-// argumentUnits are the arguments of a queue that are sizes or times.
-var argumentUnits = map[string]v1.Unit{
-	"x-message-ttl": v1.Millis, "x-expires": v1.Millis, "x-consumer-timeout": v1.Millis,
-	"x-max-length-bytes": v1.Bytes, "x-max-in-memory-bytes": v1.Bytes,
-	object.LockDuration: v1.Millis, object.DuplicateWindow: v1.Millis,
-	object.DelayedRetryMin: v1.Millis, object.DelayedRetryMax: v1.Millis,
-}
+// units has the units in the syntax of manifests.
+var units = map[spec.Unit]v1.Unit{spec.Bytes: v1.Bytes, spec.Millis: v1.Millis}
 
 // argumentsWithUnits is rawArguments with numbers for text such as 1Gi and 7d. The prefix turns a key into the name of a queue's argument.
 func argumentsWithUnits(raw map[string]apiextensionsv1.JSON, prefix string) (object.Arguments, error) {
@@ -273,7 +262,7 @@ func argumentsWithUnits(raw map[string]apiextensionsv1.JSON, prefix string) (obj
 	}
 	for _, name := range slices.Sorted(maps.Keys(a)) {
 		text, isText := a[name].(string)
-		if unit := argumentUnits[prefix+name]; isText && unit != v1.NoUnit {
+		if unit := units[spec.UnitOfArgument(prefix+name)]; isText && unit != v1.NoUnit {
 			if a[name], err = unit.Parse(text); err != nil {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
@@ -283,15 +272,11 @@ func argumentsWithUnits(raw map[string]apiextensionsv1.JSON, prefix string) (obj
 }
 
 func rawArguments(raw map[string]apiextensionsv1.JSON) (object.Arguments, error) {
-	b, err := json.Marshal(raw)
-	if err != nil {
-		return nil, fmt.Errorf("arguments: %w", err)
-	}
 	a := object.Arguments{}
 	if len(raw) == 0 {
 		return a, nil
 	}
-	if err := json.Unmarshal(b, &a); err != nil {
+	if err := resource.Overlay(&a, raw); err != nil {
 		return nil, fmt.Errorf("arguments: %w", err)
 	}
 	return a, nil

@@ -170,8 +170,7 @@ func (r *Reconciler) givenPassword(ctx context.Context, s *scope, e *entry, u *v
 		return err
 	}
 	// An edited password shows by the URLs beside it, which the binding of an external broker or a load balancer may lack.
-	_, external := connection.SecretOf(s.broker.Name)
-	external = external || u.SecretTemplate().Endpoint == v1.EndpointExternal
+	external := s.isExternal() || u.SecretTemplate().Endpoint == v1.EndpointExternal
 	if source := sourceOf(present, ref.Key, ref.Name); !external && had != nil && present != "" && had.Annotations[annotationSource] == source {
 		e.secret = secret{password: string(had.Data[resource.KeyPassword]), version: present, source: source}
 		if wanted, err := r.bindingOf(ctx, s, e, u); err == nil && isUpToDate(had, wanted) {

@@ -15,6 +15,7 @@ import (
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -62,12 +63,8 @@ func checkTemplate(t v1.UserSecret) error {
 // readBinding reads a Secret of the operator; nil if there is none.
 func (r *Reconciler) readBinding(ctx context.Context, u *v1.User, name string) (*corev1.Secret, error) {
 	b := &corev1.Secret{}
-	err := r.Get(ctx, types.NamespacedName{Namespace: u.Namespace, Name: name}, b)
-	if apierrors.IsNotFound(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("get binding of User %s/%s: %w", u.Namespace, u.Name, err)
+	if err := r.Get(ctx, types.NamespacedName{Namespace: u.Namespace, Name: name}, b); err != nil {
+		return nil, client.IgnoreNotFound(fmt.Errorf("get binding of User %s/%s: %w", u.Namespace, u.Name, err))
 	}
 	return b, nil
 }
@@ -118,7 +115,7 @@ func brokerIdentity(b *v1.MessageBroker, waysIn *corev1.Secret) string {
 // isFor reports whether a binding was made for the broker of a reconcile.
 func (r *Reconciler) isFor(ctx context.Context, s *scope, b *corev1.Secret) bool {
 	identity, recorded := b.Annotations[annotationBroker]
-	if _, external := connection.SecretOf(s.broker.Name); external {
+	if s.isExternal() {
 		from, err := r.waysIn(ctx, s)
 		return err == nil && recorded && identity == brokerIdentity(s.broker, from)
 	}
@@ -136,7 +133,7 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1.Us
 	name := cmp.Or(u.Spec.ServiceAccountName, u.NameInBroker()) // any name goes with a token, but MQTT reads a virtual host before a colon
 	var b *corev1.Secret
 	e.incomplete = nil
-	if _, external := connection.SecretOf(s.broker.Name); external {
+	if s.isExternal() {
 		b = resource.ExternalCredentialSecret(t.Name, name, e.secret.password, from)
 	} else {
 		b = resource.CredentialSecret(s.broker, t.Name, name, e.secret.password, from.Data[resource.KeyCA])
@@ -155,11 +152,8 @@ func (r *Reconciler) bindingOf(ctx context.Context, s *scope, e *entry, u *v1.Us
 	b.OwnerReferences = []metav1.OwnerReference{{
 		APIVersion: v1.GroupVersion.String(), Kind: "User", Name: u.Name, UID: u.UID, Controller: new(true),
 	}}
-	labels := map[string]string{}
-	maps.Copy(labels, t.Metadata.Labels)
-	maps.Copy(labels, b.Labels)
-	b.Labels, b.Annotations = labels, map[string]string{}
-	maps.Copy(b.Annotations, t.Metadata.Annotations)
+	b.Labels = labels.Merge(t.Metadata.Labels, b.Labels)
+	b.Annotations = labels.Merge(t.Metadata.Annotations, nil)
 	for key, value := range map[string]string{
 		annotationSource: e.secret.source, annotationRevision: revisionText(u), annotationKeyRevision: keyRevisionText(u),
 		annotationUser: u.Name, annotationBroker: brokerIdentity(s.broker, from),
@@ -256,18 +250,14 @@ func (r *Reconciler) writeBindings(ctx context.Context, s *scope) {
 
 // update gives a binding the wanted data, labels and annotations. Labels and annotations that others have added stay.
 func update(b, wanted *corev1.Secret) {
-	labels, annotations := map[string]string{}, map[string]string{}
-	maps.Copy(labels, b.Labels)
-	maps.Copy(annotations, b.Annotations)
+	otherLabels, otherAnnotations := maps.Clone(b.Labels), maps.Clone(b.Annotations)
 	for key := range strings.FieldsSeq(b.Annotations[annotationLabels]) {
-		delete(labels, key)
+		delete(otherLabels, key)
 	}
 	for _, key := range append(strings.Fields(b.Annotations[annotationAnnotations]), ownAnnotations...) {
-		delete(annotations, key)
+		delete(otherAnnotations, key)
 	}
-	maps.Copy(labels, wanted.Labels)
-	maps.Copy(annotations, wanted.Annotations)
-	b.Data, b.Labels, b.Annotations = wanted.Data, labels, annotations
+	b.Data, b.Labels, b.Annotations = wanted.Data, labels.Merge(otherLabels, wanted.Labels), labels.Merge(otherAnnotations, wanted.Annotations)
 }
 
 // isUpToDate reports whether update would change nothing.
@@ -280,7 +270,7 @@ func isUpToDate(had, wanted *corev1.Secret) bool {
 // updateAuthorities updates ca.crt alone. The clients of a User that is not Ready still use its binding, and a rotation of the
 // broker's authority does not wait for them.
 func (r *Reconciler) updateAuthorities(ctx context.Context, s *scope, u *v1.User, had *corev1.Secret) error {
-	if _, external := connection.SecretOf(s.broker.Name); external || !r.isFor(ctx, s, had) {
+	if s.isExternal() || !r.isFor(ctx, s, had) {
 		return nil
 	}
 	from, err := r.waysIn(ctx, s)

@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -140,17 +141,15 @@ func (r *Reconciler) compareBuckets(ctx context.Context, s *scope, kind int, d a
 			differing = append(differing, i)
 		}
 	}
-	for len(differing) > 0 {
-		n := min(len(differing), bucketsAtOnce)
-		list, err := s.admin.ObjectsIn(ctx, s.owner, kinds[kind].name, differing[:n])
+	for some := range slices.Chunk(differing, bucketsAtOnce) {
+		list, err := s.admin.ObjectsIn(ctx, s.owner, kinds[kind].name, some)
 		if err != nil {
 			return err
 		}
 		if list.Incarnation != s.incarnation {
 			return fmt.Errorf("the broker's data directory was replaced during verification")
 		}
-		r.index.listed(s.brokerState, kind, differing[:n], list)
-		differing = differing[n:]
+		r.index.listed(s.brokerState, kind, some, list)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -12,6 +11,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 )
 
@@ -25,25 +25,16 @@ func Link(vhost string, s object.LinkSpec) (*v1.Link, error) {
 		return nil, errors.New("a Link has no standbyFor: finish the migration, or remove that field")
 	}
 	out := &v1.Link{}
-	err := convert(s, &out.Spec)
+	err := resource.Overlay(&out.Spec, s)
 	out.Spec.VHost = vhost
 	return out, err
 }
 
 func rule(o object.Object, s object.RuleSpec) (v1.Topology, error) {
 	out := &v1.Rule{}
-	err := convert(s, &out.Spec)
+	err := resource.Overlay(&out.Spec, s)
 	out.Spec.VHost = o.VirtualHost
 	return out, err
-}
-
-// convert copies the fields of a spec. The two specs have the same names, apart from secrets.
-func convert(from, to any) error {
-	text, err := json.Marshal(from)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, to)
 }
 
 // linkSecret returns the name of the Secret that an exported Link or Rule needs.
