@@ -253,14 +253,14 @@ func (d *collector) events(ctx context.Context) error {
 	if err := d.cluster.Client.List(ctx, list, kube.InNamespace(d.broker.Namespace)); err != nil {
 		return cluster.Explain(err)
 	}
-	slices.SortFunc(list.Items, func(a, b corev1.Event) int { return eventTime(a).Compare(eventTime(b)) })
+	slices.SortFunc(list.Items, func(a, b corev1.Event) int { return resource.LastSeen(a).Compare(resource.LastSeen(b)) })
 	var text bytes.Buffer
 	for _, e := range list.Items {
 		o := e.InvolvedObject
 		if !d.concerns(o) {
 			continue
 		}
-		fmt.Fprintf(&text, "%s %s %s/%s %s: %s (%s)\n", eventTime(e).UTC().Format(time.RFC3339), e.Type, o.Kind, o.Name, e.Reason, e.Message, plural(int(max(e.Count, 1)), "time", "times"))
+		fmt.Fprintf(&text, "%s %s %s/%s %s: %s (%s)\n", resource.LastSeen(e).UTC().Format(time.RFC3339), e.Type, o.Kind, o.Name, e.Reason, e.Message, plural(int(max(e.Count, 1)), "time", "times"))
 	}
 	d.add("kubernetes/events.txt", text.Bytes())
 	return nil
@@ -271,18 +271,6 @@ func (d *collector) events(ctx context.Context) error {
 func (d *collector) concerns(o corev1.ObjectReference) bool {
 	return strings.HasPrefix(o.APIVersion, v1.GroupVersion.Group+"/") ||
 		o.Name == d.broker.Name || strings.HasPrefix(o.Name, d.broker.Name+"-") || strings.HasPrefix(o.Name, "data-"+d.broker.Name+"-")
-}
-
-func eventTime(e corev1.Event) time.Time {
-	switch {
-	case e.Series != nil:
-		return e.Series.LastObservedTime.Time
-	case !e.LastTimestamp.IsZero():
-		return e.LastTimestamp.Time
-	case !e.EventTime.IsZero():
-		return e.EventTime.Time
-	}
-	return e.CreationTimestamp.Time
 }
 
 func (d *collector) logs(ctx context.Context) error {

@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
@@ -116,7 +117,7 @@ func (d *drain) runOn(ctx context.Context, c *cluster.Cluster, b *v1.MessageBrok
 		switch {
 		case err == nil:
 			told = append(told, p)
-		case cluster.Ready(pod):
+		case resource.IsReady(&pod):
 			failed = append(failed, fmt.Errorf("%s: %w", p.subject, err))
 		default:
 			skipped = append(skipped, fmt.Errorf("%s: %w", p.subject, err))

@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/console"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
@@ -74,7 +75,7 @@ func (s *brokerStatus) addUnready(ctx context.Context, c *cluster.Cluster, b *v1
 	const timeout = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for _, p := range c.Probes(ctx, b, slices.DeleteFunc(cluster.Running(pods), cluster.Ready)) {
+	for _, p := range c.Probes(ctx, b, slices.DeleteFunc(cluster.Running(pods), func(p corev1.Pod) bool { return resource.IsReady(&p) })) {
 		var answer *admin.Error
 		switch {
 		case p.Health == cluster.Waiting: // its own reason asks for a command that the operator runs

@@ -120,7 +120,7 @@ func (p *plugin) pubCommand() *cobra.Command {
 }
 
 // read sets the message from arguments and flags.
-func (l *publication) read(args []string) error {
+func (l *publication) read(args []string) (err error) {
 	rest := args[1:]
 	if !l.amqp {
 		if len(rest) == 0 {
@@ -156,18 +156,9 @@ func (l *publication) read(args []string) error {
 		l.message.Body = []byte(rest[0])
 		return nil
 	}
-	return l.readBody()
-}
-
-// readBody reads the file or standard input, up to the maximum size of a message.
-func (l *publication) readBody() error {
 	const maxBodyBytes = 256 << 20 // more than any broker accepts
-	body, err := console.ReadInput(cmp.Or(l.file, "-"), l.In, maxBodyBytes)
-	if err != nil {
-		return manage.Usage(err)
-	}
-	l.message.Body = body
-	return nil
+	l.message.Body, err = console.ReadInput(cmp.Or(l.file, "-"), l.In, maxBodyBytes)
+	return manage.Usage(err)
 }
 
 func (l *publication) run(ctx context.Context, broker string) error {

@@ -31,7 +31,6 @@ import (
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
-	"github.com/turnstone-mq/turnstone/controllers/connection"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 	parts "github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/internal/console/top"
@@ -468,7 +467,7 @@ var _ = Describe("pub and sub", func() {
 	It("know a broker by the certificate that was brought for it", func(ctx SpecContext) {
 		b := newBroker(ctx)
 		own := &corev1.Secret{}
-		Expect(api.Get(ctx, kube.ObjectKey{Namespace: b.namespace, Name: connection.AuthoritySecret(brokerName)}, own)).To(Succeed())
+		Expect(api.Get(ctx, kube.ObjectKey{Namespace: b.namespace, Name: resource.AuthoritySecret(brokerName)}, own)).To(Succeed())
 		shown := &corev1.Secret{Type: corev1.SecretTypeTLS, Data: map[string][]byte{corev1.TLSCertKey: own.Data["ca.crt"], corev1.TLSPrivateKeyKey: []byte("not needed")}}
 		shown.Namespace, shown.Name = b.namespace, resource.ServerSecret(brokerName)
 		shown.Annotations = map[string]string{resource.AnnotationSource: "secret/brought"}

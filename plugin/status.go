@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
@@ -162,10 +163,7 @@ func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1.Message
 		Namespace: b.Namespace, Name: b.Name, Mode: b.Status.Mode, MemberCount: b.Status.MemberCount, Version: b.Status.Version,
 		Replicas: b.Status.Replicas, Conditions: b.Status.Conditions,
 		Endpoints: b.Status.Endpoints, CertificateExpires: b.Status.CertificateExpires,
-		Paused: b.Paused(), DesiredReplicas: 1, Members: recordedMembers(b),
-	}
-	if b.Spec.Replicas != nil {
-		s.DesiredReplicas = *b.Spec.Replicas
+		Paused: b.Paused(), DesiredReplicas: ptr.Deref(b.Spec.Replicas, 1), Members: recordedMembers(b),
 	}
 	if ready := meta.FindStatusCondition(s.Conditions, condition.Ready); ready != nil {
 		s.Hibernated = ready.Reason == condition.Hibernated && (s.Paused || b.Hibernates())
@@ -212,7 +210,7 @@ func (p *plugin) statusOf(ctx context.Context, c *cluster.Cluster, b *v1.Message
 
 func (s *brokerStatus) addPod(pod corev1.Pod) {
 	out := podStatus{
-		Name: pod.Name, Phase: string(pod.Status.Phase), Ready: cluster.Ready(pod), Node: pod.Spec.NodeName, IP: pod.Status.PodIP, Created: pod.CreationTimestamp,
+		Name: pod.Name, Phase: string(pod.Status.Phase), Ready: resource.IsReady(&pod), Node: pod.Spec.NodeName, IP: pod.Status.PodIP, Created: pod.CreationTimestamp,
 	}
 	for _, c := range pod.Status.ContainerStatuses {
 		out.Restarts += c.RestartCount

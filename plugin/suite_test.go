@@ -99,9 +99,9 @@ func newObjects(ctx context.Context) (b *broker, dir, ca string) {
 	own := certs.SelfSigned("", brokerName+"."+b.namespace+".svc")
 	certs.Write(GinkgoTB(), own, dir, "tls")
 	ca = string(certs.PEM(own))
-	b.secret(ctx, connection.AdminSecret(brokerName), map[string]string{"username": "admin", "password": "admin-secret-value"})
+	b.secret(ctx, resource.AdminSecret(brokerName), map[string]string{"username": "admin", "password": "admin-secret-value"})
 	b.secret(ctx, resource.DefaultUserSecret(brokerName), map[string]string{"username": "default", "password": "default-secret-value"})
-	b.secret(ctx, connection.AuthoritySecret(brokerName), map[string]string{"ca.crt": ca})
+	b.secret(ctx, resource.AuthoritySecret(brokerName), map[string]string{"ca.crt": ca})
 	return b, dir, ca
 }
 

@@ -14,7 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
 	"github.com/turnstone-mq/turnstone/plugin/cluster"
 )
@@ -68,11 +68,11 @@ var _ = Describe("ui", func() {
 		Expect(err).NotTo(HaveOccurred())
 		trust := func(authority string) {
 			s := &corev1.Secret{StringData: map[string]string{"ca.crt": authority}}
-			s.Namespace, s.Name = b.namespace, connection.AuthoritySecret(brokerName)
+			s.Namespace, s.Name = b.namespace, resource.AuthoritySecret(brokerName)
 			Expect(api.Update(ctx, s)).To(Succeed())
 		}
 		right := &corev1.Secret{}
-		Expect(api.Get(ctx, kube.ObjectKey{Namespace: b.namespace, Name: connection.AuthoritySecret(brokerName)}, right)).To(Succeed())
+		Expect(api.Get(ctx, kube.ObjectKey{Namespace: b.namespace, Name: resource.AuthoritySecret(brokerName)}, right)).To(Succeed())
 		dialer := c.AdminDialer(mb, strings.TrimPrefix(b.url, "https://"))
 		defer dialer.Close()
 

@@ -1,5 +1,7 @@
 package v1
 
+import "slices"
+
 // The fields of login sources have the names of the broker's keys, with references to Secrets in place of files. The broker's own
 // rules check them, and the status reports the result.
 
@@ -256,10 +258,5 @@ func ServiceAccountUser(namespace, name string) string {
 
 // AdmitsServiceAccounts reports whether the broker has a login source for service accounts.
 func (b *MessageBroker) AdmitsServiceAccounts() bool {
-	for _, s := range b.Spec.LoginSources {
-		if s.ServiceAccounts != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(b.Spec.LoginSources, func(s LoginSource) bool { return s.ServiceAccounts != nil })
 }

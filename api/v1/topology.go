@@ -1,6 +1,8 @@
 package v1
 
 import (
+	"cmp"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -215,8 +217,5 @@ type Applied struct {
 }
 
 func nameOr(name string, o metav1.Object) string {
-	if name != "" {
-		return name
-	}
-	return o.GetName()
+	return cmp.Or(name, o.GetName())
 }

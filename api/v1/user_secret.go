@@ -1,5 +1,7 @@
 package v1
 
+import "cmp"
+
 // UserSecret describes the Secret that the operator writes for a User.
 type UserSecret struct {
 	// Name of the Secret; unset, NAME-user-credentials. After a change the new Secret has the same password, and the former Secret is no
@@ -46,9 +48,7 @@ func (o *User) SecretTemplate() (s UserSecret) {
 	if o.Spec.Secret != nil {
 		s = *o.Spec.Secret
 	}
-	if s.Name == "" {
-		s.Name = DefaultSecretName(o.Name)
-	}
+	s.Name = cmp.Or(s.Name, DefaultSecretName(o.Name))
 	return s
 }
 

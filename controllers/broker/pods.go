@@ -122,20 +122,9 @@ func (s *scope) eventsOf(ctx context.Context, object types.UID, reason string) (
 	if err := s.Live.List(ctx, &list, client.InNamespace(s.broker.Namespace), fields); err != nil {
 		return nil, fmt.Errorf("list events: %w", err)
 	}
-	slices.SortStableFunc(list.Items, func(a, b corev1.Event) int { return lastSeen(b).Compare(lastSeen(a)) })
+	slices.SortStableFunc(list.Items, func(a, b corev1.Event) int { return resource.LastSeen(b).Compare(resource.LastSeen(a)) })
 	for _, e := range list.Items {
 		messages = append(messages, trimmed(e.Message))
 	}
 	return messages, nil
-}
-
-// lastSeen returns when an event happened last, from whichever field its reporter uses.
-func lastSeen(e corev1.Event) time.Time {
-	if e.Series != nil {
-		return e.Series.LastObservedTime.Time
-	}
-	if !e.LastTimestamp.IsZero() {
-		return e.LastTimestamp.Time
-	}
-	return e.EventTime.Time
 }

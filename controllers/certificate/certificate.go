@@ -14,7 +14,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"slices"
 	"strings"
@@ -111,14 +110,9 @@ func (a Pair) Leaf() (*x509.Certificate, error) {
 
 // Due reports whether the pair must be replaced: a third of its life or less is left, or it is damaged.
 func (a Pair) Due(now time.Time) bool {
-	leaf, err := a.Leaf()
-	if err != nil {
-		return true
-	}
-	if _, err := a.key(); err != nil {
-		return true
-	}
-	return now.After(a.renewalOf(leaf))
+	_, badKey := a.key()
+	renewal, err := a.Renewal()
+	return badKey != nil || err != nil || now.After(renewal)
 }
 
 // Usable returns why a pair from another source cannot be used; nil if it can.
@@ -218,11 +212,7 @@ func (a Pair) Renewal() (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	return a.renewalOf(leaf), nil
-}
-
-func (a Pair) renewalOf(leaf *x509.Certificate) time.Time {
-	return leaf.NotAfter.Add(-leaf.NotAfter.Sub(leaf.NotBefore) / 3)
+	return leaf.NotAfter.Add(-leaf.NotAfter.Sub(leaf.NotBefore) / 3), nil
 }
 
 // Serves reports whether the certificate is signed by the authority and valid for all the names.
@@ -244,16 +234,13 @@ func (a Pair) Serves(authority Pair, names []string) bool {
 // bundle accepts servers of the old authority until it ends.
 func Bundle(current Pair, before []byte, now time.Time) []byte {
 	out := bytes.Clone(current.Certificate)
-	for rest := before; ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return out
-		}
+	for block, rest := pem.Decode(before); block != nil; block, rest = pem.Decode(rest) {
 		whole := pem.EncodeToMemory(block)
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil && now.Before(c.NotAfter) && !bytes.Contains(out, whole) {
 			out = append(out, whole...)
 		}
 	}
+	return out
 }
 
 // GivenAuthority returns the first certificate of a pair that a user brought, with its key, or why that cannot be the authority.
@@ -286,12 +273,6 @@ func (a Pair) key() (crypto.Signer, error) {
 }
 
 func sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey, parentKey crypto.Signer) (Pair, error) {
-	const serialBits = 127
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), serialBits))
-	if err != nil {
-		return Pair{}, fmt.Errorf("make serial number: %w", err)
-	}
-	template.SerialNumber = serial
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, parentKey)
 	if err != nil {
 		return Pair{}, fmt.Errorf("sign certificate: %w", err)

@@ -23,13 +23,6 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
-// AdminPort is the port of the admin API on the Service of a broker.
-const AdminPort = 15671
-
-// AdminSecret and AuthoritySecret return the names of the Secrets with a broker's administrator and its certificate authority.
-func AdminSecret(broker string) string     { return broker + "-admin" }
-func AuthoritySecret(broker string) string { return broker + "-ca" }
-
 // Pool has the clients. Its methods are safe for concurrent use.
 type Pool struct {
 	// Reader reads the Secrets of MessageBrokers; Live reads connection Secrets, which are not the operator's and in no cache.
@@ -74,14 +67,14 @@ func (p *Pool) ToPod(ctx context.Context, b *v1.MessageBroker, pod *corev1.Pod) 
 		return nil, fmt.Errorf("pod %s has no address yet", pod.Name)
 	}
 	name := types.NamespacedName{Namespace: b.Namespace, Name: b.Name + podSeparator + pod.Name}
-	return p.administrator(ctx, b, name, "https://"+net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(AdminPort)))
+	return p.administrator(ctx, b, name, "https://"+net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(resource.PortAdmin)))
 }
 
 // podSeparator joins the names of a broker and its pod in a key of the clients. No name of an object has it.
 const podSeparator = "|"
 
 func (p *Pool) administrator(ctx context.Context, b *v1.MessageBroker, name types.NamespacedName, address string) (*admin.Client, error) {
-	credentials, err := p.secret(ctx, b.Namespace, AdminSecret(b.Name))
+	credentials, err := p.secret(ctx, b.Namespace, resource.AdminSecret(b.Name))
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +145,7 @@ func (p *Pool) address(b *v1.MessageBroker) string {
 	if p.Address != nil {
 		return p.Address(b)
 	}
-	return fmt.Sprintf("https://%s:%d", serverName(b), AdminPort)
+	return fmt.Sprintf("https://%s:%d", serverName(b), resource.PortAdmin)
 }
 
 func serverName(b *v1.MessageBroker) string {

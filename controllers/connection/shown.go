@@ -8,10 +8,11 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
@@ -24,7 +25,7 @@ type trust struct {
 }
 
 func (p *Pool) trust(ctx context.Context, b *v1.MessageBroker) (t trust, err error) {
-	if t.authority, err = p.secret(ctx, b.Namespace, AuthoritySecret(b.Name)); err == nil {
+	if t.authority, err = p.secret(ctx, b.Namespace, resource.AuthoritySecret(b.Name)); err == nil {
 		t.shown, err = p.shown(ctx, b)
 	}
 	return t, err
@@ -66,12 +67,8 @@ type shown struct {
 
 func (p *Pool) shown(ctx context.Context, b *v1.MessageBroker) (shown, error) {
 	s := &corev1.Secret{}
-	err := p.Reader.Get(ctx, types.NamespacedName{Namespace: b.Namespace, Name: resource.ServerSecret(b.Name)}, s)
-	if apierrors.IsNotFound(err) {
-		return shown{}, nil
-	}
-	if err != nil {
-		return shown{}, fmt.Errorf("secret %s: %w", resource.ServerSecret(b.Name), err)
+	if err := p.Reader.Get(ctx, types.NamespacedName{Namespace: b.Namespace, Name: resource.ServerSecret(b.Name)}, s); err != nil {
+		return shown{}, client.IgnoreNotFound(fmt.Errorf("secret %s: %w", resource.ServerSecret(b.Name), err))
 	}
 	out := shown{secret: s}
 	if block, _ := pem.Decode(s.Data[corev1.TLSCertKey]); block != nil && s.Annotations[resource.AnnotationSource] != "" {
@@ -103,10 +100,8 @@ func (s shown) verifier(roots *x509.CertPool) func(tls.ConnectionState) error {
 			return errors.New("the broker presents no certificate")
 		}
 		leaf, chain := c.PeerCertificates[0], x509.NewCertPool()
-		for _, known := range s.certificates {
-			if bytes.Equal(known, leaf.Raw) {
-				return nil
-			}
+		if slices.ContainsFunc(s.certificates, func(known []byte) bool { return bytes.Equal(known, leaf.Raw) }) {
+			return nil
 		}
 		for _, between := range c.PeerCertificates[1:] {
 			chain.AddCert(between)

@@ -40,9 +40,7 @@ func accountName(b *v1.MessageBroker) string {
 // adds the links. The admin port is always open for the namespace of the operator; an empty one means that the operator runs outside of
 // the cluster.
 func NetworkPolicy(b *v1.MessageBroker, operator string) *networkingv1.NetworkPolicy {
-	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, b.Name)}
-	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}
-	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
+	n := networkPolicy(b, b.Name, networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress)
 	if restoring(b) {
 		n.Spec.Egress = toStore(b.Spec.Restore.S3)
 	}
@@ -71,6 +69,12 @@ func NetworkPolicy(b *v1.MessageBroker, operator string) *networkingv1.NetworkPo
 		n.Spec.Ingress = append(n.Spec.Ingress, admitTo(admin, admins...))
 	}
 	return n
+}
+
+// networkPolicy returns a policy without rules for the pods of a broker.
+func networkPolicy(b *v1.MessageBroker, name string, directions ...networkingv1.PolicyType) *networkingv1.NetworkPolicy {
+	spec := networkingv1.NetworkPolicySpec{PodSelector: metav1.LabelSelector{MatchLabels: Selector(b.Name)}, PolicyTypes: directions}
+	return &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, name), Spec: spec}
 }
 
 // MonitoringNamespace may reach the admin port by default. It is where kube-prometheus runs.

@@ -287,9 +287,8 @@ func BackupPolicy(b *v1.MessageBroker) *networkingv1.NetworkPolicy {
 }
 
 func jobPolicy(b *v1.MessageBroker, name string, pods metav1.LabelSelector, store v1.S3) *networkingv1.NetworkPolicy {
-	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, name)}
+	n := networkPolicy(b, name, networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress)
 	n.Spec.PodSelector = pods
-	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
 	toBroker := networkingv1.NetworkPolicyEgressRule{
 		Ports: tcpPorts(PortAdmin), To: []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{MatchLabels: Selector(b.Name)}}},
 	}

@@ -84,9 +84,7 @@ func TaskPolicies(o *v1.Backup, t Task, b *v1.MessageBroker) []*networkingv1.Net
 	if t != TaskStore {
 		return []*networkingv1.NetworkPolicy{out}
 	}
-	in := &networkingv1.NetworkPolicy{TypeMeta: out.TypeMeta, ObjectMeta: meta(b, out.Name+"-in")}
-	in.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}
-	in.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress}
+	in := networkPolicy(b, out.Name+"-in", networkingv1.PolicyTypeIngress)
 	in.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{Ports: tcpPorts(PortAdmin), From: []networkingv1.NetworkPolicyPeer{{PodSelector: &pods}}}}
 	return []*networkingv1.NetworkPolicy{out, in}
 }

@@ -41,15 +41,6 @@ func AnswersTo(b *v1.MessageBroker, r Reach, issuer v1.IssuerReference, issued *
 
 // Certificate returns the request for a certificate of cert-manager. It is unstructured: the cluster may not have cert-manager.
 func Certificate(b *v1.MessageBroker, r Reach, issuer v1.IssuerReference) *unstructured.Unstructured {
-	// The labels make the operator see changes of the Secret.
-	labels := map[string]any{}
-	for k, v := range Labels(b.Name) {
-		labels[k] = v
-	}
-	annotations := map[string]any{}
-	for k, v := range notPruned {
-		annotations[k] = v
-	}
 	u := Foreign(b, CertificateKind, b.Name)
 	var names, addresses []string
 	for _, n := range issuedNames(b, r) {
@@ -61,7 +52,7 @@ func Certificate(b *v1.MessageBroker, r Reach, issuer v1.IssuerReference) *unstr
 	}
 	spec := map[string]any{
 		"secretName":     IssuedSecret(b.Name),
-		"secretTemplate": map[string]any{"labels": labels, "annotations": annotations},
+		"secretTemplate": map[string]any{"labels": table(Labels(b.Name)), "annotations": table(notPruned)}, // the operator watches Secrets with these labels
 		"dnsNames":       list(names),
 		"usages":         []any{"digital signature", "server auth"},
 		"privateKey":     map[string]any{"algorithm": "ECDSA", "size": int64(256), "rotationPolicy": "Always"},
@@ -99,6 +90,14 @@ func list(texts []string) []any {
 	out := make([]any, len(texts))
 	for i, t := range texts {
 		out[i] = t
+	}
+	return out
+}
+
+func table(texts map[string]string) map[string]any {
+	out := make(map[string]any, len(texts))
+	for key, t := range texts {
+		out[key] = t
 	}
 	return out
 }

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
@@ -44,46 +46,27 @@ func (d Defaults) Fill(b *v1.MessageBroker) *v1.MessageBroker {
 	b = b.DeepCopy()
 	s := &b.Spec
 	s.InheritedMetadata = joined(d.InheritedMetadata, s.InheritedMetadata)
-	if s.NetworkPolicy == nil {
-		s.NetworkPolicy = d.NetworkPolicy
-	}
+	s.NetworkPolicy = cmp.Or(s.NetworkPolicy, d.NetworkPolicy)
 	if len(s.ImagePullSecrets) == 0 {
 		s.ImagePullSecrets = d.ImagePullSecrets
 	}
-	if s.Resources == nil {
-		s.Resources = d.Resources
-	}
+	s.Resources = cmp.Or(s.Resources, d.Resources)
 	if len(s.NodeSelector) == 0 {
 		s.NodeSelector = d.NodeSelector
 	}
 	if len(s.Tolerations) == 0 {
 		s.Tolerations = d.Tolerations
 	}
-	if s.PriorityClassName == "" {
-		s.PriorityClassName = d.PriorityClassName
-	}
+	s.PriorityClassName = cmp.Or(s.PriorityClassName, d.PriorityClassName)
 	return b
 }
 
 // joined merges two sets of metadata, of which the second takes precedence; nil if there is none.
 func joined(under, over *v1.InheritedMetadata) *v1.InheritedMetadata {
 	if under == nil || over == nil {
-		if under != nil {
-			return under
-		}
-		return over
+		return cmp.Or(under, over)
 	}
-	out := under.DeepCopy()
-	out.Labels, out.Annotations = mapsOver(out.Labels, over.Labels), mapsOver(out.Annotations, over.Annotations)
-	return out
-}
-
-func mapsOver(under, over map[string]string) map[string]string {
-	if under == nil {
-		return over
-	}
-	maps.Copy(under, over)
-	return under
+	return &v1.InheritedMetadata{Labels: labels.Merge(under.Labels, over.Labels), Annotations: labels.Merge(under.Annotations, over.Annotations)}
 }
 
 // PodDefaults returns the defaults that apply to a broker's pod, with the broker's inherited metadata. They restart

@@ -30,9 +30,7 @@ type LinkURLs struct {
 // A policy applies to the pod and the port behind a Service, which the URL does not tell. So a URL that names a Service opens all TCP
 // ports of that Service's namespace. The broker itself still checks the Service's address against the allowed networks.
 func LinksPolicy(b *v1.MessageBroker, allowedNetworks []string, urls LinkURLs) *networkingv1.NetworkPolicy {
-	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, b.Name+"-links")}
-	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}
-	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeEgress}
+	n := networkPolicy(b, b.Name+"-links", networkingv1.PolicyTypeEgress)
 	var allowed []netip.Prefix
 	for _, text := range allowedNetworks {
 		if network, err := object.ParseNetwork(text); err == nil { // Config has refused others

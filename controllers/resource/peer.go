@@ -103,9 +103,7 @@ func spread(p *corev1.PodSpec, b *v1.MessageBroker) {
 	p.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{
 		{MaxSkew: 1, TopologyKey: corev1.LabelTopologyZone, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: peers},
 	}
-	if p.Affinity == nil {
-		p.Affinity = &corev1.Affinity{}
-	}
+	p.Affinity = cmp.Or(p.Affinity, &corev1.Affinity{})
 	p.Affinity.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{
 		{Weight: strongest, PodAffinityTerm: corev1.PodAffinityTerm{TopologyKey: corev1.LabelHostname, LabelSelector: peers}},
 	}}
@@ -118,9 +116,7 @@ func PeersSecret(b *v1.MessageBroker, pair certificate.Pair, bundle []byte) *cor
 
 // PeersPolicy returns the NetworkPolicy that lets the pods of a broker find and reach each other.
 func PeersPolicy(b *v1.MessageBroker) *networkingv1.NetworkPolicy {
-	n := &networkingv1.NetworkPolicy{TypeMeta: typeMeta("networking.k8s.io/v1", "NetworkPolicy"), ObjectMeta: meta(b, PeersName(b.Name))}
-	n.Spec.PodSelector = metav1.LabelSelector{MatchLabels: Selector(b.Name)}
-	n.Spec.PolicyTypes = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}
+	n := networkPolicy(b, PeersName(b.Name), networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress)
 	peers := []networkingv1.NetworkPolicyPeer{{PodSelector: &n.Spec.PodSelector}}
 	n.Spec.Ingress = []networkingv1.NetworkPolicyIngressRule{{From: peers, Ports: tcpPorts(PortPeer)}}
 	n.Spec.Egress = []networkingv1.NetworkPolicyEgressRule{toDNS(), {To: peers, Ports: tcpPorts(PortPeer)}}

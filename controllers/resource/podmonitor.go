@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
@@ -50,12 +50,7 @@ const AnnotationScraped = "messaging.turnstone.dev/scraped"
 // PodMonitor makes Prometheus read the metrics of a broker. ServerName is a name for which the admin API has a certificate.
 func PodMonitor(b *v1.MessageBroker, m PodMonitors, serverName string) *unstructured.Unstructured {
 	u := Foreign(b, PodMonitorKind, b.Name)
-	labels := maps.Clone(m.Labels)
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	maps.Copy(labels, Labels(b.Name))
-	u.SetLabels(labels)
+	u.SetLabels(labels.Merge(m.Labels, Labels(b.Name)))
 	paths := []string{"/metrics"}
 	if m.PerQueue {
 		paths = append(paths, "/metrics/queues")
@@ -64,11 +59,7 @@ func PodMonitor(b *v1.MessageBroker, m PodMonitors, serverName string) *unstruct
 	for _, path := range paths {
 		endpoints = append(endpoints, metricsEndpoint(b, m, path, serverName))
 	}
-	selector := map[string]any{}
-	for k, v := range Selector(b.Name) {
-		selector[k] = v
-	}
-	u.Object["spec"] = map[string]any{"selector": map[string]any{"matchLabels": selector}, "podMetricsEndpoints": endpoints}
+	u.Object["spec"] = map[string]any{"selector": map[string]any{"matchLabels": table(Selector(b.Name))}, "podMetricsEndpoints": endpoints}
 	return u
 }
 

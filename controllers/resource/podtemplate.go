@@ -2,6 +2,7 @@ package resource
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -225,16 +226,10 @@ func overlaps(a, b string) bool {
 
 // harden removes privileges that Kubernetes gives a container by default and for which it did not ask.
 func (c *templateCheck) harden(container *corev1.Container) {
-	if container.SecurityContext == nil {
-		container.SecurityContext = &corev1.SecurityContext{}
-	}
+	container.SecurityContext = cmp.Or(container.SecurityContext, &corev1.SecurityContext{})
 	s := container.SecurityContext
-	if s.AllowPrivilegeEscalation == nil {
-		s.AllowPrivilegeEscalation = new(false)
-	}
-	if s.Capabilities == nil {
-		s.Capabilities = &corev1.Capabilities{}
-	}
+	s.AllowPrivilegeEscalation = cmp.Or(s.AllowPrivilegeEscalation, new(false))
+	s.Capabilities = cmp.Or(s.Capabilities, &corev1.Capabilities{})
 	if len(s.Capabilities.Drop) == 0 {
 		s.Capabilities.Drop = []corev1.Capability{"ALL"}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -73,15 +74,19 @@ func begins(w *corev1.ContainerStateWaiting) bool {
 // nodeIsSilent reports whether the pod is not ready although its kubelet last reported all containers as ready: then
 // the control plane marked it as not ready, because the kubelet does not respond any more.
 func nodeIsSilent(p *corev1.Pod) bool {
-	if len(p.Spec.ReadinessGates) > 0 || len(p.Status.ContainerStatuses) == 0 {
+	isUnready := func(c corev1.ContainerStatus) bool { return !c.Ready }
+	if len(p.Spec.ReadinessGates) > 0 || len(p.Status.ContainerStatuses) == 0 || slices.ContainsFunc(p.Status.ContainerStatuses, isUnready) {
 		return false
-	}
-	for _, c := range p.Status.ContainerStatuses {
-		if !c.Ready {
-			return false
-		}
 	}
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionFalse
 	})
+}
+
+// LastSeen returns when an event happened last, from whichever field its reporter uses.
+func LastSeen(e corev1.Event) time.Time {
+	if e.Series != nil {
+		return e.Series.LastObservedTime.Time
+	}
+	return cmp.Or(e.LastTimestamp.Time, e.EventTime.Time, e.CreationTimestamp.Time)
 }

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 )
@@ -20,9 +21,7 @@ var notPruned = map[string]string{
 
 // KeepFromPruning gives an object that may have no owner the annotations of notPruned, unless it has others of these names.
 func KeepFromPruning(o metav1.Object) {
-	annotations := maps.Clone(notPruned)
-	maps.Copy(annotations, o.GetAnnotations())
-	o.SetAnnotations(annotations)
+	o.SetAnnotations(labels.Merge(notPruned, o.GetAnnotations()))
 }
 
 // secretKeys returns all keys that the operator writes into the Secrets of a broker. Other keys belong to other clients.
@@ -52,15 +51,9 @@ func RenewSecret(s, wanted *corev1.Secret) {
 		delete(s.Data, key)
 	}
 	maps.Copy(s.Data, wanted.Data)
-	if s.Labels == nil {
-		s.Labels = map[string]string{}
-	}
-	maps.Copy(s.Labels, wanted.Labels)
-	if s.Annotations == nil {
-		s.Annotations = map[string]string{}
-	}
+	s.Labels = labels.Merge(s.Labels, wanted.Labels)
 	delete(s.Annotations, AnnotationSource)
-	maps.Copy(s.Annotations, wanted.Annotations)
+	s.Annotations = labels.Merge(s.Annotations, wanted.Annotations)
 	KeepFromPruning(s)
 	s.OwnerReferences = slices.DeleteFunc(s.OwnerReferences, func(r metav1.OwnerReference) bool {
 		return v1.IsServed(r.APIVersion) && r.Kind == "MessageBroker"

@@ -1,12 +1,14 @@
 package resource
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
@@ -24,9 +26,7 @@ func ManagementIngress(b *v1.MessageBroker, i v1.Ingress) *networkingv1.Ingress 
 	if b.Spec.AdminService != nil {
 		service = AdminServiceName(b.Name)
 	}
-	annotations := httpsBackend(service)
-	maps.Copy(annotations, i.Annotations)
-	i.Annotations = annotations
+	i.Annotations = labels.Merge(httpsBackend(service), i.Annotations)
 	return ingress(meta(b, ManagementName(b.Name)), i, "/", service, AdminListener)
 }
 
@@ -116,8 +116,5 @@ func routeSpec(gateways []v1.GatewayReference, hostnames []string, rule map[stri
 }
 
 func webSocketPath(b *v1.MessageBroker) string {
-	if p := b.Spec.WebSocket.Path; p != "" {
-		return p
-	}
-	return "/"
+	return cmp.Or(b.Spec.WebSocket.Path, "/")
 }

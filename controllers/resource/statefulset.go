@@ -83,16 +83,9 @@ func StatefulSet(b *v1.MessageBroker, d Defaults, image string, c config.Config)
 
 // DeferVolumeBytes leaves variableVolumeBytes out of a template while that variable alone would restart the pods of the previous release.
 func DeferVolumeBytes(wanted, running *appsv1.StatefulSet) {
-	next := wanted.Spec.Template.DeepCopy()
-	if !dropVolumeBytes(&next.Spec, &running.Spec.Template.Spec) {
-		return
-	}
-	is, err := Declared(next.DeepCopy())
-	if err != nil {
-		return
-	}
-	if was, err := Declared(running.Spec.Template.DeepCopy()); err == nil && Covers(was, is) {
-		wanted.Spec.Template = *next
+	next := wanted.DeepCopy()
+	if dropVolumeBytes(&next.Spec.Template.Spec, &running.Spec.Template.Spec) && SamePods(running, next) {
+		wanted.Spec.Template = next.Spec.Template
 	}
 }
 

@@ -29,6 +29,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // These tests run an hour of an operator in no time: the reconciler with its queue, between an API server that takes every write
@@ -49,11 +50,11 @@ func (a *apiServer) Get(_ context.Context, key client.ObjectKey, o client.Object
 		o.Namespace, o.Name, o.UID, o.Generation = key.Namespace, key.Name, "uid", 1
 		return nil
 	case *corev1.Secret:
-		if key.Name == connection.AdminSecret("broker") {
+		if key.Name == resource.AdminSecret("broker") {
 			o.Data = map[string][]byte{"username": []byte("admin"), "password": []byte("secret")}
 			return nil
 		}
-		if key.Name == connection.AuthoritySecret("broker") {
+		if key.Name == resource.AuthoritySecret("broker") {
 			authority, err := certificate.NewAuthority("broker", time.Now()) // never presented: there are no connections here
 			o.Data = map[string][]byte{"ca.crt": authority.Certificate}
 			return err

@@ -16,7 +16,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
-	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
 
@@ -155,7 +155,7 @@ func (d *deletionRun) demolish(brokerGoes bool) {
 		insert(func() {
 			d.g.Expect(api.Delete(d.ctx, &v1.MessageBroker{ObjectMeta: in(d.broker.namespace, d.broker.name)})).To(Succeed())
 		})
-		for _, secret := range []string{connection.AdminSecret(d.broker.name), connection.AuthoritySecret(d.broker.name)} {
+		for _, secret := range []string{resource.AdminSecret(d.broker.name), resource.AuthoritySecret(d.broker.name)} {
 			insert(func() {
 				d.g.Expect(api.Delete(d.ctx, &corev1.Secret{ObjectMeta: in(d.broker.namespace, secret)})).To(Succeed())
 			})

@@ -29,6 +29,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/controllers/undecodable"
@@ -141,8 +142,8 @@ func makeBroker(ctx context.Context) *broker {
 	mb := &v1.MessageBroker{}
 	mb.Namespace, mb.Name = b.namespace, b.name
 	Expect(api.Create(ctx, mb)).To(Succeed())
-	b.secret(ctx, connection.AdminSecret(b.name), map[string]string{"username": brokertest.User, "password": brokertest.Password})
-	b.secret(ctx, connection.AuthoritySecret(b.name), map[string]string{"ca.crt": string(certs.PEM(b.authority))})
+	b.secret(ctx, resource.AdminSecret(b.name), map[string]string{"username": brokertest.User, "password": brokertest.Password})
+	b.secret(ctx, resource.AuthoritySecret(b.name), map[string]string{"ca.crt": string(certs.PEM(b.authority))})
 	b.start()
 	running.Store(b.namespace, b)
 	return b

@@ -18,7 +18,7 @@ import (
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
-	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 	"github.com/turnstone-mq/turnstone/internal/testkit/apicalls"
 	"github.com/turnstone-mq/turnstone/internal/testkit/seed"
 )
@@ -317,7 +317,7 @@ var _ = Describe("A topology object in a broker", func() {
 		b := newBroker(ctx)
 		startOperator(nil)
 		authority := func(text string) {
-			change(ctx, &corev1.Secret{ObjectMeta: in(b.namespace, connection.AdminSecret(b.name))}, func(s *corev1.Secret) {
+			change(ctx, &corev1.Secret{ObjectMeta: in(b.namespace, resource.AdminSecret(b.name))}, func(s *corev1.Secret) {
 				s.Labels["app.kubernetes.io/instance"] = b.name
 				if s.Data["ca.crt"] = []byte(text); text == "" {
 					delete(s.Data, "ca.crt")

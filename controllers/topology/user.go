@@ -316,7 +316,7 @@ func (r *Reconciler) secretChanged() handler.EventHandler {
 	changed := func(o client.Object) {
 		instance := o.GetLabels()[resource.LabelInstance]
 		switch o.GetName() {
-		case resource.AdminSecret(instance), connection.AuthoritySecret(instance), resource.ServerSecret(instance):
+		case resource.AdminSecret(instance), resource.AuthoritySecret(instance), resource.ServerSecret(instance):
 		default:
 			instance = "" // a binding concerns only its user
 		}

@@ -49,7 +49,7 @@ func (c *Cluster) Admin(ctx context.Context, b *v1.MessageBroker, address string
 
 // AdminOf connects to the admin API of one pod.
 func (c *Cluster) AdminOf(ctx context.Context, b *v1.MessageBroker, pod corev1.Pod) (*Admin, error) {
-	t, err := c.Forward(ctx, pod, connection.AdminPort)
+	t, err := c.Forward(ctx, pod, resource.PortAdmin)
 	if err != nil {
 		return nil, err
 	}

@@ -216,17 +216,10 @@ func rank(p corev1.Pod) int {
 	switch {
 	case !p.DeletionTimestamp.IsZero():
 		return 2
-	case !Ready(p):
+	case !resource.IsReady(&p):
 		return 1
 	}
 	return 0
-}
-
-// Ready reports whether a pod serves.
-func Ready(p corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
 }
 
 // WhyNotRunning returns why none of a broker's pods accepts connections.

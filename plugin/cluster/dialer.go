@@ -8,7 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
-	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // dialTimeout limits a connection and its TLS handshake.
@@ -61,7 +61,7 @@ func (d *AdminDialer) openLocked(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if d.tunnel, err = d.cluster.Forward(ctx, pod, connection.AdminPort); err != nil {
+		if d.tunnel, err = d.cluster.Forward(ctx, pod, resource.PortAdmin); err != nil {
 			return err
 		}
 	}

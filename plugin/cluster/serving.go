@@ -10,7 +10,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/controllers/connection"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // Kubernetes calls a pod ready for some seconds after its process has ended, and for most of a minute after its node was lost. So
@@ -124,7 +124,7 @@ func (c *Cluster) anonymous(ctx context.Context, b *v1.MessageBroker, pod corev1
 	if err != nil {
 		return nil, err
 	}
-	t, err := c.Forward(ctx, pod, connection.AdminPort)
+	t, err := c.Forward(ctx, pod, resource.PortAdmin)
 	if err != nil {
 		return nil, err
 	}
