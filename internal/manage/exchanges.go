@@ -72,26 +72,22 @@ func declareExchange() verb {
 }
 
 func deleteExchanges() verb {
-	var ifUnused, ifExists bool
-	return verb{
-		use: "delete EXCHANGE...", short: "Delete exchanges with their bindings", aliases: []string{"rm"}, complete: []completer{exchangeNames},
+	var ifUnused bool
+	return deleteEach(verb{
+		use: "delete EXCHANGE...", short: "Delete exchanges with their bindings", complete: []completer{exchangeNames},
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&ifUnused, "if-unused", false, "fail if bindings begin at the exchange")
-			set.BoolVar(&ifExists, "if-exists", false, "succeed if the exchange does not exist")
 		},
-		run: func(ctx context.Context, c *call, args []string) error {
-			return c.forEach(args, ifExists, func(name string) error {
-				e, err := c.Client.Exchange(ctx, c.vhost(), name)
-				if err != nil {
-					return err
-				}
-				if err := c.Client.DeleteExchange(ctx, c.vhost(), name, ifUnused); err != nil {
-					return err
-				}
-				return c.report(removal{VirtualHost: c.vhost(), Name: name, Bindings: e.Bindings}, "deleted %s with %s from it", c.named("exchange", name), count(e.Bindings, "binding"))
-			})
-		},
-	}
+	}, "exchange", func(ctx context.Context, c *call, name string) error {
+		e, err := c.Client.Exchange(ctx, c.vhost(), name)
+		if err != nil {
+			return err
+		}
+		if err := c.Client.DeleteExchange(ctx, c.vhost(), name, ifUnused); err != nil {
+			return err
+		}
+		return c.report(removal{VirtualHost: c.vhost(), Name: name, Bindings: e.Bindings}, "deleted %s with %s from it", c.named("exchange", name), count(e.Bindings, "binding"))
+	})
 }
 
 func route() verb {

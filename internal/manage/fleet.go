@@ -118,11 +118,11 @@ func (c *call) reportPut(d client.Declared, noun, name string) error {
 	return c.reportOutcome("updated", noun, name)
 }
 
-// deleteFromFleet completes a verb that deletes the objects that its arguments name.
-func deleteFromFleet(v verb, noun string, remove func(ctx context.Context, c *call, name string) error) verb {
+// deleteEach completes a verb that deletes the objects that its arguments name. The function remove reports its result.
+func deleteEach(v verb, noun string, remove func(ctx context.Context, c *call, name string) error) verb {
 	var ifExists bool
 	own := v.flags
-	v.aliases = []string{"rm"}
+	v.aliases = append([]string{"rm"}, v.aliases...)
 	v.flags = func(set *pflag.FlagSet) {
 		if own != nil {
 			own(set)
@@ -130,14 +130,19 @@ func deleteFromFleet(v verb, noun string, remove func(ctx context.Context, c *ca
 		set.BoolVar(&ifExists, "if-exists", false, "succeed if the "+noun+" does not exist")
 	}
 	v.run = func(ctx context.Context, c *call, args []string) error {
-		return c.forEach(args, ifExists, func(name string) error {
-			if err := remove(ctx, c, name); err != nil {
-				return err
-			}
-			return c.reportOutcome("deleted", noun, name)
-		})
+		return c.forEach(args, ifExists, func(name string) error { return remove(ctx, c, name) })
 	}
 	return v
+}
+
+// deleteFromFleet is deleteEach for a function that reports nothing.
+func deleteFromFleet(v verb, noun string, remove func(ctx context.Context, c *call, name string) error) verb {
+	return deleteEach(v, noun, func(ctx context.Context, c *call, name string) error {
+		if err := remove(ctx, c, name); err != nil {
+			return err
+		}
+		return c.reportOutcome("deleted", noun, name)
+	})
 }
 
 // pairsFlag is a repeatable flag that takes NAME=VALUE. The value is always text.

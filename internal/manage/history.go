@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -14,7 +15,7 @@ import (
 var seriesTable = layout[client.Series]{
 	columns: "NAME POINTS SIZE UPDATED VALUE", key: "NAME",
 	row: func(s client.Series) []any {
-		last := lastOf(s)
+		last := cmp.Or(s.Last, &client.Point{})
 		return []any{s.Name, s.Points, size(s.Bytes), unlessNever(last.Time), last.Value}
 	},
 }
@@ -41,13 +42,6 @@ var intervalTable = layout[client.Interval]{
 
 var seriesNames = pager[client.Series]((*client.Client).ListSeries).names(func(s client.Series) string { return s.Name })
 
-func lastOf(s client.Series) client.Point {
-	if s.Last == nil {
-		return client.Point{}
-	}
-	return *s.Last
-}
-
 func (c *call) series(name string) client.SeriesKey {
 	return client.SeriesKey{VirtualHost: c.vhost(), Name: name}
 }
@@ -66,7 +60,7 @@ func showSeries() verb {
 			if err != nil {
 				return err
 			}
-			r, last := s.Retention, lastOf(s)
+			r, last := s.Retention, cmp.Or(s.Last, &client.Point{})
 			return c.describe(s, field{"Series", s.Name}, field{"Vhost", c.vhost()}, field{"Points", s.Points}, field{"Size", size(s.Bytes)},
 				field{"Oldest", unlessNever(s.Oldest)}, field{"Newest", unlessNever(last.Time)}, field{"Last value", last.Value},
 				field{"Max age", (time.Duration(r.MaxAgeSeconds) * time.Second).String()}, field{"Max points", unlessZero(int(r.MaxPoints))},

@@ -149,24 +149,19 @@ func (c *call) forEach(names []string, ifExists bool, do func(name string) error
 
 func deleteQueues() verb {
 	var on client.Conditions
-	var ifExists bool
-	return verb{
-		use: "delete QUEUE...", short: "Delete queues with their messages", aliases: []string{"rm"}, complete: []completer{queueNames},
+	return deleteEach(verb{
+		use: "delete QUEUE...", short: "Delete queues with their messages", complete: []completer{queueNames},
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&on.IfEmpty, "if-empty", false, "fail if the queue has messages")
 			set.BoolVar(&on.IfUnused, "if-unused", false, "fail if the queue has consumers")
-			set.BoolVar(&ifExists, "if-exists", false, "succeed if the queue does not exist")
 		},
-		run: func(ctx context.Context, c *call, args []string) error {
-			return c.forEach(args, ifExists, func(name string) error {
-				r, err := c.Client.DeleteQueue(ctx, c.vhost(), name, on)
-				if err != nil {
-					return err
-				}
-				return c.report(removal{VirtualHost: c.vhost(), Name: name, Messages: r.Messages}, "deleted %s with %s", c.named("queue", name), count(r.Messages, "message"))
-			})
-		},
-	}
+	}, "queue", func(ctx context.Context, c *call, name string) error {
+		r, err := c.Client.DeleteQueue(ctx, c.vhost(), name, on)
+		if err != nil {
+			return err
+		}
+		return c.report(removal{VirtualHost: c.vhost(), Name: name, Messages: r.Messages}, "deleted %s with %s", c.named("queue", name), count(r.Messages, "message"))
+	})
 }
 
 func purgeQueues() verb {

@@ -6,8 +6,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/spf13/pflag"
-
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 )
 
@@ -54,25 +52,18 @@ func showSession() verb {
 }
 
 func deleteSessions() verb {
-	var ifExists bool
-	return verb{
-		use: "delete CLIENT...", short: "Delete sessions with their messages, and close their connections", aliases: []string{"rm", "end"},
+	return deleteEach(verb{
+		use: "delete CLIENT...", short: "Delete sessions with their messages, and close their connections", aliases: []string{"end"},
 		complete: []completer{sessionNames},
-		flags: func(set *pflag.FlagSet) {
-			set.BoolVar(&ifExists, "if-exists", false, "succeed if the session does not exist")
-		},
-		run: func(ctx context.Context, c *call, args []string) error {
-			return c.forEach(args, ifExists, func(id string) error {
-				s, err := c.Client.Session(ctx, c.vhost(), id)
-				if err != nil {
-					return err
-				}
-				if err := c.Client.EndSession(ctx, c.vhost(), id); err != nil {
-					return err
-				}
-				r := removal{VirtualHost: c.vhost(), Name: id, Messages: s.Ready + s.Unacked}
-				return c.report(r, "deleted %s with %s and %s", c.named("session", id), count(len(s.Subscriptions), "subscription"), count(r.Messages, "message"))
-			})
-		},
-	}
+	}, "session", func(ctx context.Context, c *call, id string) error {
+		s, err := c.Client.Session(ctx, c.vhost(), id)
+		if err != nil {
+			return err
+		}
+		if err := c.Client.EndSession(ctx, c.vhost(), id); err != nil {
+			return err
+		}
+		r := removal{VirtualHost: c.vhost(), Name: id, Messages: s.Ready + s.Unacked}
+		return c.report(r, "deleted %s with %s and %s", c.named("session", id), count(len(s.Subscriptions), "subscription"), count(r.Messages, "message"))
+	})
 }
