@@ -11,14 +11,8 @@ import (
 )
 
 func (t *translation) queue(s queueSpec) (v1.Topology, error) {
-	if s.Type == "stream" {
-		return nil, fmt.Errorf("streams do not exist")
-	}
-	a, err := arguments(s.Arguments)
-	if err != nil {
-		return nil, err
-	}
-	if kind, _, _ := a.Text(object.QueueType); kind == "stream" {
+	a := s.Arguments
+	if kind, _, _ := a.Text(object.QueueType); kind == "stream" || s.Type == "stream" {
 		return nil, fmt.Errorf("streams do not exist")
 	}
 	if s.Type == "quorum" {
@@ -43,11 +37,7 @@ func (t *translation) exchange(s exchangeSpec) (v1.Topology, error) {
 	if s.Type != "" && !slices.Contains(object.ExchangeTypes, s.Type) {
 		return nil, fmt.Errorf("exchanges of type %s do not exist; there are %v", s.Type, object.ExchangeTypes)
 	}
-	a, err := arguments(s.Arguments)
-	if err != nil {
-		return nil, err
-	}
-	o, err := manifest.Exchange(s.VHost, object.ExchangeSpec{Type: s.Type, Durable: s.Durable, AutoDelete: s.AutoDelete, Arguments: a})
+	o, err := manifest.Exchange(s.VHost, object.ExchangeSpec{Type: s.Type, Durable: s.Durable, AutoDelete: s.AutoDelete, Arguments: s.Arguments})
 	o.Spec.Name, o.Spec.DeletionPolicy = t.nameIn(s.Name), deletion(s.DeletionPolicy)
 	return o, err
 }
@@ -56,11 +46,7 @@ func (t *translation) binding(s bindingSpec) (v1.Topology, error) {
 	if s.Source == "" {
 		return nil, fmt.Errorf("every queue is bound to the default exchange already")
 	}
-	a, err := arguments(s.Arguments)
-	if err != nil {
-		return nil, err
-	}
-	raw, err := manifest.Raw(a)
+	raw, err := manifest.Raw(s.Arguments)
 	return &v1.Binding{Spec: v1.BindingSpec{
 		VHost: s.VHost, Source: s.Source, Destination: s.Destination, DestinationType: s.DestinationType, RoutingKey: s.RoutingKey, Arguments: raw,
 	}}, err
@@ -134,10 +120,7 @@ func (t *translation) permission(s permissionSpec) (v1.Topology, error) {
 
 // policy leaves out the keys that the broker does not know.
 func (t *translation) policy(kind object.Kind, s policySpec) (v1.Topology, error) {
-	a, err := arguments(s.Definition)
-	if err != nil {
-		return nil, err
-	}
+	a := s.Definition
 	operator := kind == object.KindOperatorPolicy
 	known := object.PolicyKeys(operator)
 	for _, key := range slices.Sorted(maps.Keys(a)) {

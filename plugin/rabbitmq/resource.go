@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/runtime"
-
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
@@ -34,34 +32,34 @@ type reference struct {
 }
 
 type queueSpec struct {
-	Name           string                `json:"name"`
-	VHost          string                `json:"vhost,omitempty"`
-	Type           string                `json:"type,omitempty"`
-	Durable        bool                  `json:"durable,omitempty"`
-	AutoDelete     bool                  `json:"autoDelete,omitempty"`
-	DeleteIfEmpty  bool                  `json:"deleteIfEmpty,omitempty"`
-	DeleteIfUnused bool                  `json:"deleteIfUnused,omitempty"`
-	Arguments      *runtime.RawExtension `json:"arguments,omitempty"`
-	DeletionPolicy string                `json:"deletionPolicy,omitempty"`
+	Name           string           `json:"name"`
+	VHost          string           `json:"vhost,omitempty"`
+	Type           string           `json:"type,omitempty"`
+	Durable        bool             `json:"durable,omitempty"`
+	AutoDelete     bool             `json:"autoDelete,omitempty"`
+	DeleteIfEmpty  bool             `json:"deleteIfEmpty,omitempty"`
+	DeleteIfUnused bool             `json:"deleteIfUnused,omitempty"`
+	Arguments      object.Arguments `json:"arguments,omitempty"`
+	DeletionPolicy string           `json:"deletionPolicy,omitempty"`
 }
 
 type exchangeSpec struct {
-	Name           string                `json:"name"`
-	VHost          string                `json:"vhost,omitempty"`
-	Type           string                `json:"type,omitempty"`
-	Durable        bool                  `json:"durable,omitempty"`
-	AutoDelete     bool                  `json:"autoDelete,omitempty"`
-	Arguments      *runtime.RawExtension `json:"arguments,omitempty"`
-	DeletionPolicy string                `json:"deletionPolicy,omitempty"`
+	Name           string           `json:"name"`
+	VHost          string           `json:"vhost,omitempty"`
+	Type           string           `json:"type,omitempty"`
+	Durable        bool             `json:"durable,omitempty"`
+	AutoDelete     bool             `json:"autoDelete,omitempty"`
+	Arguments      object.Arguments `json:"arguments,omitempty"`
+	DeletionPolicy string           `json:"deletionPolicy,omitempty"`
 }
 
 type bindingSpec struct {
-	VHost           string                `json:"vhost,omitempty"`
-	Source          string                `json:"source,omitempty"`
-	Destination     string                `json:"destination,omitempty"`
-	DestinationType string                `json:"destinationType,omitempty"`
-	RoutingKey      string                `json:"routingKey,omitempty"`
-	Arguments       *runtime.RawExtension `json:"arguments,omitempty"`
+	VHost           string           `json:"vhost,omitempty"`
+	Source          string           `json:"source,omitempty"`
+	Destination     string           `json:"destination,omitempty"`
+	DestinationType string           `json:"destinationType,omitempty"`
+	RoutingKey      string           `json:"routingKey,omitempty"`
+	Arguments       object.Arguments `json:"arguments,omitempty"`
 }
 
 type vhostSpec struct {
@@ -97,12 +95,12 @@ type permissionSpec struct {
 }
 
 type policySpec struct {
-	Name       string                `json:"name"`
-	VHost      string                `json:"vhost,omitempty"`
-	Pattern    string                `json:"pattern"`
-	ApplyTo    string                `json:"applyTo,omitempty"`
-	Priority   int32                 `json:"priority,omitempty"`
-	Definition *runtime.RawExtension `json:"definition"`
+	Name       string           `json:"name"`
+	VHost      string           `json:"vhost,omitempty"`
+	Pattern    string           `json:"pattern"`
+	ApplyTo    string           `json:"applyTo,omitempty"`
+	Priority   int32            `json:"priority,omitempty"`
+	Definition object.Arguments `json:"definition"`
 }
 
 // untranslated are the kinds for which there is no equivalent.
@@ -254,15 +252,6 @@ func (t *translation) nameIn(name string) string {
 		return ""
 	}
 	return name
-}
-
-func arguments(raw *runtime.RawExtension) (object.Arguments, error) {
-	if raw == nil || len(raw.Raw) == 0 {
-		return nil, nil
-	}
-	var a object.Arguments
-	err := json.Unmarshal(raw.Raw, &a)
-	return a, err
 }
 
 // deletion translates the deletion policy; RabbitMQ's has delete and retain.
