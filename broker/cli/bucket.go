@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -99,10 +100,7 @@ func (l *lineage) earlier(incarnation string) (name string) {
 			name = o.Name
 		}
 	}
-	if name == "" {
-		return fallback
-	}
-	return name
+	return cmp.Or(name, fallback)
 }
 
 func listBackups(stdout io.Writer) *cobra.Command {

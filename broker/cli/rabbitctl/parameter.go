@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -77,15 +78,11 @@ type item map[string]any
 
 // printItems prints some fields of a list's items. A virtual host selects its items, and an empty name selects all.
 func (c *call) printItems(ctx context.Context, path, vhost string, names ...string) error {
-	var all, items []item
-	if err := c.request(ctx, http.MethodGet, path, nil, &all); err != nil {
+	var items []item
+	if err := c.request(ctx, http.MethodGet, path, nil, &items); err != nil {
 		return err
 	}
-	for _, i := range all {
-		if vhost == "" || i["vhost"] == vhost {
-			items = append(items, i)
-		}
-	}
+	items = slices.DeleteFunc(items, func(i item) bool { return vhost != "" && i["vhost"] != vhost })
 	table := make(columns[item])
 	for _, name := range names {
 		table[name] = func(i item) any {

@@ -6,6 +6,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -152,9 +153,7 @@ const (
 
 // New makes the handler.
 func New(o Options) *Server {
-	if o.BookmarkEvery == 0 {
-		o.BookmarkEvery = 10 * time.Second
-	}
+	o.BookmarkEvery = cmp.Or(o.BookmarkEvery, 10*time.Second)
 	if o.Management == nil {
 		o.Management = management.New(management.Options{Hub: o.Hub, Logger: o.Logger, Version: o.Version})
 	}
