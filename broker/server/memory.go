@@ -9,7 +9,9 @@ import (
 // default of limits.memoryBytes as it was before and as it is now.
 func (s *Server) readMemory() (before, now int64) {
 	before = config.DefaultHere().Limits.MemoryBytes
-	cgroup.Refresh()
+	if err := cgroup.Refresh(); err != nil && !s.memoryUnread.Swap(true) {
+		s.logger.Warn("cannot read the memory limit of the control group; if this lasts, set GOMEMLIMIT", "error", err)
+	}
 	cgroup.SetFileMemory(s.volume.fileMemory())
 	return before, config.DefaultHere().Limits.MemoryBytes
 }
@@ -21,7 +23,7 @@ func followDefault(c *config.Config, before, now int64) {
 	}
 }
 
-// followMemory adapts the limits that follow from the memory limit. The runtime's own limit follows in package cli.
+// followMemory adapts the limits that follow from the memory limit. The runtime's own limit follows in package collector.
 func (c *settings) followMemory() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

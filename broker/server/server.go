@@ -74,37 +74,38 @@ type Options struct {
 // Server is one broker while it runs.
 type Server struct {
 	// Set by the steps of start, and safe for concurrent use afterwards.
-	options     Options
-	logger      *slog.Logger
-	refusals    *repeats.Handler // of the logger
-	level       *slog.LevelVar
-	settings    *settings
-	passwords   passwordFiles
-	encryption  *encryptionKeys
-	eraser      eraser
-	provisioner provisioner
-	peers       *peers                  // nil for a single node
-	expelled    *expulsion              // which ended the previous server of this process; nil for the first
-	end         context.CancelCauseFunc // begins the stop
-	hub         *hub.Hub
-	logins      *loginsource.Chain // guarded by settings.mu
-	volume      *volume
-	disk        *vfs.Watched // of the journal
-	watchdog    *watchdog.Watchdog
-	scrubbed    scrub.Totals
-	directoryID string // also that of the cluster which the directory has founded
-	management  *management.Service
-	bans        *ban.Keeper
-	links       *link.Service
-	fleets      *fleet.Service
-	deviceAPI   *deviceapi.Handler
-	broker      *compat.Broker
-	admin       *httpapi.Server
-	api         switchHandler
-	metricsOnly switchHandler
-	sockets     *listener.Set
-	frontEnds   frontEnds
-	bound       []client.Listener
+	options      Options
+	logger       *slog.Logger
+	refusals     *repeats.Handler // of the logger
+	level        *slog.LevelVar
+	settings     *settings
+	passwords    passwordFiles
+	encryption   *encryptionKeys
+	eraser       eraser
+	provisioner  provisioner
+	peers        *peers                  // nil for a single node
+	expelled     *expulsion              // which ended the previous server of this process; nil for the first
+	end          context.CancelCauseFunc // begins the stop
+	hub          *hub.Hub
+	logins       *loginsource.Chain // guarded by settings.mu
+	volume       *volume
+	disk         *vfs.Watched // of the journal
+	watchdog     *watchdog.Watchdog
+	scrubbed     scrub.Totals
+	memoryUnread atomic.Bool // the log has said that the memory limit cannot be read
+	directoryID  string      // also that of the cluster which the directory has founded
+	management   *management.Service
+	bans         *ban.Keeper
+	links        *link.Service
+	fleets       *fleet.Service
+	deviceAPI    *deviceapi.Handler
+	broker       *compat.Broker
+	admin        *httpapi.Server
+	api          switchHandler
+	metricsOnly  switchHandler
+	sockets      *listener.Set
+	frontEnds    frontEnds
+	bound        []client.Listener
 
 	// Changed by the goroutine of Run.
 	phase       atomic.Int32

@@ -80,7 +80,7 @@ func unreachable(s *scope, err error) (wait, error) {
 		s.again(pollInterval) // the kubelet may be about to update the password in the pod
 		return wait{}, &refusal{condition.CredentialsRejected, fmt.Sprintf(
 			"the broker refuses the administrator's password in Secret %s: it takes a new one from its mounted file, within two minutes or when the pod restarts; if this lasts, delete the Secret, which makes another password, or write the valid one into it. "+
-				"Well-known passwords such as admin are refused, and version 0.1.0 must be upgraded before the Secret is deleted",
+				"Well-known passwords such as admin are refused",
 			resource.AdminSecret(s.broker.Name))}
 	}
 	return wait{condition.BrokerUnavailable, fmt.Sprintf("the admin API does not answer: %v", err), waitingEvery}, nil

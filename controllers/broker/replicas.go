@@ -102,12 +102,8 @@ func replicas(ctx context.Context, s *scope) (wait, error) {
 // resizeCluster takes the wanted number of pods if the cluster allows it.
 func (s *scope) resizeCluster(ctx context.Context, wanted int) {
 	s.members, s.asked = s.describePods(max(wanted, s.replicas)), true
-	failures := s.askPods(ctx)
-	switch {
-	case s.replicas == 1 && adminapi.HasStatus(failures[0], http.StatusNotFound):
-		s.requireUpgrade("its image does not support clusters: set spec.image to a newer version")
-		s.asked = false
-	case wanted > s.replicas && s.canGrow(ctx), wanted < s.replicas && s.members[:s.replicas].SettledAt(wanted):
+	s.askPods(ctx)
+	if wanted > s.replicas && s.canGrow(ctx) || wanted < s.replicas && s.members[:s.replicas].SettledAt(wanted) {
 		s.replicas = wanted
 	}
 	s.members = s.members[:s.replicas]
@@ -135,28 +131,24 @@ func (s *scope) requireUpgrade(why string) {
 	s.hold(&trouble{condition.UpgradeRequired, message, true, refusedEvery})
 }
 
-// askPods asks the members' processes about the cluster. It returns why each has not answered.
-func (s *scope) askPods(ctx context.Context) []error {
-	failures := make([]error, len(s.members))
+// askPods asks the members' processes about the cluster.
+func (s *scope) askPods(ctx context.Context) {
 	var asking sync.WaitGroup
 	for i := range s.members {
 		if pod := s.pods[i]; pod != nil {
-			asking.Go(func() { failures[i] = s.ask(ctx, pod, &s.members[i]) }) // ends with podTimeout
+			asking.Go(func() { s.ask(ctx, pod, &s.members[i]) }) // ends with podTimeout
 		}
 	}
 	asking.Wait()
-	return failures
 }
 
-// ask completes p with the answers of a pod's process.
-func (s *scope) ask(ctx context.Context, pod *corev1.Pod, p *replica.Pod) error {
-	c, err := s.Connections.ToPod(ctx, s.broker, pod)
-	if err != nil {
-		return err
+// ask completes p with the answers of a pod's process. A pod that does not answer gets no view.
+func (s *scope) ask(ctx context.Context, pod *corev1.Pod, p *replica.Pod) {
+	if c, err := s.Connections.ToPod(ctx, s.broker, pod); err == nil {
+		ctx, cancel := context.WithTimeout(ctx, podTimeout)
+		defer cancel()
+		askProcess(ctx, c, p) //nolint:errcheck // p has the problems
 	}
-	ctx, cancel := context.WithTimeout(ctx, podTimeout)
-	defer cancel()
-	return askProcess(ctx, c, p)
 }
 
 func askProcess(ctx context.Context, c *adminapi.Client, p *replica.Pod) error {

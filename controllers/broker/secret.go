@@ -21,7 +21,7 @@ func (s *scope) secret(ctx context.Context, wanted *corev1.Secret) (*corev1.Secr
 }
 
 // keep writes a Secret with generated content. Credentials and data are deleted together or retained together: the
-// Secret has an owner only if the volume is deleted with the MessageBroker without a finalizer.
+// Secret has an owner only if the data ends with the MessageBroker, and no finalizer deletes it.
 //
 // A Secret that was not seen is created; one that was seen is changed by a merge patch of that version, since with
 // an outdated cache an apply would replace a Secret in use. A patch also removes keys and owners that another client

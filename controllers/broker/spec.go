@@ -175,7 +175,6 @@ func (s *scope) checkValues(ctx context.Context) error {
 	}
 	switch answer, _ := errors.AsType[*adminapi.Error](err); {
 	case adminapi.HasStatus(err, http.StatusConflict):
-	case adminapi.HasStatus(err, http.StatusNotFound), adminapi.HasStatus(err, http.StatusMethodNotAllowed): // it cannot check; checkKeys has to do
 	case adminapi.HasStatus(err, http.StatusBadRequest):
 		return &refusal{condition.InvalidConfiguration, fmt.Sprintf(
 			"image %s refuses the configuration (%s): upgrade the broker with spec.image, or remove the settings", image, strings.TrimPrefix(answer.Message, "text: "))}

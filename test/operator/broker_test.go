@@ -385,17 +385,6 @@ var _ = Describe("A MessageBroker", func() {
 		before := template(ctx, o)
 		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.Configuration = &v1.Configuration{DrainSeconds: new(600)} })
 		Expect(template(ctx, o)).To(Equal(before))
-
-		By("keeping also one of a former version, which has less time")
-		set := &appsv1.StatefulSet{}
-		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
-		set.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64(26))
-		Expect(api.Update(ctx, set)).To(Succeed())
-		b.settle(ctx, o)
-		Expect(template(ctx, o).Spec.TerminationGracePeriodSeconds).To(HaveValue(BeEquivalentTo(26)))
-		Expect(note(o, condition.ConfigurationPending)).To(because(metav1.ConditionTrue, condition.Restart))
-		b.settleChange(ctx, o, func(s *v1.MessageBrokerSpec) { s.PriorityClassName = "high" })
-		Expect(template(ctx, o).Spec.TerminationGracePeriodSeconds).To(HaveValue(BeEquivalentTo(618)), "it restarts in any case")
 	}, NodeTimeout(time.Minute))
 
 	It("is no failure while its namespace goes, in which nothing can be made", func(ctx SpecContext) {

@@ -12,9 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	adminapi "github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -175,24 +173,6 @@ var _ = Describe("The Secrets of a MessageBroker", func() {
 			Expect(owners(ctx, o)).To(Equal([]int{0, 0, 0, 0}))
 			Expect(reread(ctx, claim).OwnerReferences).To(BeEmpty())
 		}
-	}, NodeTimeout(time.Minute))
-
-	It("have an owner where the operator may not add finalizers, so that they go with the volume", func(ctx SpecContext) {
-		o := newBroker(ctx, newNamespace(ctx), func(s *v1.MessageBrokerSpec) { s.Storage.DeletionPolicy = v1.DeletionDelete })
-		b := newBench(interceptor.NewClient(api, interceptor.Funcs{
-			Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, options ...client.PatchOption) error {
-				if _, is := o.(*v1.MessageBroker); is {
-					return apierrors.NewForbidden(schema.GroupResource{}, o.GetName(), nil)
-				}
-				return c.Patch(ctx, o, p, options...)
-			},
-		}))
-		b.settle(ctx, o)
-		Expect(o.Finalizers).To(BeEmpty())
-		Expect(owners(ctx, o)).To(Equal([]int{1, 1, 1, 1}))
-		set := &appsv1.StatefulSet{}
-		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
-		Expect(set.Spec.PersistentVolumeClaimRetentionPolicy.WhenDeleted).To(Equal(appsv1.DeletePersistentVolumeClaimRetentionPolicyType))
 	}, NodeTimeout(time.Minute))
 
 	It("are put right where another client, or a former operator, wrote them", func(ctx SpecContext) {

@@ -169,7 +169,6 @@ var _ = Describe("An operator with another image for brokers", func() {
 		b.settle(ctx, o)
 		set := &appsv1.StatefulSet{}
 		Expect(api.Get(ctx, client.ObjectKeyFromObject(o), set)).To(Succeed())
-		set.Spec.Template.Spec.TerminationGracePeriodSeconds = new(int64(26)) // as a former version made it
 		set.Spec.Template.Annotations["kubectl.kubernetes.io/restartedAt"] = "2026-01-02T03:04:05Z"
 		Expect(api.Update(ctx, set)).To(Succeed())
 		ready(ctx, set)

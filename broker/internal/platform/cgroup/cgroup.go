@@ -26,18 +26,22 @@ var (
 // MemoryLimit returns how many bytes of memory the process may use before the kernel throttles or ends it; 0 if no limit is
 // known. It returns what the first call or the last Refresh has read.
 func MemoryLimit() int64 {
-	firstRead.Do(Refresh)
+	firstRead.Do(func() { Refresh() }) //nolint:errcheck // the server reports the error of its own call
 	return limit.Load()
 }
 
 // Refresh reads the limit and the memory of sockets again, which may change while the process runs. A process that cannot read
 // the limit, for example without a free file descriptor, keeps the limit that it knows.
-func Refresh() {
+func Refresh() error {
 	n, stat, err := memoryLimit("/")
 	if err == nil {
 		limit.Store(n)
 		sockets.refresh(stat, n)
 	}
+	if errors.Is(err, fs.ErrNotExist) { // the system has no control groups
+		return nil
+	}
+	return err
 }
 
 // SetFileMemory records how many bytes of the memory are for files in a file system such as tmpfs. The kernel counts these files in
