@@ -214,7 +214,13 @@ const partialPrefix = ".tmp-"
 
 // writeFile puts a file into place whole, or not at all.
 func writeFile(dir, name string, content []byte, mode fs.FileMode) error {
-	if err := atomicwriter.WriteFile(filepath.Join(dir, name), content, mode); err != nil {
+	path := filepath.Join(dir, name)
+	if _, err := os.Readlink(path); err == nil { // atomicwriter replaces no symbolic link
+		if err := os.Remove(path); err != nil {
+			return err
+		}
+	}
+	if err := atomicwriter.WriteFile(path, content, mode); err != nil {
 		return err
 	}
 	return vfs.OS.SyncDir(dir)

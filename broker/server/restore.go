@@ -228,7 +228,7 @@ func (s *Server) holdLinks(ctx context.Context) error {
 
 // removeUnwritten removes records that a crash kept from getting their name.
 func removeUnwritten(dir string) error {
-	names, err := filepath.Glob(filepath.Join(dir, partialPrefix+restoreFile+"*"))
+	names, err := filepath.Glob(filepath.Join(dir, "*"+restoreFile+"?*")) // with partialPrefix, or without it from the previous release
 	for _, name := range names {
 		err = errors.Join(err, os.Remove(name))
 	}

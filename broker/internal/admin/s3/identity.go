@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -45,16 +47,16 @@ func credentialsOf(env func(string) string, region string) (*credentials.Credent
 	return credentials.New(from), nil
 }
 
-// An identity exchanges a token for temporary credentials. IAM reads the token each time, since the kubelet replaces it.
+// An identity exchanges a token for temporary credentials. It reads the token each time, since the kubelet replaces it.
 type identity struct {
 	credentials.IAM
 	service string // for errors
 }
 
 // newIdentity returns an identity that sends all its requests to one endpoint. Without an endpoint, IAM would choose among others.
-func newIdentity(service, endpoint string, t *http.Transport) *identity {
+func newIdentity(service, endpoint, tokenFile string, t *http.Transport) *identity {
 	t.DisableKeepAlives = true // the next request is many minutes away
-	client := &http.Client{Transport: tokenService{t}, Timeout: identityTimeout}
+	client := &http.Client{Transport: tokenService{t, tokenFile}, Timeout: identityTimeout}
 	return &identity{credentials.IAM{Endpoint: endpoint, Client: client}, service}
 }
 
@@ -73,7 +75,7 @@ func webIdentity(env func(string) string, region string) (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := newIdentity("STS", endpoint, t)
+	i := newIdentity("STS", endpoint, env("AWS_WEB_IDENTITY_TOKEN_FILE"), t)
 	i.EKSIdentity.RoleSessionName = "turnstone" // unless AWS_ROLE_SESSION_NAME is set
 	return i, nil
 }
@@ -104,7 +106,7 @@ func containerIdentity(env func(string) string) (*identity, error) {
 		return nil, err
 	}
 	t.Proxy = nil // the agent is on the node
-	return newIdentity("the credentials agent", endpoint, t), nil
+	return newIdentity("the credentials agent", endpoint, env("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"), t), nil
 }
 
 // agents are the addresses of the agent of EKS Pod Identity.
@@ -128,7 +130,7 @@ func (i *identity) RetrieveWithCredContext(c *credentials.CredContext) (credenti
 		if err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" {
 			return v, nil
 		}
-		if _, ok := errors.AsType[temporaryError](err); ok && attempt < identityAttempts {
+		if _, ok := errors.AsType[temporaryError](err); (ok || errors.Is(err, context.DeadlineExceeded)) && attempt < identityAttempts {
 			time.Sleep(identityInterval)
 			continue
 		}
@@ -142,15 +144,18 @@ func (i *identity) RetrieveWithCredContext(c *credentials.CredContext) (credenti
 }
 
 // A tokenService turns each response but a success into an error, so that no redirect is followed and no message is quoted.
-type tokenService struct{ *http.Transport }
+type tokenService struct {
+	*http.Transport
+	tokenFile string // empty if there is no token
+}
 
 // codeInResponse finds the error code of STS, in XML, or of an agent, in JSON.
 var codeInResponse = regexp.MustCompile(`(?:<Code>|"Code": ?")([A-Z][A-Za-z0-9]{2,47})["<]`)
 
 func (s tokenService) RoundTrip(r *http.Request) (*http.Response, error) {
-	if token := r.Header.Get("Authorization"); token != "" {
-		r = r.Clone(r.Context())
-		r.Header.Set("Authorization", strings.TrimSpace(token)) // a header cannot have the final line break of a file
+	r, err := s.withToken(r)
+	if err != nil {
+		return nil, err
 	}
 	response, err := s.Transport.RoundTrip(r)
 	if err != nil {
@@ -171,4 +176,27 @@ func (s tokenService) RoundTrip(r *http.Request) (*http.Response, error) {
 		err = temporaryError{err}
 	}
 	return nil, err
+}
+
+// withToken returns a request with the file's token. IAM would also send the final line break of the file.
+func (s tokenService) withToken(r *http.Request) (*http.Request, error) {
+	if s.tokenFile == "" {
+		return r, nil
+	}
+	file, err := os.ReadFile(s.tokenFile)
+	if err != nil {
+		return nil, err
+	}
+	r, token := r.Clone(r.Context()), strings.TrimSpace(string(file))
+	if r.Method == http.MethodGet { // to an agent
+		r.Header.Set("Authorization", token)
+		return r, nil
+	}
+	if err := r.ParseForm(); err != nil {
+		return nil, err
+	}
+	r.PostForm.Set("WebIdentityToken", token)
+	form := r.PostForm.Encode()
+	r.Body, r.ContentLength, r.GetBody = io.NopCloser(strings.NewReader(form)), int64(len(form)), nil
+	return r, nil
 }

@@ -19,7 +19,7 @@ func cloud(t *testing.T) string {
 	const expired = "2001-01-01T00:00:00Z"
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /sts", func(w http.ResponseWriter, r *http.Request) {
-		token := strings.TrimSpace(r.FormValue("WebIdentityToken"))
+		token := r.FormValue("WebIdentityToken")
 		if token == "wrong" || r.FormValue("RoleArn") != "role" || r.FormValue("Action") != "AssumeRoleWithWebIdentity" {
 			http.Error(w, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>private</Message></Error></ErrorResponse>", http.StatusForbidden)
 			return

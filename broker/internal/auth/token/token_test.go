@@ -153,6 +153,7 @@ func TestKeyFiles(t *testing.T) {
 		"a JSON Web Key":       {public, must(json.Marshal(elliptical.Public())), elliptical, "yes"},
 		"another id":           {config.TokenKey{File: "f", ID: "other"}, inPEM(elliptical.Public().Key), elliptical, "unknown: no key"},
 		"a secret":             {private, []byte(secret + "\r\n"), shared, "yes"},
+		"a secret with a zero": {private, []byte("\x00" + secret), jose.JSONWebKey{Key: []byte("\x00" + secret), Algorithm: "HS256"}, "yes"},
 		"a short secret":       {private, []byte("secret"), shared, "f: the secret has 6 bytes"},
 		"a key as a secret":    {private, certificate, shared, "f: it has a key"},
 		"a secret as a key":    {public, []byte(secret), shared, "f: it has neither"},

@@ -14,6 +14,9 @@ import (
 // A property is an entry in a file of java.util.Properties.
 type property struct{ at, key, value string }
 
+// lateSeparator matches a key whose separator is on the next line. The library would take the separator for a part of the value.
+var lateSeparator = regexp.MustCompile(`(?m)^[ \t]*[^#!=:\s]+[ \t]+\\\r?\n[ \t]*[=:]`)
+
 // readProperties reads a file of java.util.Properties in UTF-8. Of equal keys, the last one counts.
 func readProperties(path string) (all []property, _ error) {
 	text, err := readText(path)
@@ -23,7 +26,11 @@ func readProperties(path string) (all []property, _ error) {
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	file, err := loader.LoadBytes([]byte(text + "\n")) // the last line may end with a backslash
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		// The library's error would quote a value, which may be a password.
+		return nil, fmt.Errorf(`%s: a line has no key, or \u lacks four hexadecimal digits: write \\ for a backslash`, path)
+	}
+	if lateSeparator.MatchString(text) {
+		return nil, fmt.Errorf("%s: write each key and its = on one line", path)
 	}
 	for _, key := range file.Keys() {
 		value, _ := file.Get(key)

@@ -200,8 +200,7 @@ func (c *connection) unsubscribe(f *frame.Frame) error {
 	if s == nil && c.version == frame.V10 { // which may name the destination instead
 		for _, other := range c.subscriptions.All() {
 			if other.header == string(f.Get("destination")) {
-				s = other
-				break
+				s = other // All begins with the newest of a few subscriptions, so the oldest one wins
 			}
 		}
 	}
