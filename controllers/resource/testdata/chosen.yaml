@@ -6,6 +6,7 @@ data:
       channelMax: 2047
       frameMaxBytes: 131072
       heartbeatSeconds: 30
+      product: RabbitMQ
     auth:
       anonymous: always
       bootstrapUsers:

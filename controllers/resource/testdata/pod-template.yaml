@@ -93,7 +93,7 @@ spec:
     seccompProfile:
       type: RuntimeDefault
   serviceAccountName: broker
-  terminationGracePeriodSeconds: 26
+  terminationGracePeriodSeconds: 618
   volumes:
   - configMap:
       name: broker

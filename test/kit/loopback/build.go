@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,12 +39,12 @@ func Build(ctx context.Context, dir, tags string) (string, error) {
 		return "", fmt.Errorf("lock %s: %w", shared, err)
 	}
 	built, program := filepath.Join(shared, "turnstone"), filepath.Join(dir, "turnstone")
-	build := []string{"go", "build", "-o", built}
+	build := []string{"go", "build", "-o", built, product + "/broker"}
 	if tags != "" {
-		build = append(build, "-tags", tags)
+		build = slices.Insert(build, 2, "-tags", tags)
 	}
 	// Another process copies the file. A child of this process could inherit the open file, and Linux runs no file that is open for writing.
-	for _, command := range [][]string{append(build, product+"/broker"), {"cp", built, program}} {
+	for _, command := range [][]string{build, {"cp", built, program}} {
 		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("build the broker: %w\n%s", err, out)
 		}
