@@ -61,5 +61,5 @@ func Serve(l net.Listener, handle func(net.Conn)) (wait func()) {
 }
 
 func closeAtEnd(t testing.TB, c io.Closer) {
-	t.Cleanup(func() { c.Close() }) //nolint:errcheck // the test may have closed it
+	t.Cleanup(func() { c.Close() }) // the test may have closed it
 }

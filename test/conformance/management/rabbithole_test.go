@@ -7,10 +7,12 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	rabbithole "github.com/michaelklishin/rabbit-hole/v3"
 	amqp "github.com/rabbitmq/amqp091-go"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 )
 
@@ -67,7 +69,8 @@ func TestRabbitHoleTopology(t *testing.T) {
 	}, [...]int{4, 4, 3, 2, 1, 1})
 
 	equal(t, "routed", process.Must(c.PublishToExchange("/", "x", rabbithole.PublishOptions{RoutingKey: "a.b", Payload: "m", PayloadEncoding: "string"})).Routed, true)
-	equal(t, "messages", process.Must(c.GetQueue("/", "q")).Messages, 1)
+	// A shard confirms a message first, and updates the queue's figures at the end of that round.
+	poll.Within(time.Minute).Until(t, "the queue has one message", func() bool { return process.Must(c.GetQueue("/", "q")).Messages == 1 })
 	samples := url.Values{"lengths_age": {"60"}, "lengths_incr": {"5"}}
 	equal(t, "argument", process.Must(c.GetQueueWithParameters("/", "q", samples)).Arguments["x-max-length"], any(5.0))
 	equal(t, "queues", [...]int{

@@ -60,7 +60,7 @@ func (s *Server) fleetRoutes() []route {
 		{put, "/v1/device", anyTag, query{vhost, device}, fleetPut(m, "name", editor.ChangeDevice), "Change the attributes and groups of a device"},
 		{del, "/v1/device", anyTag, query{vhost, device, version, credentials}, fleetAction(m, deleteDevice), "Delete a device with its documents and executions"},
 
-		{get, "/v1/credentials", anyTag, paged(anyOwner, ofPolicy), fleetList(m, reader.Credentials), "List all credentials, those of a device, or those with a policy"},
+		{get, "/v1/credentials", anyTag, paged(anyOwner, ofPolicy), fleetList(m, reader.Credentials), "List all credentials, a device's credentials, or the credentials with a policy"},
 		{get, "/v1/credential", anyTag, query{vhost, credential}, fleetGet(m, "credential", reader.Credential), "Show a credential"},
 		{post, "/v1/credential", anyTag, query{vhost, anyOwner}, fleetPut(m, "device", editor.CreateCredential), "Create a credential, perhaps exclusive to a device, and show its secret once"},
 		{put, "/v1/credential", anyTag, query{vhost, credential}, fleetPut(m, "credential", editor.ChangeCredential), "Change the status and the policies of a credential"},

@@ -110,7 +110,7 @@ func (s *Server) managementRoutes() []route {
 		{del, "/v1/connection", administrator, query{connection, reason}, call(h.closeConnection), "Close a connection"},
 		{del, "/v1/connections", administrator, selector, call(h.closeConnections), "Close the connections that match all given parameters, on all nodes"},
 		{get, "/v1/session", anyTag, query{vhost, clientID}, call(withName("clientID", m.Session)), "An MQTT session"},
-		{del, "/v1/session", anyTag, query{vhost, clientID}, call(h.endSession), "End an MQTT session; that of another user needs the tag administrator"},
+		{del, "/v1/session", anyTag, query{vhost, clientID}, call(h.endSession), "End an MQTT session; another user's session needs the tag administrator"},
 		{del, "/v1/retained", anyTag, query{vhost, filter}, call(h.deleteRetained), "Delete retained messages; needs the permission to publish to their topics"},
 		{get, "/v1/subscribe", anyTag, query{vhost, filter, truncate}, streams[client.LiveEvent](ndjson, s.subscribe), "A live view of a topic filter: lines of JSON, or with an upgrade the messages of a WebSocket"},
 	}

@@ -154,7 +154,7 @@ func (s *Server) brokerRoutes() []route {
 		{get, "/v1/openapi.json", nothing, nil, plain[none, anyObject](s.openAPI), "This document"},
 		{post, "/v1/apply", policymaker, query{dryRun}, takes[client.ApplyRequest](call(s.apply)), "Bring objects to their wanted state. Up to 1,000 are one change of the metadata. Objects other than policies need the tag administrator"},
 		{get, "/v1/objects", monitoring, query{owner, onlyKind, buckets, revision}, plain[none, client.ObjectList](s.objects), "List objects"},
-		{get, "/v1/digest", monitoring, query{owner, bucketsOf, revision}, call(s.digest), "Digests of an owner's objects, one per kind, or those of the buckets of one kind"},
+		{get, "/v1/digest", monitoring, query{owner, bucketsOf, revision}, call(s.digest), "Digests of an owner's objects, for each kind or for each bucket of one kind"},
 		{get, "/v1/watch", monitoring, query{since}, streams[client.Event](ndjson, s.watch), "Stream the changes of the metadata. The first line has no object, and neither has the line after 10 seconds without a change"},
 		{get, "/v1/queues", monitoring, query{onlyVirtualHost}, plain[none, []client.QueueState](s.queues), "Live queues"},
 		{get, "/v1/connections", monitoring, nil, plain[none, []client.ConnectionState](s.connections), "Live connections"},

@@ -136,9 +136,12 @@ func TestProperties(t *testing.T) {
 }
 
 func TestPropertiesThatCannotBeRead(t *testing.T) {
-	for text, want := range map[string]string{`a=\ud83d\ude00`: `beyond \uFFFF`, "a\\\n b=1": "key on one line", "\n" + `a=C:\users`: "invalid unicode literal"} {
+	for text, want := range map[string]string{
+		`a=\ud83d\ude00`: `beyond \uFFFF`, "a\\\n b=1": "key on one line", "\n" + `a=C:\users`: "four hexadecimal digits",
+		"admin\n=s3cret\n": "a line has no key", "admin \\\r\n  = s3cret\r\n": "its = on one line",
+	} {
 		got := importOf(t, "<core/>", "login.config", "activemq { PropertiesLoginModule required; };", "users.properties", text)
-		if !strings.HasPrefix(got, "error: ") || !strings.Contains(got, "users.properties") || !strings.Contains(got, want) {
+		if !strings.HasPrefix(got, "error: ") || !strings.Contains(got, "users.properties") || !strings.Contains(got, want) || strings.Contains(got, "s3cret") {
 			t.Errorf("%q: %s", text, got)
 		}
 	}

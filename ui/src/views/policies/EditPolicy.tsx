@@ -22,7 +22,7 @@ export function EditPolicy({ kind, policy }: { kind: Policy["kind"]; policy?: Po
       pattern: values.name("pattern"),
       applyTo: values.choice("applyTo", scopes),
       priority: values.number("priority"),
-      definition: values.object("definition"),
+      definition: values.object("definition") ?? {},
     },
   });
   async function preview(values: Values) {
