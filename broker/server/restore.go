@@ -227,10 +227,13 @@ func (s *Server) holdLinks(ctx context.Context) error {
 }
 
 // removeUnwritten removes records that a crash kept from getting their name.
-func removeUnwritten(dir string) error {
-	names, err := filepath.Glob(filepath.Join(dir, "*"+restoreFile+"?*")) // with partialPrefix, or without it from the previous release
-	for _, name := range names {
-		err = errors.Join(err, os.Remove(name))
+func removeUnwritten(dir string) (err error) {
+	for _, pattern := range []string{partialPrefix + restoreFile + "*", restoreFile + ".*"} { // the previous release left the second form
+		names, globErr := filepath.Glob(filepath.Join(dir, pattern))
+		err = errors.Join(err, globErr)
+		for _, name := range names {
+			err = errors.Join(err, os.Remove(name))
+		}
 	}
 	return err
 }
