@@ -117,7 +117,7 @@ func (t *Trial) CreateOnce(fresh map[string]string, create func(secrets map[stri
 	return file.Secrets, true, err
 }
 
-// CreateUser creates a user who may do everything in the fleet. It is no administrator, so guest goes on working until there is one.
+// CreateUser creates a user who may do everything in the fleet. That user is no administrator, so guest works until an administrator exists.
 func (t *Trial) CreateUser(ctx context.Context, name string, user object.UserSpec) error {
 	user.Tags = append(user.Tags, string(management.Policymaker))
 	return t.CreateUserWith(ctx, name, user, AllPermissions)

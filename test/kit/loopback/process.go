@@ -26,7 +26,7 @@ func Serve(program string, args ...string) *exec.Cmd {
 	return exec.Command(program, append([]string{"serve"}, args...)...)
 }
 
-// Watch says how Run starts and observes a process. All fields are optional.
+// A Watch has the options with which Run starts and observes a process. All fields are optional.
 type Watch struct {
 	Start    func(*exec.Cmd) error // replaces Cmd.Start, for example to enter a network namespace
 	LogFile  string                // the process's output is appended to this file
