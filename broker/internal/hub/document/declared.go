@@ -5,9 +5,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tidwall/btree"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 	"github.com/turnstone-mq/turnstone/broker/object"
 )
 
@@ -33,7 +32,7 @@ type declarations struct {
 	translator Translator                    // guarded by mu; nil until SetTranslator
 	objects    map[object.Key]*object.Object // guarded by mu
 	// byKey is guarded by mu. Two requests at one moment can declare the same key, and then the first in the order of objects counts.
-	byKey btree.Map[string, []declared]
+	byKey ordered.Map[string, []declared]
 }
 
 // A declared is the body of a document with its object.

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/shard/shardrpc"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/publish"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
@@ -41,7 +42,9 @@ type Totals struct {
 
 // NewStore returns the store of a virtual host.
 func NewStore(host *publish.Host, totals *Totals) *Store {
-	return &Store{host: host, totals: totals, large: semaphore.NewWeighted(maxLarge)}
+	s := &Store{host: host, totals: totals, large: semaphore.NewWeighted(maxLarge)}
+	s.declared.byKey = ordered.NewMap[string, []declared]()
+	return s
 }
 
 // Len returns how many documents this node's replicas have, in all collections.

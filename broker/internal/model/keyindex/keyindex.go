@@ -11,9 +11,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // An Entry is the value of a key.
@@ -27,7 +26,7 @@ func (e Entry) HasExpired(now int64) bool { return e.Expires != 0 && e.Expires <
 
 // An Index belongs to one goroutine.
 type Index struct {
-	blocks   *btree.BTreeG[block] // by their first keys
+	blocks   ordered.Set[block] // by their first keys
 	length   int
 	expiring int // entries with a time
 	bytes    int64
@@ -54,7 +53,7 @@ const (
 
 // New returns an empty index.
 func New() *Index {
-	return &Index{blocks: btree.NewBTreeGOptions(func(a, b block) bool { return a.first < b.first }, btree.Options{NoLocks: true})}
+	return &Index{blocks: ordered.NewSet(func(a, b block) bool { return a.first < b.first })}
 }
 
 // Len returns the number of keys.
@@ -68,16 +67,13 @@ func (x *Index) HasExpiring() bool { return x.expiring > 0 }
 
 // Clone returns a copy in constant time. Another goroutine may use it.
 func (x *Index) Clone() *Index {
-	return &Index{blocks: x.blocks.Copy(), length: x.length, expiring: x.expiring, bytes: x.bytes}
+	return &Index{blocks: x.blocks.Clone(), length: x.length, expiring: x.expiring, bytes: x.bytes}
 }
 
 // blockOf returns the block to which a key belongs; an empty block if there is none at all.
-func (x *Index) blockOf(key string) (found block) {
-	x.blocks.Descend(block{first: key}, func(b block) bool {
-		found = b
-		return false
-	})
-	if found.data == "" {
+func (x *Index) blockOf(key string) block {
+	found, ok := x.blocks.Floor(block{first: key})
+	if !ok {
 		found, _ = x.blocks.Min()
 	}
 	return found
@@ -141,11 +137,7 @@ func (x *Index) Delete(key string) (old Entry, had bool) {
 	i, _ := x.open(key)
 	x.items = slices.Delete(x.items, i, i+1)
 	if isSmall {
-		var next block
-		x.blocks.Ascend(block{first: key}, func(b block) bool {
-			next = b
-			return false
-		})
+		next, _ := x.blocks.Ceiling(block{first: key})
 		x.unpack(next)
 	}
 	x.pack(x.items)

@@ -5,9 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // An item is aside while no consumer may simply take it as the next one. The log has the reason, so that all replicas agree:
@@ -21,7 +20,7 @@ import (
 
 // aside has the items that are in no level and with no consumer.
 type aside struct {
-	items     btree.Map[uint64, asideItem]
+	items     ordered.Map[uint64, asideItem]
 	bytes     int64 // of their bodies
 	schedule  timeline
 	retries   timeline
@@ -98,16 +97,10 @@ func (q *Queue) putAside(it Item, due int64) {
 }
 
 // breaksOrder reports whether the position of a new item does not lie between its neighbours' positions.
-func (a *aside) breaksOrder(it *Item) (breaks bool) {
-	a.items.Descend(it.ID, func(_ uint64, before asideItem) bool {
-		breaks = before.Ref.Index > it.Ref.Index
-		return false
-	})
-	a.items.Ascend(it.ID, func(_ uint64, after asideItem) bool {
-		breaks = breaks || after.Ref.Index < it.Ref.Index
-		return false
-	})
-	return breaks
+func (a *aside) breaksOrder(it *Item) bool {
+	before, hasBefore := a.items.Floor(it.ID)
+	after, hasAfter := a.items.Ceiling(it.ID)
+	return hasBefore && before.Ref.Index > it.Ref.Index || hasAfter && after.Ref.Index < it.Ref.Index
 }
 
 // takeAside removes and returns an item that is aside.
@@ -145,7 +138,7 @@ func (a *aside) find(first, last uint64, limit int, meets func(*asideItem) bool)
 }
 
 // eachAside calls fn for the items of a tree, which may be nil.
-func eachAside(items *btree.Map[uint64, asideItem], fn func(*Item)) {
+func eachAside(items ordered.Map[uint64, asideItem], fn func(*Item)) {
 	if items == nil {
 		return
 	}
@@ -160,7 +153,7 @@ func eachAside(items *btree.Map[uint64, asideItem], fn func(*Item)) {
 // eachIn calls fn for the items that may lie in entries from first to last.
 func (a *aside) eachIn(first, last uint64, fn func(*Item)) {
 	if a.unordered {
-		eachAside(&a.items, fn)
+		eachAside(a.items, fn)
 		return
 	}
 	low := 0

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/tidwall/btree"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // With exclusive groups every item belongs to a group, and only the holder of a group's tenure gets its items, in order. A tenure
@@ -25,7 +25,7 @@ func GroupKey(name []byte) uint64 {
 
 // A groupTable has the groups with ready items or a state, by their keys.
 type groupTable struct {
-	byKey      btree.Map[uint64, groupEntry]
+	byKey      ordered.Map[uint64, groupEntry]
 	states     timeline // of the keys, by the times of their states
 	stateBytes int64
 }
@@ -58,11 +58,11 @@ func (t *groupTable) set(key uint64, g groupEntry) {
 
 // exclusive has the indexes and the tenures of a queue with exclusive groups.
 type exclusive struct {
-	ready    pairs                     // the key and the ID of each ready item
-	others   pairs                     // the key and the ID of the other items that are aside
-	locked   pairs                     // the key and the ID of each locked item
-	expiries timeline                  // of the ready items
-	free     btree.Map[uint64, uint64] // the keys of the groups with ready items and no tenure, by their first items
+	ready    pairs                       // the key and the ID of each ready item
+	others   pairs                       // the key and the ID of the other items that are aside
+	locked   pairs                       // the key and the ID of each locked item
+	expiries timeline                    // of the ready items
+	free     ordered.Map[uint64, uint64] // the keys of the groups with ready items and no tenure, by their first items
 
 	tenures  map[uint64]*tenure // by key
 	bySecret map[uint64]*tenure
@@ -70,7 +70,7 @@ type exclusive struct {
 }
 
 func newExclusive() *exclusive {
-	return &exclusive{tenures: make(map[uint64]*tenure), bySecret: make(map[uint64]*tenure)}
+	return &exclusive{free: ordered.NewMap[uint64, uint64](), tenures: make(map[uint64]*tenure), bySecret: make(map[uint64]*tenure)}
 }
 
 // A tenure is the exclusive right to a group.
@@ -109,9 +109,7 @@ func (w *work) removeMember(e *asideItem) {
 		x.expiries.remove(e.Expiry, e.ID)
 	}
 	if g, _ := w.groups.byKey.Get(e.Key); g.first == e.ID {
-		next := uint64(0)
-		x.ready.ascend(e.Key, e.ID, func(id uint64) bool { next = id; return false })
-		w.setFirst(e.Key, g, next)
+		w.setFirst(e.Key, g, x.ready.first(e.Key, e.ID))
 	}
 }
 

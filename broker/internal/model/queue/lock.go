@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/tidwall/btree"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // A lock gives a delivery a deadline, and a token by which anybody can settle or renew it. When the deadline passes, the delivery has
@@ -45,7 +45,7 @@ type Sources struct {
 
 // locks holds the locks of a queue's items.
 type locks struct {
-	byID btree.Map[uint64, *lock] // ordered for Peek
+	byID ordered.Map[uint64, *lock] // ordered for Peek
 	ends timeline
 }
 

@@ -3,19 +3,18 @@ package queue
 import (
 	"sort"
 
-	"github.com/tidwall/btree"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // A pair is a member of an ordered set: an item with its group, or an item or a group with a time.
 type pair struct{ major, minor uint64 }
 
 // pairs is an ordered set. The zero value is empty.
-type pairs struct{ tree *btree.BTreeG[pair] }
+type pairs struct{ tree ordered.Set[pair] }
 
 func (s *pairs) add(major, minor uint64) {
 	if s.tree == nil {
-		less := func(a, b pair) bool { return a.major < b.major || a.major == b.major && a.minor < b.minor }
-		s.tree = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+		s.tree = ordered.NewSet(func(a, b pair) bool { return a.major < b.major || a.major == b.major && a.minor < b.minor })
 	}
 	s.tree.Set(pair{major, minor})
 }
@@ -31,6 +30,14 @@ func (s *pairs) len() int {
 		return 0
 	}
 	return s.tree.Len()
+}
+
+// first returns the first minor part that goes with a major one, from a number on; zero for none. Something must have been added.
+func (s *pairs) first(major, from uint64) uint64 {
+	if p, ok := s.tree.Ceiling(pair{major, from}); ok && p.major == major {
+		return p.minor
+	}
+	return 0
 }
 
 // ascend calls fn for the minor parts that go with a major one, from a number on, until fn returns false.

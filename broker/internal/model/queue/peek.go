@@ -159,7 +159,7 @@ func (q *Queue) peekAside(v View, source func() examiner) {
 	if q.work == nil {
 		return
 	}
-	items, x := &q.work.aside.items, q.work.exclusive
+	items, x := q.work.aside.items, q.work.exclusive
 	var it Item // shared by all calls, which avoids an allocation for each
 	show := func(examine examiner, e asideItem) bool {
 		s, due := e.state()

@@ -520,7 +520,7 @@ func (q *Queue) Each(fn func(*Item)) {
 		q.levels[i].each(fn)
 	}
 	if q.work != nil {
-		eachAside(&q.work.aside.items, fn)
+		eachAside(q.work.aside.items, fn)
 	}
 	q.eachDelivered(fn)
 }

@@ -3,14 +3,14 @@ package queue
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // A Snapshot has the durable items of a queue at one moment. It shares the queue's packed pages, so that it costs
 // little to take; another goroutine may read it.
 type Snapshot struct {
 	levels []levelSnapshot
-	aside  *btree.Map[uint64, asideItem] // nil for none; it shares its nodes with the queue until that changes them
+	aside  ordered.Map[uint64, asideItem] // nil for none; it shares its nodes with the queue until that changes them
 	next   uint64
 }
 
@@ -39,7 +39,7 @@ func (q *Queue) Snapshot(others []Item) *Snapshot {
 	add := func(it *Item) { s.levels[q.options.level(it.Priority)].add(it) }
 	q.eachDelivered(add)
 	if n, _ := q.asideSize(); n > 0 {
-		s.aside = q.work.aside.items.Copy()
+		s.aside = q.work.aside.items.Clone()
 	}
 	for i := range others {
 		add(&others[i])
@@ -184,17 +184,17 @@ func (q *Queue) SkipIDs(next uint64) { q.next = max(q.next, next) }
 
 // A WorkSnapshot has what a work queue stores beside its items. Like a Snapshot it shares the queue's trees, and another goroutine may read it.
 type WorkSnapshot struct {
-	aside  *btree.Map[uint64, asideItem]  // nil without retries
-	groups *btree.Map[uint64, groupEntry] // nil without states
+	aside  ordered.Map[uint64, asideItem]  // nil without retries
+	groups ordered.Map[uint64, groupEntry] // nil without states
 }
 
 // WorkSnapshot returns the present retries and states of groups.
 func (q *Queue) WorkSnapshot() (s WorkSnapshot) {
 	if q.Aside().Retrying > 0 {
-		s.aside = q.work.aside.items.Copy()
+		s.aside = q.work.aside.items.Clone()
 	}
 	if q.work != nil && q.work.groups.states.len() > 0 {
-		s.groups = q.work.groups.byKey.Copy()
+		s.groups = q.work.groups.byKey.Clone()
 	}
 	return s
 }

@@ -1,5 +1,9 @@
 package queue
 
+import (
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
+)
+
 // A work queue has rules for messages that are units of work: locks (lock.go), items that wait aside until a time or a request
 // (aside.go), and exclusive groups (exclusive.go). Other queues pay a nil pointer for all of it.
 
@@ -39,7 +43,11 @@ type work struct {
 // working returns the state of a work queue, which it makes at the first call.
 func (q *Queue) working() *work {
 	if q.work == nil {
-		q.work = new(work)
+		q.work = &work{
+			aside:  aside{items: ordered.NewMap[uint64, asideItem]()},
+			locks:  locks{byID: ordered.NewMap[uint64, *lock]()},
+			groups: groupTable{byKey: ordered.NewMap[uint64, groupEntry]()},
+		}
 	}
 	return q.work
 }

@@ -1,16 +1,15 @@
 package state
 
 import (
-	"github.com/tidwall/btree"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // A Window has the IDs of the messages that a queue has taken recently, for the detection of duplicates. A nil Window is empty.
 type Window struct {
-	byItem btree.Map[uint64, seen]
+	byItem ordered.Map[uint64, seen]
 	bySlot map[record.IDSlot]uint64 // the items
-	byEnd  *btree.BTreeG[ending]    // not in the order of the items, since the duration of a window can change
+	byEnd  ordered.Set[ending]      // not in the order of the items, since the duration of a window can change
 }
 
 type ending struct {
@@ -20,7 +19,7 @@ type ending struct {
 
 func newWindow() *Window {
 	less := func(a, b ending) bool { return a.until < b.until || a.until == b.until && a.item < b.item }
-	return &Window{bySlot: make(map[record.IDSlot]uint64), byEnd: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	return &Window{byItem: ordered.NewMap[uint64, seen](), bySlot: make(map[record.IDSlot]uint64), byEnd: ordered.NewSet(less)}
 }
 
 type seen struct {

@@ -3,11 +3,10 @@ package state
 import (
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/checkpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // The state of work queues beside their items: retries, the states of groups, the IDs for duplicate detection, and sub-queues.
@@ -96,13 +95,13 @@ func (q *Queue) Bury(sub *Queue, d *queue.Dead) {
 type workSnapshot struct {
 	queue.WorkSnapshot
 	id   uint64
-	seen *btree.Map[uint64, seen] // nil for none
+	seen ordered.Map[uint64, seen] // nil for none
 }
 
 func (q *Queue) snapshotWork() workSnapshot {
 	s := workSnapshot{WorkSnapshot: q.Items.WorkSnapshot(), id: q.ID}
 	if q.Seen != nil {
-		s.seen = q.Seen.byItem.Copy()
+		s.seen = q.Seen.byItem.Clone()
 	}
 	return s
 }
