@@ -87,12 +87,7 @@ func typedValue(entry map[string]any) (selector.Value, error) {
 	return selector.Value{}, errNoValue
 }
 
-// A unit is the symbol behind a number in a duration, with its length in milliseconds.
-type unit struct {
-	symbol string
-	ms     float64
-}
-
+// The lengths of units in milliseconds.
 const (
 	second = 1000
 	minute = 60 * second
@@ -100,18 +95,22 @@ const (
 	day    = 24 * hour
 )
 
-var (
-	dateUnits = []unit{{"Y", 365 * day}, {"M", 30 * day}, {"W", 7 * day}, {"D", day}}
-	timeUnits = []unit{{"H", hour}, {"M", minute}, {"S", second}}
-)
+// Milliseconds returns the length of a duration of ISO 8601 that has no sign; NaN for any other text. Years and months have the
+// lengths that .NET gives them.
+func Milliseconds(text string) float64 {
+	text, ok := strings.CutPrefix(text, "P")
+	date, clock, _ := strings.Cut(text, "T")
+	if !ok || date+clock == "" {
+		return math.NaN()
+	}
+	return sumOf(date, "YMWD", 365*day, 30*day, 7*day, day) + sumOf(clock, "HMS", hour, minute, second)
+}
 
-// parseDuration returns the milliseconds of a duration of ISO 8601.
+// parseDuration returns the whole milliseconds of a duration of ISO 8601.
 func parseDuration(text string) (ms int64, ok bool) {
 	text, negative := strings.CutPrefix(text, "-")
-	text, ok = strings.CutPrefix(text, "P")
-	date, clock, _ := strings.Cut(text, "T")
-	sum := sumOf(date, dateUnits) + sumOf(clock, timeUnits)
-	if !ok || date+clock == "" || !(sum < 1<<62) {
+	sum := Milliseconds(text)
+	if !(sum < 1<<62) {
 		return 0, false
 	}
 	if negative {
@@ -133,18 +132,18 @@ func parseClock(text string) (ms int64, ok bool) {
 	return parseDuration("P" + days + "DT" + hours + "H" + parts[1] + "M" + parts[2] + "S")
 }
 
-// sumOf adds numbers that are followed by units in their order. It is NaN for any other text.
-func sumOf(text string, units []unit) (ms float64) {
-	for _, u := range units {
-		digits, rest, found := strings.Cut(text, u.symbol)
+// sumOf adds numbers that are followed by some of the symbols, in their order. Each symbol has a length. The sum is NaN for any other text.
+func sumOf(text, symbols string, lengths ...float64) (ms float64) {
+	for i, length := range lengths {
+		digits, rest, found := strings.Cut(text, symbols[i:i+1])
 		if !found {
 			continue
 		}
-		n, err := strconv.ParseFloat(digits, 64)
-		if err != nil || strings.Trim(digits, "0123456789.") != "" {
+		n, err := strconv.ParseFloat(digits, 64) // infinite if it is too large
+		if errors.Is(err, strconv.ErrSyntax) || strings.Trim(digits, "0123456789.") != "" {
 			return math.NaN()
 		}
-		ms, text = ms+n*u.ms, rest
+		ms, text = ms+n*length, rest
 	}
 	if text != "" {
 		return math.NaN()

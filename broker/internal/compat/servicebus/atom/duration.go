@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/model/rule"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 )
 
@@ -16,27 +17,19 @@ const neverText = "P10675199DT2H48M5.4775807S"
 
 const day = 24 * time.Hour
 
-// The numbers in a duration of ISO 8601, and their units. Years and months have the lengths that .NET gives them.
-var (
-	durationForm  = regexp.MustCompile(strings.ReplaceAll(`^P(?:#Y)?(?:#M)?(?:#W)?(?:#D)?(?:T(?:#H)?(?:#M)?(?:#S)?)?$`, "#", `(\d+(?:\.\d+)?)`))
-	durationUnits = [...]time.Duration{365 * day, 30 * day, 7 * day, day, time.Hour, time.Minute, time.Second}
-)
+// barePoint matches a decimal point that lacks a digit on one side, which the API refuses.
+var barePoint = regexp.MustCompile(`\D\.|\.\D`)
 
 // parseDuration returns a duration of ISO 8601 in whole milliseconds, or namespace.Never if it is too long for that.
 func parseDuration(text string) (_ time.Duration, ok bool) {
-	numbers := durationForm.FindStringSubmatch(strings.ToUpper(text))
-	if numbers == nil {
+	ms := rule.Milliseconds(strings.ToUpper(text))
+	switch {
+	case math.IsNaN(ms) || barePoint.MatchString(text):
 		return 0, false
-	}
-	var ms float64
-	for i, number := range numbers[1:] {
-		n, _ := strconv.ParseFloat(number, 64) // zero if it is absent, and infinite if it is too large
-		ms, ok = ms+n*float64(durationUnits[i].Milliseconds()), ok || number != ""
-	}
-	if ms >= float64(namespace.Never.Milliseconds()) {
+	case ms >= float64(namespace.Never.Milliseconds()):
 		return namespace.Never, true
 	}
-	return time.Duration(math.Round(ms)) * time.Millisecond, ok
+	return time.Duration(math.Round(ms)) * time.Millisecond, true
 }
 
 // formatDuration is the reverse of parseDuration, in the form that .NET writes.
