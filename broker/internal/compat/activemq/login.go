@@ -49,25 +49,14 @@ type loginModule struct {
 func (m loginModule) isMandatory() bool { return m.flag != "sufficient" && m.flag != "optional" }
 
 // option returns the option of Classic's or Artemis' module with that last word.
-func (m loginModule) option(words ...string) string {
-	for _, word := range words {
-		if value := m.options["org.apache.activemq.jaas."+word]; value != "" {
-			return value
-		}
-	}
-	return ""
-}
+func (m loginModule) option(word string) string { return m.options["org.apache.activemq.jaas."+word] }
 
 var loginToken = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\])*"|[{};=]|[^\s{};="]+`)
 
 // parseDomain returns the modules of a domain in a login.config: DOMAIN { CLASS FLAG KEY=VALUE …; …; };
 func parseDomain(text, domain string) (modules []loginModule, err error) {
-	var tokens []string
-	for _, t := range loginToken.FindAllString(text, -1) {
-		if !strings.HasPrefix(t, "//") && !strings.HasPrefix(t, "/*") {
-			tokens = append(tokens, t)
-		}
-	}
+	isComment := func(t string) bool { return strings.HasPrefix(t, "//") || strings.HasPrefix(t, "/*") }
+	tokens := slices.DeleteFunc(loginToken.FindAllString(text, -1), isComment)
 	unquote := func(t string) string { return strings.ReplaceAll(strings.Trim(t, `"`), `\\`, `\`) }
 	for len(tokens) > 1 && (unquote(tokens[0]) != domain || tokens[1] != "{") {
 		tokens = tokens[1:]
@@ -75,10 +64,7 @@ func parseDomain(text, domain string) (modules []loginModule, err error) {
 	if len(tokens) < 2 {
 		return nil, fmt.Errorf("login.config has no domain %q", domain)
 	}
-	for tokens = tokens[2:]; len(tokens) > 3; tokens = tokens[1:] {
-		if tokens[0] == "}" {
-			break
-		}
+	for tokens = tokens[2:]; len(tokens) > 3 && tokens[0] != "}"; tokens = tokens[1:] {
 		m := loginModule{tokens[0][strings.LastIndex(tokens[0], ".")+1:], strings.ToLower(tokens[1]), make(map[string]string)}
 		for tokens = tokens[2:]; len(tokens) > 3 && tokens[1] == "="; tokens = tokens[3:] {
 			m.options[tokens[0]] = unquote(tokens[2])
@@ -121,7 +107,7 @@ func (i *importer) jaas(at any, domain string) error {
 			}
 			hasUsers = true
 		case m.class == "GuestLoginModule" && !isBarred && (m.flag == "sufficient" || !slices.ContainsFunc(modules[n+1:], loginModule.isMandatory)):
-			i.guest = &user{at: at, groups: []string{cmp.Or(m.option("guest.group", "guest.role"), "guests")}}
+			i.guest = &user{at: at, groups: []string{cmp.Or(m.option("guest.group"), m.option("guest.role"), "guests")}}
 			i.anyName = !strings.EqualFold(m.options["credentialsInvalidate"], "true")
 			i.out.Translate(at, "guests have the rights of the user %s; a user with a wrong password is refused", anonymous)
 			if i.anyName && n < len(modules)-1 {
@@ -152,7 +138,7 @@ func (i *importer) propertyUsers(at string, m loginModule) error {
 	for _, p := range users {
 		i.addUser(p.at, p.key, p.value, nil)
 	}
-	groups, err := read(cmp.Or(m.option("properties.group", "properties.role"), "groups.properties"))
+	groups, err := read(cmp.Or(m.option("properties.group"), m.option("properties.role"), "groups.properties"))
 	for _, p := range groups {
 		// ActiveMQ keeps the blanks around a name, and then finds no such user.
 		for name := range strings.SplitSeq(p.value, ",") {

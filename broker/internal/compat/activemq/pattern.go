@@ -47,12 +47,7 @@ func (p pattern) covers(o pattern) bool {
 	if len(o.words) < len(p.words) || !p.isOpen && (o.isOpen || len(o.words) > len(p.words)) {
 		return false
 	}
-	for n, word := range p.words {
-		if word != anyWord && word != o.words[n] {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(p.words, o.words[:len(p.words)], func(own, other string) bool { return own == anyWord || own == other })
 }
 
 // overlaps reports whether both patterns match some name.
@@ -60,12 +55,8 @@ func (p pattern) overlaps(o pattern) bool {
 	if len(p.words) > len(o.words) {
 		p, o = o, p
 	}
-	for n, word := range p.words {
-		if word != anyWord && o.words[n] != anyWord && word != o.words[n] {
-			return false
-		}
-	}
-	return p.isOpen || len(p.words) == len(o.words)
+	agree := func(a, b string) bool { return a == anyWord || b == anyWord || a == b }
+	return (p.isOpen || len(p.words) == len(o.words)) && slices.EqualFunc(p.words, o.words[:len(p.words)], agree)
 }
 
 // meet returns the pattern of the names that two overlapping patterns both match.

@@ -6,11 +6,14 @@ import (
 	"strings"
 )
 
-// remedies say, by the name of an element or attribute, why it is not imported and what to do. The first match counts.
-var remedies = []struct {
+// A remedy says why the elements and attributes of some names are not imported, and what to do.
+type remedy struct {
 	names *regexp.Regexp
 	why   string
-}{
+}
+
+// The first of the remedies that matches counts. The last matches every name.
+var remedies = []remedy{
 	{regexp.MustCompile(`^(networkConnectors|bridges|federations|broker-connections|jmsBridgeConnectors|connectors|proxyConnectors)$`),
 		"there are no networks of brokers: run a cluster, or move messages with links"},
 	{regexp.MustCompile(`^(ha-policy|cluster-|broadcast-groups|discovery|grouping-handler|network-check|connection-routers|updateCluster|rebalanceCluster)`),
@@ -47,18 +50,13 @@ func (i *importer) reportUnread(root *element) {
 	items := make([][]string, len(remedies))
 	files := make([]string, len(remedies)) // of the last item
 	add := func(e *element, name string) {
-		for n, r := range remedies {
-			if !r.names.MatchString(name) {
-				continue
-			}
-			place := e.place()
-			if files[n] == e.path {
-				place = place[strings.LastIndex(place, ":"):]
-			}
-			if item := place + " " + name; !slices.Contains(items[n], item) {
-				items[n], files[n] = append(items[n], item), e.path
-			}
-			return
+		n := slices.IndexFunc(remedies, func(r remedy) bool { return r.names.MatchString(name) })
+		place := e.place()
+		if files[n] == e.path {
+			place = place[strings.LastIndex(place, ":"):]
+		}
+		if item := place + " " + name; !slices.Contains(items[n], item) {
+			items[n], files[n] = append(items[n], item), e.path
 		}
 	}
 	var visit func(e *element)
