@@ -3,6 +3,7 @@ package mosquitto
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -30,15 +31,8 @@ const exchange = `^amq\.topic$`
 
 // access creates the users with their rights.
 func (i *importer) access() error {
-	for _, d := range i.passwordFiles {
-		if err := i.readFile(d, i.passwords); err != nil {
-			return err
-		}
-	}
-	for _, d := range i.accessFiles {
-		if err := i.readFile(d, i.rules); err != nil {
-			return err
-		}
+	if err := cmp.Or(i.readFiles(i.passwordFiles, i.passwords), i.readFiles(i.accessFiles, i.rules)); err != nil {
+		return err
 	}
 	i.admitAnonymous()
 	for _, name := range slices.Sorted(maps.Keys(i.users)) {
@@ -51,16 +45,22 @@ func (i *importer) access() error {
 	return nil
 }
 
-func (i *importer) readFile(d directive, read func([]line) error) error {
-	path, err := foreign.Locate(i.path, d.value)
-	if err != nil {
-		return fmt.Errorf("%s: %w", d, err)
+// readFiles passes the lines of each file that some options name to a function.
+func (i *importer) readFiles(options []directive, read func(lines iter.Seq2[string, string]) error) error {
+	for _, d := range options {
+		path, err := foreign.Locate(i.path, d.value)
+		if err != nil {
+			return fmt.Errorf("%s: %w", d, err)
+		}
+		lines, err := readLines(path)
+		if err != nil {
+			return fmt.Errorf("%s: %w", d, err)
+		}
+		if err := read(lines); err != nil {
+			return err
+		}
 	}
-	lines, err := readLines(path)
-	if err != nil {
-		return fmt.Errorf("%s: %w", d, err)
-	}
-	return read(lines)
+	return nil
 }
 
 func (i *importer) add(kind object.Kind, vhost, name string, spec any) {
@@ -144,12 +144,8 @@ func differ(files []directive) bool {
 }
 
 func (i *importer) userOf(name, at string) *user {
-	u := i.users[name]
-	if u == nil {
-		u = &user{at: at}
-		i.users[name] = u
-	}
-	return u
+	i.users[name] = cmp.Or(i.users[name], &user{at: at})
+	return i.users[name]
 }
 
 func (i *importer) userSpec(name string) object.UserSpec {
@@ -251,29 +247,29 @@ func (i *importer) topicPolicy() {
 }
 
 // passwords reads NAME:HASH. Hashes are $6$… and $7$…, and in later versions $argon2id$….
-func (i *importer) passwords(lines []line) error {
-	for _, l := range lines {
-		name, hash, ok := strings.Cut(l.text, ":")
+func (i *importer) passwords(lines iter.Seq2[string, string]) error {
+	for at, line := range lines {
+		name, hash, ok := strings.Cut(line, ":")
 		name, hash = strings.TrimSpace(name), strings.TrimSpace(hash)
 		if !ok || name == "" {
-			i.out.Skip(l.at, "want NAME:HASH")
+			i.out.Skip(at, "want NAME:HASH")
 			continue
 		}
-		u := i.userOf(name, l.at)
+		u := i.userOf(name, at)
 		if u.password {
-			i.out.Translate(l.at, "user %q is listed again: the last password is used", name)
+			i.out.Translate(at, "user %q is listed again: the last password is used", name)
 		}
 		u.password, u.hash = true, ""
 		switch {
 		case strings.HasPrefix(hash, object.HashArgon2id), strings.HasPrefix(hash, "$6$"), strings.HasPrefix(hash, "$7$"):
 			var err error
 			if u.hash, err = auth.ImportMosquittoHash(hash); err != nil {
-				i.out.Skip(l.at, "the hash is cut off or damaged: user %q has no password until you set one", name)
+				i.out.Skip(at, "the hash is cut off or damaged: user %q has no password until you set one", name)
 			}
 		case strings.HasPrefix(hash, "$"):
-			i.out.Skip(l.at, "the hash is of a kind that is not known: user %q has no password until you set one", name)
+			i.out.Skip(at, "the hash is of a kind that is not known: user %q has no password until you set one", name)
 		default:
-			i.out.Skip(l.at, "the password is not hashed: user %q has none until you run mosquitto_passwd -U on the file and import it again, or set one", name)
+			i.out.Skip(at, "the password is not hashed: user %q has none until you run mosquitto_passwd -U on the file and import it again, or set one", name)
 		}
 	}
 	return nil
@@ -288,15 +284,15 @@ type rule struct {
 // rules reads the lines "user NAME", "topic [ACCESS] FILTER" and "pattern [ACCESS] FILTER". Those about topics before the first user are of
 // clients without a name, patterns are of all. An invalid line is an error, as in Mosquitto: without it, a denial would be missing, or a
 // user would get the rules of the next one.
-func (i *importer) rules(lines []line) error {
+func (i *importer) rules(lines iter.Seq2[string, string]) error {
 	present := &i.anonymousRules
-	for _, l := range lines {
-		word, rest := cutWord(l.text)
+	for at, line := range lines {
+		word, rest := cutWord(line)
 		if rest == "" || word != "user" && word != "topic" && word != "pattern" {
-			return fmt.Errorf("%s %s: want user NAME, topic FILTER or pattern FILTER", l.at, l.text)
+			return fmt.Errorf("%s %s: want user NAME, topic FILTER or pattern FILTER", at, line)
 		}
 		if word == "user" {
-			present = &i.userOf(rest, l.at).rules
+			present = &i.userOf(rest, at).rules
 			continue
 		}
 		if i.nameIsClientID { // here a client chooses its id, which must not choose its rights
@@ -304,11 +300,11 @@ func (i *importer) rules(lines []line) error {
 		}
 		switch r, err := newRule(rest); {
 		case err != nil:
-			return fmt.Errorf("%s %s: %w", l.at, l.text, err)
+			return fmt.Errorf("%s %s: %w", at, line, err)
 		case word == "pattern":
 			i.patternRules = append(i.patternRules, r)
 		case strings.Contains(r.filter, "%u") || strings.Contains(r.filter, "%c"):
-			i.out.Skip(l.at+" "+l.text, "%%u and %%c stand for names here, and for themselves behind topic: write pattern, or another topic")
+			i.out.Skip(at+" "+line, "%%u and %%c stand for names here, and for themselves behind topic: write pattern, or another topic")
 		default:
 			*present = append(*present, r)
 		}

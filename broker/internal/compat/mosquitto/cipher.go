@@ -9,12 +9,15 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/foreign"
 )
 
-// useCiphers applies the options ciphers and ciphers_tls1.3 of the listeners with TLS.
+// cipherOptions are the options with the cipher suites of TLS 1.2 and of TLS 1.3.
+var cipherOptions = [...]string{"ciphers", "ciphers_tls1.3"}
+
+// useCiphers applies the cipherOptions of the listeners with TLS.
 func (i *importer) useCiphers() error {
 	var given [][]string
 	var places []string
 	for _, l := range i.listeners {
-		for _, d := range []directive{l.ciphers, l.ciphersTLS13} {
+		for _, d := range l.ciphers {
 			if d.name == "" || l.certificate == "" {
 				continue
 			}
@@ -32,15 +35,10 @@ func (i *importer) useCiphers() error {
 		}
 	}
 	for _, l := range i.listeners {
-		for _, version := range []struct {
-			option string
-			own    directive
-		}{{"ciphers", l.ciphers}, {"ciphers_tls1.3", l.ciphersTLS13}} {
-			isGiven := func(o *listener) bool {
-				return o.certificate != "" && (o.ciphers.name == version.option || o.ciphersTLS13.name == version.option)
-			}
-			if l.certificate != "" && version.own.name == "" && slices.ContainsFunc(i.listeners, isGiven) {
-				i.out.Translate(cmp.Or(l.at, i.name()), "another listener has %s, so this listener allows only those suites too", version.option)
+		for n, option := range cipherOptions {
+			isGiven := func(o *listener) bool { return o.certificate != "" && o.ciphers[n].name != "" }
+			if l.certificate != "" && !isGiven(l) && slices.ContainsFunc(i.listeners, isGiven) {
+				i.out.Translate(cmp.Or(l.at, i.name()), "another listener has %s, so this listener allows only those suites too", option)
 			}
 		}
 	}

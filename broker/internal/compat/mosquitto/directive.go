@@ -2,6 +2,7 @@ package mosquitto
 
 import (
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,24 +27,14 @@ func (d directive) word() string {
 	return word
 }
 
-// line is a line of a file that is neither empty nor a comment.
-type line struct {
-	text string
-	at   string
-}
-
-// readLines returns the lines of a file that are neither empty nor comments.
-func readLines(path string) ([]line, error) {
+// readLines returns the place and the text of each line of a file that is neither empty nor a comment.
+func readLines(path string) (iter.Seq2[string, string], error) {
 	file, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 	text, err := foreign.Text(path, file)
-	var out []line
-	for at, l := range foreign.Lines(filepath.Base(path), text) {
-		out = append(out, line{l, at})
-	}
-	return out, err
+	return foreign.Lines(filepath.Base(path), text), err
 }
 
 // readDirectives reads a configuration and the directory that it includes. Included files include no others.
@@ -67,15 +58,14 @@ func readDirectives(path string) ([]directive, error) {
 	return out, nil
 }
 
-func directives(path string) ([]directive, error) {
+func directives(path string) (out []directive, _ error) {
 	lines, err := readLines(path)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]directive, len(lines))
-	for n, l := range lines {
-		name, value, _ := strings.Cut(strings.ReplaceAll(l.text, "\t", " "), " ")
-		out[n] = directive{name: name, value: strings.TrimSpace(value), at: l.at}
+	for at, line := range lines {
+		name, value, _ := strings.Cut(strings.ReplaceAll(line, "\t", " "), " ")
+		out = append(out, directive{name: name, value: strings.TrimSpace(value), at: at})
 	}
 	return out, nil
 }

@@ -29,8 +29,7 @@ type listener struct {
 	authorities     string
 	authorityFolder string
 	revoked         string
-	ciphers         directive
-	ciphersTLS13    directive
+	ciphers         [len(cipherOptions)]directive
 	needsClient     bool  // certificates of clients are required
 	anonymous       bool  // allow_anonymous true is among its options
 	ownAnonymous    *bool // listener_allow_anonymous, which overrides allow_anonymous; nil unless it is set
@@ -74,10 +73,8 @@ func (i *importer) listenerOption(d directive) bool {
 		return false // it is reported
 	case "crlfile":
 		l.revoked = d.value
-	case "ciphers":
-		l.ciphers = d
-	case "ciphers_tls1.3":
-		l.ciphersTLS13 = d
+	case "ciphers", "ciphers_tls1.3":
+		l.ciphers[slices.Index(cipherOptions[:], d.name)] = d
 	case "require_certificate":
 		l.needsClient = i.truth(d)
 	case "max_connections":
@@ -118,13 +115,10 @@ func (i *importer) tlsVersion(d directive) {
 
 // admitsAnonymous reports whether Mosquitto admits clients without a name on the listener, given the value of allow_anonymous.
 func (l *listener) admitsAnonymous(allowed, perListener bool) bool {
-	if l.ownAnonymous != nil {
-		return *l.ownAnonymous
-	}
 	if perListener {
-		return l.anonymous
+		allowed = l.anonymous
 	}
-	return allowed
+	return *cmp.Or(l.ownAnonymous, &allowed)
 }
 
 func (l *listener) scheme() string {
