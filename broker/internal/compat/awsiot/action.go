@@ -87,35 +87,23 @@ func (l headerList) MarshalJSON() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// actionNote and the index of an action are the key of an annotation. That has the one field of the action that has no effect, and which
-// tools compare: the role, or the URL for the confirmation.
-const actionNote = object.ActionAnnotation
+// noteOf returns the key of the annotation for the action with an index. The annotation has the one field of the action that has no
+// effect, and which tools compare: the role, or the URL for the confirmation.
+func noteOf(action int) string { return object.ActionAnnotation + strconv.Itoa(action) }
 
-type notes struct {
-	all map[string]string
-	key string
-}
-
-func notesOf(s *object.RuleSpec, action int) notes {
-	return notes{s.Annotations, actionNote + strconv.Itoa(action)}
-}
-
-func (n notes) get() string { return n.all[n.key] }
-
-func (n notes) set(text string) {
-	if text != "" {
-		n.all[n.key] = text
+// translate gives an action the name that the reports of failures have in AWS, and annotates its rule.
+func (a ruleAction) translate(s *object.RuleSpec, index int) object.RuleAction {
+	annotate := func(text string) {
+		if text != "" {
+			s.Annotations[noteOf(index)] = text
+		}
 	}
-}
-
-// translate gives an action the name that the reports of failures have in AWS.
-func (a ruleAction) translate(n notes) object.RuleAction {
 	if h := a.HTTP; h != nil {
-		n.set(object.HideURL(h.Confirmation))
+		annotate(object.HideURL(h.Confirmation))
 		return object.RuleAction{Name: "HttpAction", Webhook: &object.RuleWebhook{URL: h.URL, LinkWebhook: object.LinkWebhook{Headers: h.Headers}}}
 	}
 	r := cmp.Or(a.Republish, new(republishAction))
-	n.set(r.Role)
+	annotate(r.Role)
 	h := r.Headers
 	return object.RuleAction{Name: "RepublishAction", Republish: &object.RuleRepublish{Topic: r.Topic, QoS: cmp.Or(r.QoS, new(uint8)), Properties: object.RuleProperties{
 		PayloadFormat: h.PayloadFormat, ContentType: h.ContentType, ResponseTopic: h.ResponseTopic, CorrelationBase64: h.CorrelationData,
@@ -123,12 +111,12 @@ func (a ruleAction) translate(n notes) object.RuleAction {
 	}}}
 }
 
-func showAction(a *object.RuleAction, n notes) (out ruleAction) {
+func showAction(a *object.RuleAction, note string) (out ruleAction) {
 	if w := a.Webhook; w != nil {
-		out.HTTP = &httpAction{URL: w.URL, Confirmation: n.get(), Headers: w.Headers}
+		out.HTTP = &httpAction{URL: w.URL, Confirmation: note, Headers: w.Headers}
 	} else if r := a.Republish; r != nil {
 		p := &r.Properties
-		out.Republish = &republishAction{Role: n.get(), Topic: r.Topic, QoS: r.QoS, Headers: mqttHeaders{
+		out.Republish = &republishAction{Role: note, Topic: r.Topic, QoS: r.QoS, Headers: mqttHeaders{
 			PayloadFormat: p.PayloadFormat, ContentType: p.ContentType, ResponseTopic: p.ResponseTopic, CorrelationData: p.CorrelationBase64,
 			Expiry: p.Expiry, UserProperties: p.Headers,
 		}}

@@ -231,12 +231,7 @@ func (f fields) MarshalJSON() ([]byte, error) {
 func (f fields) encode() []byte { return deviceapi.Marshal(f) }
 
 // date returns a time as the control API writes it; nil for the zero time.
-func date(t time.Time) any {
-	if t.IsZero() {
-		return nil
-	}
-	return float64(t.UnixMilli()) / 1000
-}
+func date(t time.Time) any { return only(!t.IsZero(), float64(t.UnixMilli())/1000) }
 
 // An exception is an error whose name and status do not follow from its cause.
 type exception struct {

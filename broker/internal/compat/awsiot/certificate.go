@@ -19,8 +19,8 @@ var certificateOperations = operations{
 	"RegisterCertificate": deviceapi.WithBody(registerCertificate), "RegisterCertificateWithoutCA": deviceapi.WithBody(registerCertificate),
 	"DescribeCertificate": describeCertificate, "UpdateCertificate": updateCertificate, "DeleteCertificate": deleteCertificate,
 	"ListCertificates": listCertificates, "AttachThingPrincipal": attachPrincipal, "DetachThingPrincipal": detachPrincipal,
-	"ListThingPrincipals": listPrincipals, "ListThingPrincipalsV2": listPrincipalsV2, "ListPrincipalThings": listThingsOfPrincipal,
-	"ListPrincipalThingsV2": listThingsOfPrincipalV2,
+	"ListThingPrincipals": listPrincipals("principals", ""), "ListThingPrincipalsV2": listPrincipals("thingPrincipalObjects", "principal"),
+	"ListPrincipalThings": listThingsOfPrincipal("things", ""), "ListPrincipalThingsV2": listThingsOfPrincipal("principalThingObjects", "thingName"),
 }
 
 const (
@@ -167,7 +167,7 @@ func deleteCertificate(r *call) (any, error) {
 }
 
 func listCertificates(r *call) (any, error) {
-	return page(r, "certificates", listingOf(r, r.registry.Credentials.All), func(c *registry.Credential) (string, any) {
+	return page(r, "certificates", r.registry.Credentials.All, func(c *registry.Credential) (string, any) {
 		return c.ID, only(c.Certificate != nil, r.certificateFields(c))
 	})
 }
@@ -195,8 +195,12 @@ func detachPrincipal(r *call) (any, error) {
 	return nil, r.registry.Detach(r.ctx, r.args[0], id)
 }
 
-// attachment returns what the second versions of the lists show of an attachment, if the request asks for its type.
+// attachment returns what a list shows of an attachment. The first versions of the lists have no field, and show only the name. The
+// second versions show an object, if the request asks for the attachment's type.
 func (r *call) attachment(c *registry.Credential, field, name string) any {
+	if field == "" {
+		return name
+	}
 	kind := nonExclusiveThing
 	if c.Exclusive {
 		kind = exclusiveThing
@@ -204,48 +208,32 @@ func (r *call) attachment(c *registry.Credential, field, name string) any {
 	return only(cmp.Or(r.query.Get("thingPrincipalType"), kind) == kind, fields{field: name, "thingPrincipalType": kind})
 }
 
-// pageOfPrincipals lists the certificates of the request's thing.
-func pageOfPrincipals(r *call, field string, show func(c *registry.Credential, arn string) any) (any, error) {
-	d, err := r.registry.Devices.Get(r.ctx, r.args[0])
-	if err != nil {
-		return nil, err
-	}
-	shown := make(map[string]any)
-	for _, id := range d.Credentials {
-		if c, err := r.certificate(id); err == nil {
-			shown[id] = show(c, r.arn(kindCertificate, id))
-		} else if registry.IgnoreAbsence(err) != nil {
+// listPrincipals returns an operation that lists the certificates of the request's thing. Field is for attachment.
+func listPrincipals(list, field string) func(*call) (any, error) {
+	return withThing(func(r *call, d *registry.Device) (any, error) {
+		shown := make(map[string]any)
+		for _, id := range d.Credentials {
+			if c, err := r.certificate(id); err == nil {
+				shown[id] = r.attachment(c, field, r.arn(kindCertificate, id))
+			} else if registry.IgnoreAbsence(err) != nil {
+				return nil, err
+			}
+		}
+		return pageOfNames(r, list, d.Credentials, func(id string) any { return shown[id] })
+	})
+}
+
+// listThingsOfPrincipal returns an operation that lists the things of the request's certificate. Field is for attachment.
+func listThingsOfPrincipal(list, field string) func(*call) (any, error) {
+	return func(r *call) (any, error) {
+		id, err := r.principal()
+		if err != nil {
 			return nil, err
 		}
+		c, err := r.certificate(id)
+		if err != nil {
+			return nil, err
+		}
+		return pageOfNames(r, list, c.Devices, func(name string) any { return r.attachment(c, field, name) })
 	}
-	return pageOfNames(r, field, d.Credentials, func(id string) any { return shown[id] })
-}
-
-func listPrincipals(r *call) (any, error) {
-	return pageOfPrincipals(r, "principals", func(_ *registry.Credential, arn string) any { return arn })
-}
-
-func listPrincipalsV2(r *call) (any, error) {
-	return pageOfPrincipals(r, "thingPrincipalObjects", func(c *registry.Credential, arn string) any { return r.attachment(c, "principal", arn) })
-}
-
-// pageOfThings lists the things of the request's certificate.
-func pageOfThings(r *call, field string, show func(c *registry.Credential, name string) any) (any, error) {
-	id, err := r.principal()
-	if err != nil {
-		return nil, err
-	}
-	c, err := r.certificate(id)
-	if err != nil {
-		return nil, err
-	}
-	return pageOfNames(r, field, c.Devices, func(name string) any { return show(c, name) })
-}
-
-func listThingsOfPrincipal(r *call) (any, error) {
-	return pageOfThings(r, "things", func(_ *registry.Credential, name string) any { return name })
-}
-
-func listThingsOfPrincipalV2(r *call) (any, error) {
-	return pageOfThings(r, "principalThingObjects", func(c *registry.Credential, name string) any { return r.attachment(c, "thingName", name) })
 }

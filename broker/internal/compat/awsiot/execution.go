@@ -202,12 +202,7 @@ func (c *executionCall) documentOf(j *job.Job) any {
 }
 
 // seconds returns a time in whole seconds; nil for the zero time.
-func seconds(t time.Time) any {
-	if t.IsZero() {
-		return nil
-	}
-	return t.Unix()
-}
+func seconds(t time.Time) any { return only(!t.IsZero(), t.Unix()) }
 
 func summaryFields(s job.Summary) fields {
 	return fields{

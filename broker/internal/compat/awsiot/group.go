@@ -2,6 +2,7 @@ package awsiot
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"maps"
 	"slices"
@@ -13,8 +14,8 @@ import (
 
 var groupOperations = operations{
 	"CreateThingGroup": deviceapi.WithBody(createGroup), "DescribeThingGroup": withGroup(describeGroup),
-	"UpdateThingGroup": deviceapi.WithBody(updateGroup), "DeleteThingGroup": deleteGroup, "ListThingGroups": listGroups,
-	"ListThingsInThingGroup": listMembers, "ListThingGroupsForThing": withThing(listGroupsOfThing), "AddThingToThingGroup": changeMember(true),
+	"UpdateThingGroup": deviceapi.WithBody(updateGroup), "DeleteThingGroup": deletion((*registry.Registry).DeleteGroup), "ListThingGroups": listGroups,
+	"ListThingsInThingGroup": withGroup(listMembers), "ListThingGroupsForThing": withThing(listGroupsOfThing), "AddThingToThingGroup": changeMember(true),
 	"RemoveThingFromThingGroup": changeMember(false), "UpdateThingGroupsForThing": deviceapi.WithBody(updateGroupsOfThing),
 }
 
@@ -83,14 +84,6 @@ func updateGroup(r *call, in updateGroupRequest) (any, error) {
 	return fields{"version": g.Version}, nil
 }
 
-func deleteGroup(r *call) (any, error) {
-	version, err := optionalNumber("expectedVersion", r.query.Get("expectedVersion"))
-	if err != nil {
-		return nil, err
-	}
-	return nil, inUseIsInvalid(r.registry.DeleteGroup(r.ctx, r.args[0], version))
-}
-
 func listGroups(r *call) (any, error) {
 	parent, prefix := r.query.Get("parentGroup"), r.query.Get("namePrefixFilter")
 	recursive := !r.query.Has("recursive") || r.flag("recursive")
@@ -101,22 +94,21 @@ func listGroups(r *call) (any, error) {
 			return nil, err
 		}
 	}
-	return page(r, "thingGroups", listingOf(r, r.registry.Groups.All), func(g *registry.Group) (string, any) {
+	return page(r, "thingGroups", r.registry.Groups.All, func(g *registry.Group) (string, any) {
 		_, isBelow := slices.BinarySearch(family, g.Parent)
 		below := g.Parent == parent || recursive && (parent == "" || isBelow)
 		return g.Name, only(below && strings.HasPrefix(g.Name, prefix), r.groupReference(g.Name))
 	})
 }
 
-func listMembers(r *call) (_ any, err error) {
+func listMembers(r *call, _ *registry.Group) (_ any, err error) {
 	groups := r.args[:1]
-	if _, err = r.registry.Groups.Get(r.ctx, groups[0]); err == nil && r.flag("recursive") {
-		groups, err = r.registry.Descendants(r.ctx, nil, groups[0])
+	if r.flag("recursive") {
+		if groups, err = r.registry.Descendants(r.ctx, nil, groups[0]); err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	items := func(after string) iter.Seq2[string, error] {
+	items := func(_ context.Context, after string) iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) {
 			names, err := r.firstMembers(groups, after)
 			if err != nil {

@@ -2,6 +2,7 @@ package awsiot
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ var jobOperations = operations{
 	"UpdateJob": deviceapi.WithBody(updateJob), "CancelJob": deviceapi.WithBody(cancelJob), "DeleteJob": deleteJob, "ListJobs": listJobs,
 	"AssociateTargetsWithJob": deviceapi.WithBody(addTargets), "DescribeJobExecution": describeExecution,
 	"CancelJobExecution": deviceapi.WithBody(cancelExecution), "DeleteJobExecution": deleteExecution,
-	"ListJobExecutionsForJob": listExecutionsOfJob, "ListJobExecutionsForThing": listExecutionsOfThing,
+	"ListJobExecutionsForJob": withJob(listExecutionsOfJob), "ListJobExecutionsForThing": withThing(listExecutionsOfThing),
 }
 
 const (
@@ -158,7 +159,7 @@ func listJobs(r *call) (any, error) {
 		return nil, invalid("thingGroupId is not supported: use thingGroupName")
 	}
 	group := r.query.Get("thingGroupName")
-	return page(r, "jobs", listingOf(r, r.Fleet.Jobs.Table.All), func(j *job.Job) (string, any) {
+	return page(r, "jobs", r.Fleet.Jobs.Table.All, func(j *job.Job) (string, any) {
 		out := r.jobFields(j)
 		has := func(field string) bool { return !r.query.Has(field) || out[field] == r.query.Get(field) }
 		return j.ID, only(has("status") && has("targetSelection") && (group == "" || slices.Contains(j.Groups, group)), out)
@@ -225,25 +226,19 @@ func deleteExecution(r *call) (any, error) {
 	return nil, r.Fleet.Jobs.DeleteExecution(r.ctx, r.args[0], r.args[1], number, r.flag("force"))
 }
 
-func listExecutionsOfJob(r *call) (any, error) {
+func listExecutionsOfJob(r *call, _ *job.Job) (any, error) {
 	id, status := r.args[0], fromConstant[job.Status](r.query.Get("status"))
-	if _, err := r.Fleet.Jobs.Table.Get(r.ctx, id); err != nil {
-		return nil, err
-	}
-	items := func(after string) iter.Seq2[*job.Execution, error] {
-		return r.Fleet.Jobs.OfJob(r.ctx, id, status, after)
+	items := func(ctx context.Context, after string) iter.Seq2[*job.Execution, error] {
+		return r.Fleet.Jobs.OfJob(ctx, id, status, after)
 	}
 	return page(r, "executionSummaries", items, func(e *job.Execution) (string, any) {
 		return e.Device, fields{"thingArn": r.arn(kindThing, e.Device), "jobExecutionSummary": executionSummary(e)}
 	})
 }
 
-func listExecutionsOfThing(r *call) (any, error) {
-	if _, err := r.registry.Devices.Get(r.ctx, r.args[0]); err != nil {
-		return nil, err
-	}
+func listExecutionsOfThing(r *call, _ *registry.Device) (any, error) {
 	id, status := r.query.Get("jobId"), fromConstant[job.Status](r.query.Get("status"))
-	return page(r, "executionSummaries", listingIn(r, r.args[0], r.Fleet.Jobs.OfDevice), func(e *job.Execution) (string, any) {
+	return page(r, "executionSummaries", listingIn(r.args[0], r.Fleet.Jobs.OfDevice), func(e *job.Execution) (string, any) {
 		return e.Job, only(cmp.Or(id, e.Job) == e.Job && cmp.Or(status, e.Status) == e.Status, fields{"jobId": e.Job, "jobExecutionSummary": executionSummary(e)})
 	})
 }

@@ -1,6 +1,7 @@
 package awsiot
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"iter"
@@ -79,7 +80,7 @@ func retainedFields(m *message.Message) fields {
 }
 
 // retained yields the retained messages that match a filter and that the caller may read, with their payloads.
-func (r *call) retained(filter, after string) iter.Seq2[*message.Message, error] {
+func (r *call) retained(ctx context.Context, filter, after string) iter.Seq2[*message.Message, error] {
 	return func(yield func(*message.Message, error) bool) {
 		client, err := r.Client()
 		var topics inproc.Filter
@@ -88,7 +89,7 @@ func (r *call) retained(filter, after string) iter.Seq2[*message.Message, error]
 		}
 		var all iter.Seq[*message.Message]
 		if err == nil {
-			all, err = topics.Retained(r.ctx)
+			all, err = topics.Retained(ctx)
 		}
 		if err != nil {
 			yield(nil, err)
@@ -108,8 +109,7 @@ func (r *call) retained(filter, after string) iter.Seq2[*message.Message, error]
 }
 
 func listRetainedMessages(r *call) (any, error) {
-	items := func(after string) iter.Seq2[*message.Message, error] { return r.retained("#", after) }
-	return page(r, "retainedTopics", items, func(m *message.Message) (string, any) {
+	return page(r, "retainedTopics", listingIn("#", r.retained), func(m *message.Message) (string, any) {
 		out := retainedFields(m)
 		out["payloadSize"] = len(mapping.Payload(m))
 		return m.Topic(), out
@@ -121,7 +121,7 @@ func getRetainedMessage(r *call) (any, error) {
 	if err := topic.CheckName(name, r.fleets.Hub().Limits().TopicLevels); err != nil {
 		return nil, invalid("topic %.256q %v", name, err)
 	}
-	for m, err := range r.retained(name, "") {
+	for m, err := range r.retained(r.ctx, name, "") {
 		if err != nil {
 			return nil, err
 		}

@@ -16,7 +16,7 @@ const (
 )
 
 // A listing yields the items behind the one with a name, which is empty for the beginning.
-type listing[T any] func(after string) iter.Seq2[T, error]
+type listing[T any] func(ctx context.Context, after string) iter.Seq2[T, error]
 
 // page returns the page of a list that a request asks for, in a field of an object that is not nil. Show returns the name of an item, and
 // what the response has for it; nil leaves it out. The older operations say marker and pageSize, and the newer ones nextToken and maxResults.
@@ -30,7 +30,7 @@ func page[T any](r *call, field string, items listing[T], show func(T) (name str
 		return fields{}, invalid("the size of a page must be 1 to %d", maxPage)
 	}
 	out, list, last, examined := fields{}, []any{}, "", 0
-	for item, err := range items(string(token)) {
+	for item, err := range items(r.ctx, string(token)) {
 		if err != nil {
 			return out, err
 		}
@@ -59,7 +59,7 @@ func nextField(r *call) string {
 
 // pageOfNames is page for a list in memory.
 func pageOfNames(r *call, field string, names []string, show func(name string) any) (fields, error) {
-	items := func(after string) iter.Seq2[string, error] {
+	items := func(_ context.Context, after string) iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) {
 			for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 				if name > after && !yield(name, nil) {
@@ -73,17 +73,12 @@ func pageOfNames(r *call, field string, names []string, show func(name string) a
 
 func plain(name string) any { return name }
 
-// listingOf returns the listing of a method that takes the context too.
-func listingOf[T any](r *call, all func(context.Context, string) iter.Seq2[T, error]) listing[T] {
-	return func(after string) iter.Seq2[T, error] { return all(r.ctx, after) }
+// listingIn returns the listing of a method that lists what belongs to a name.
+func listingIn[T any](name string, all func(context.Context, string, string) iter.Seq2[T, error]) listing[T] {
+	return func(ctx context.Context, after string) iter.Seq2[T, error] { return all(ctx, name, after) }
 }
 
-// listingIn is listingOf for a method that lists what belongs to a name.
-func listingIn[T any](r *call, name string, all func(context.Context, string, string) iter.Seq2[T, error]) listing[T] {
-	return func(after string) iter.Seq2[T, error] { return all(r.ctx, name, after) }
-}
-
-// only returns what a page shows of an item that a filter may have left out.
+// only returns a value if it is wanted, and otherwise nil, which pages and fields leave out.
 func only(wanted bool, shown any) any {
 	if wanted {
 		return shown

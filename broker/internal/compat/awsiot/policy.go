@@ -2,6 +2,7 @@ package awsiot
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"net/http"
 	"slices"
@@ -92,7 +93,7 @@ func (r *call) policyReference(name string) any {
 }
 
 func listPolicies(r *call) (any, error) {
-	return page(r, "policies", listingOf(r, r.registry.Policies.All), func(p *registry.Policy) (string, any) { return p.Name, r.policyReference(p.Name) })
+	return page(r, "policies", r.registry.Policies.All, func(p *registry.Policy) (string, any) { return p.Name, r.policyReference(p.Name) })
 }
 
 var errTooManyVersions = &exception{"VersionsLimitExceededException", http.StatusConflict, invalid("there are %d versions already: delete one first", registry.MaxRevisions)}
@@ -219,18 +220,18 @@ func listTargets(r *call) (any, error) {
 	if _, err := r.registry.Policies.Get(r.ctx, policy); err != nil {
 		return nil, err
 	}
-	items := func(after string) iter.Seq2[string, error] {
+	items := func(ctx context.Context, after string) iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) {
 			kind, name := parseARN(after)
 			if kind != kindGroup {
-				for c, err := range r.registry.Holders(r.ctx, policy, name) {
+				for c, err := range r.registry.Holders(ctx, policy, name) {
 					if c = cmp.Or(c, new(registry.Credential)); !yield(r.arn(kindCertificate, c.ID), err) {
 						return
 					}
 				}
 				name = ""
 			}
-			for group, err := range r.registry.GroupsWith(r.ctx, policy, name) {
+			for group, err := range r.registry.GroupsWith(ctx, policy, name) {
 				if !withGroups || !yield(r.arn(kindGroup, group), err) {
 					return
 				}

@@ -69,13 +69,13 @@ func (r *call) readRule(s *object.RuleSpec) error {
 	if in.Version != "" && in.Version != sqlVersion && in.Version != "beta" {
 		return invalid("Turnstone does not support awsIotSqlVersion %.32q: write %s", in.Version, sqlVersion)
 	}
-	maps.DeleteFunc(s.Annotations, func(key, _ string) bool { return strings.HasPrefix(key, actionNote) })
+	maps.DeleteFunc(s.Annotations, func(key, _ string) bool { return strings.HasPrefix(key, object.ActionAnnotation) })
 	s.User, s.SQL, s.Description, s.Disabled, s.Actions, s.ErrorAction = r.Access.User(), in.SQL, in.Description, in.Disabled, nil, nil
 	for i, a := range in.Actions {
-		s.Actions = append(s.Actions, a.translate(notesOf(s, i)))
+		s.Actions = append(s.Actions, a.translate(s, i))
 	}
 	if in.ErrorAction != nil {
-		s.ErrorAction = new(in.ErrorAction.translate(notesOf(s, len(in.Actions))))
+		s.ErrorAction = new(in.ErrorAction.translate(s, len(in.Actions)))
 	}
 	_, err := ruleplan.Compile(r.args[0], s)
 	if _, inSQL := errors.AsType[*rulesql.Error](err); inSQL {
@@ -159,7 +159,7 @@ func getRule(r *call) (any, error) {
 	}
 	actions := []ruleAction{}
 	for i, a := range s.AllActions() {
-		if shown := showAction(a, notesOf(s, i)); a == s.ErrorAction {
+		if shown := showAction(a, s.Annotations[noteOf(i)]); a == s.ErrorAction {
 			rule["errorAction"] = shown
 		} else {
 			actions = append(actions, shown)

@@ -89,7 +89,7 @@ func deleteTemplate(r *call) (any, error) {
 }
 
 func listTemplates(r *call) (any, error) {
-	return page(r, "templates", listingOf(r, r.registry.Templates.All), func(t *registry.Template) (string, any) { return t.Name, r.templateFields(t) })
+	return page(r, "templates", r.registry.Templates.All, func(t *registry.Template) (string, any) { return t.Name, r.templateFields(t) })
 }
 
 type createTemplateVersionRequest struct {

@@ -2,6 +2,7 @@ package awsiot
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -15,7 +16,7 @@ import (
 
 var thingOperations = operations{
 	"DescribeEndpoint": describeEndpoint, "CreateThing": deviceapi.WithBody(createThing), "DescribeThing": withThing(describeThing),
-	"UpdateThing": deviceapi.WithBody(updateThing), "DeleteThing": deleteThing, "ListThings": listThings,
+	"UpdateThing": deviceapi.WithBody(updateThing), "DeleteThing": deletion((*registry.Registry).DeleteDevice), "ListThings": listThings,
 	"CreateThingType": deviceapi.WithBody(createType), "DescribeThingType": withType(describeType),
 	"DeprecateThingType": deviceapi.WithBody(deprecateType), "DeleteThingType": deleteType, "ListThingTypes": listTypes,
 }
@@ -117,18 +118,21 @@ func updateThing(r *call, in updateThingRequest) (any, error) {
 	return nil, err
 }
 
-func deleteThing(r *call) (any, error) {
-	version, err := optionalNumber("expectedVersion", r.query.Get("expectedVersion"))
-	if err != nil {
-		return nil, err
+// deletion returns the operation that deletes a thing or a group, unless the request expects another version.
+func deletion(remove func(*registry.Registry, context.Context, string, *uint64) error) func(*call) (any, error) {
+	return func(r *call) (any, error) {
+		version, err := optionalNumber("expectedVersion", r.query.Get("expectedVersion"))
+		if err != nil {
+			return nil, err
+		}
+		return nil, inUseIsInvalid(remove(r.registry, r.ctx, r.args[0], version))
 	}
-	return nil, inUseIsInvalid(r.registry.DeleteDevice(r.ctx, r.args[0], version))
 }
 
 func listThings(r *call) (any, error) {
-	items := listingOf(r, r.registry.Devices.All)
+	items := r.registry.Devices.All
 	if name := r.query.Get("thingTypeName"); name != "" {
-		items = listingIn(r, name, r.registry.DevicesOfType)
+		items = listingIn(name, r.registry.DevicesOfType)
 	}
 	name, wanted, isPrefix := r.query.Get("attributeName"), r.query.Get("attributeValue"), r.flag("usePrefixAttributeValue")
 	return page(r, "things", items, func(d *registry.Device) (string, any) {
@@ -188,7 +192,7 @@ func deleteType(r *call) (any, error) {
 
 func listTypes(r *call) (any, error) {
 	name := r.query.Get("thingTypeName")
-	return page(r, "thingTypes", listingOf(r, r.registry.Types.All), func(t *registry.Type) (string, any) {
+	return page(r, "thingTypes", r.registry.Types.All, func(t *registry.Type) (string, any) {
 		return t.Name, only(name == "" || name == t.Name, r.typeFields(t))
 	})
 }

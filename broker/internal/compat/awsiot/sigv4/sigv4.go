@@ -113,8 +113,8 @@ func (s *Signature) Cover(r *http.Request, body []byte) {
 	for _, name := range s.headers {
 		headers.WriteString(name + ":" + headerValue(r, name) + "\n")
 	}
-	sent := cmp.Or(r.URL.RawPath, r.URL.EscapedPath()) // as pathmux.Segments reads it
-	path := escape(sent, "/")                          // a second time; it is not normalized, since a//b is another topic than a/b
+	sent := cmp.Or(r.URL.RawPath, r.URL.EscapedPath())   // as pathmux.Segments reads it
+	path := strings.ReplaceAll(escape(sent), "%2F", "/") // a second time; it is not normalized, since a//b is another topic than a/b
 	scope := strings.Join([]string{s.date, s.Region, s.Service, terminator}, "/")
 	bodySum := hash(body)
 	for _, query := range s.queries(r.URL.RawQuery) {
@@ -150,7 +150,7 @@ func (s *Signature) queries(raw string) []string {
 	for field := range strings.FieldsFuncSeq(raw, func(c rune) bool { return c == '&' }) {
 		name, value, _ := strings.Cut(field, "=")
 		if name != "X-Amz-Signature" || !s.inURL {
-			all = append(all, parameter{escape(unescape(name), ""), escape(unescape(value), "")})
+			all = append(all, parameter{escape(unescape(name)), escape(unescape(value))})
 		}
 	}
 	slices.SortFunc(all, func(a, b parameter) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.value, b.value)) })
@@ -170,23 +170,10 @@ func unescape(text string) string {
 	return text
 }
 
-// escape encodes all bytes except the unreserved characters of RFC 3986, and some more.
-func escape(text, also string) string {
-	var b strings.Builder
-	for _, c := range []byte(text) {
-		if 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("-._~"+also, c) >= 0 {
-			b.WriteByte(c)
-		} else {
-			fmt.Fprintf(&b, "%%%02X", c)
-		}
-	}
-	return b.String()
-}
+// escape encodes all bytes except the unreserved characters of RFC 3986.
+func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
-func hash(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
-}
+func hash(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
 func mac(key []byte, text string) []byte {
 	h := hmac.New(sha256.New, key)
