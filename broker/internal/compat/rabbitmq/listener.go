@@ -146,13 +146,7 @@ func (i *importer) webSTOMPAddresses(otherwise []string) []string {
 
 // allowOrigins keeps the restriction of the web pages that may connect.
 func (i *importer) allowOrigins() {
-	var origins []string
-	for _, s := range i.settings.takeAll("web_stomp.allow_origins") {
-		if s.value != none {
-			origins = append(origins, s.value)
-		}
-	}
-	if len(origins) > 0 {
+	if origins := i.settings.takeAll("web_stomp.allow_origins").values(); len(origins) > 0 {
 		i.out.set("webSocket.origins", origins)
 		i.out.Translate("web_stomp.allow_origins", "the origins apply to every listener for WebSocket")
 	}

@@ -154,9 +154,9 @@ func (s *scrape) nameOf(name string) string {
 	return "rabbitmq_" + name
 }
 
-// wants reports whether the scrape includes a metric of some families.
-func (s *scrape) wants(families []string) bool {
-	return s.view != detailed || slices.ContainsFunc(families, func(f string) bool { return slices.Contains(s.families, f) })
+// omits reports whether the scrape leaves out a metric of some families, which are separated by spaces.
+func (s *scrape) omits(families string) bool {
+	return s.view == detailed && !slices.ContainsFunc(strings.Fields(families), func(f string) bool { return slices.Contains(s.families, f) })
 }
 
 // A kind is a type of metric, as the text format names it.
@@ -190,12 +190,7 @@ type metric[R any] struct {
 
 // write writes the metrics that a scrape wants. It reads the objects only if there is such a metric, and only once.
 func (t *table[R]) write(s *scrape, to sink) {
-	var wanted []metric[R]
-	for _, m := range t.metrics {
-		if s.wants(strings.Fields(m.families)) {
-			wanted = append(wanted, m)
-		}
-	}
+	wanted := slices.DeleteFunc(slices.Clone(t.metrics), func(m metric[R]) bool { return s.omits(m.families) })
 	var rows []R
 	byObject := s.view != aggregated && t.rows != nil
 	switch {

@@ -1,6 +1,7 @@
 package exporter
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -53,10 +54,7 @@ func readQueues(s *scrape) (rows []queue) {
 		}
 	}
 	slices.SortFunc(rows, func(a, b queue) int {
-		if a.vhost != b.vhost {
-			return strings.Compare(a.vhost, b.vhost)
-		}
-		return strings.Compare(a.name, b.name)
+		return cmp.Or(strings.Compare(a.vhost, b.vhost), strings.Compare(a.name, b.name))
 	})
 	return mergeNamesakes(rows)
 }

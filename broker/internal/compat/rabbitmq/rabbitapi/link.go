@@ -104,6 +104,9 @@ func (p linkParameters) restartShovel(r *request) error {
 	return r.done(nil)
 }
 
+// federationStates has RabbitMQ's words for the states of a link that does not run.
+var federationStates = map[client.LinkState]string{client.LinkStarting: "starting", client.LinkRetrying: "error", client.LinkPaused: "shutdown"}
+
 // federationLinks returns an item for each federated exchange or queue of each upstream.
 func (a *API) federationLinks(r *request) (all []fields, err error) {
 	upstreams, err := a.links(r, definitions.Upstream)
@@ -115,17 +118,11 @@ func (a *API) federationLinks(r *request) (all []fields, err error) {
 			}
 			out := a.linkFields(l, f.LinkProgress)
 			out["type"], out[kind], out["upstream_"+kind] = kind, name, cmp.Or(upstream, name)
-			out["upstream"], out["uri"], out["status"] = l.Name, l.Spec.Source.Location(), "running"
+			out["upstream"], out["uri"], out["status"] = l.Name, l.Spec.Source.Location(), cmp.Or(federationStates[f.State], "running")
 			const idDigits = 8
 			out["id"] = object.Key{Kind: object.Kind(kind + " " + name), VirtualHost: l.VirtualHost, Name: l.Name}.Sum().String()[:idDigits]
-			switch f.State {
-			case client.LinkStarting:
-				out["status"] = "starting"
-			case client.LinkRetrying:
-				out["status"], out["error"] = "error", f.Error
-			case client.LinkPaused:
-				out["status"] = "shutdown"
-			default:
+			if f.State == client.LinkRetrying {
+				out["error"] = f.Error
 			}
 			all = append(all, out)
 		}

@@ -9,6 +9,7 @@ package rabbitapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,11 +68,7 @@ func (a *API) Serve(w http.ResponseWriter, r *http.Request, c *management.Caller
 // IsLocal implements httpapi.API.
 func (a *API) IsLocal(path string) bool {
 	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/api/"), "/")
-	switch first {
-	case "overview", "cluster-name", "nodes", "whoami", "auth", "aliveness-test", "healthchecks", "health", "connections", "channels":
-		return true
-	}
-	return false
+	return slices.Contains([]string{"overview", "cluster-name", "nodes", "whoami", "auth", "aliveness-test", "healthchecks", "health", "connections", "channels"}, first)
 }
 
 // VirtualHostOf implements httpapi.API.
