@@ -46,17 +46,48 @@ var handlers = map[string]map[string]func(*call) (any, error){
 		"GetPendingJobExecutions": serveExecution(devicepolicy.ListJobs), "StartNextPendingJobExecution": serveExecution(devicepolicy.StartJob),
 		"DescribeJobExecution": serveExecution(devicepolicy.GetJob), "UpdateJobExecution": serveExecution(devicepolicy.UpdateJob),
 	},
-	controlAPI: union(thingOperations, groupOperations, certificateOperations, policyOperations, jobOperations, templateOperations, ruleOperations, tagOperations),
-}
+	controlAPI: {
+		"DescribeEndpoint": describeEndpoint, "CreateThing": deviceapi.WithBody(createThing), "DescribeThing": withThing(describeThing),
+		"UpdateThing": deviceapi.WithBody(updateThing), "DeleteThing": deletion((*registry.Registry).DeleteDevice), "ListThings": listThings,
+		"CreateThingType": deviceapi.WithBody(createType), "DescribeThingType": withType(describeType),
+		"DeprecateThingType": deviceapi.WithBody(deprecateType), "DeleteThingType": deleteType, "ListThingTypes": listTypes,
 
-type operations = map[string]func(*call) (any, error)
+		"CreateThingGroup": deviceapi.WithBody(createGroup), "DescribeThingGroup": withGroup(describeGroup),
+		"UpdateThingGroup": deviceapi.WithBody(updateGroup), "DeleteThingGroup": deletion((*registry.Registry).DeleteGroup), "ListThingGroups": listGroups,
+		"ListThingsInThingGroup": withGroup(listMembers), "ListThingGroupsForThing": withThing(listGroupsOfThing), "AddThingToThingGroup": changeMember(true),
+		"RemoveThingFromThingGroup": changeMember(false), "UpdateThingGroupsForThing": deviceapi.WithBody(updateGroupsOfThing),
 
-func union(all ...operations) operations {
-	out := make(operations)
-	for _, some := range all {
-		maps.Copy(out, some)
-	}
-	return out
+		"CreateKeysAndCertificate": createKeys, "CreateCertificateFromCsr": deviceapi.WithBody(createFromRequest),
+		"RegisterCertificate": deviceapi.WithBody(registerCertificate), "RegisterCertificateWithoutCA": deviceapi.WithBody(registerCertificate),
+		"DescribeCertificate": describeCertificate, "UpdateCertificate": updateCertificate, "DeleteCertificate": deleteCertificate,
+		"ListCertificates": listCertificates, "AttachThingPrincipal": attachPrincipal, "DetachThingPrincipal": detachPrincipal,
+		"ListThingPrincipals": listPrincipals("principals", ""), "ListThingPrincipalsV2": listPrincipals("thingPrincipalObjects", "principal"),
+		"ListPrincipalThings": listThingsOfPrincipal("things", ""), "ListPrincipalThingsV2": listThingsOfPrincipal("principalThingObjects", "thingName"),
+
+		"CreatePolicy": createPolicy, "GetPolicy": withPolicy(getPolicy), "DeletePolicy": deletePolicy, "ListPolicies": listPolicies,
+		"CreatePolicyVersion": createRevision, "GetPolicyVersion": withPolicy(getPolicy), "DeletePolicyVersion": deleteRevision,
+		"ListPolicyVersions": withPolicy(listRevisions), "SetDefaultPolicyVersion": setCurrentRevision, "AttachPolicy": changeAttachment(true),
+		"DetachPolicy": changeAttachment(false), "AttachPrincipalPolicy": changeAttachment(true), "DetachPrincipalPolicy": changeAttachment(false),
+		"ListAttachedPolicies": listAttachedPolicies, "ListPrincipalPolicies": listAttachedPolicies, "ListTargetsForPolicy": listTargets,
+		"ListPolicyPrincipals": listTargets,
+
+		"CreateJob": createJob, "DescribeJob": withJob(describeJob), "GetJobDocument": withJob(getJobDocument),
+		"UpdateJob": deviceapi.WithBody(updateJob), "CancelJob": deviceapi.WithBody(cancelJob), "DeleteJob": deleteJob, "ListJobs": listJobs,
+		"AssociateTargetsWithJob": deviceapi.WithBody(addTargets), "DescribeJobExecution": describeExecution,
+		"CancelJobExecution": deviceapi.WithBody(cancelExecution), "DeleteJobExecution": deleteExecution,
+		"ListJobExecutionsForJob": withJob(listExecutionsOfJob), "ListJobExecutionsForThing": withThing(listExecutionsOfThing),
+
+		"CreateProvisioningTemplate": deviceapi.WithBody(createTemplate), "DescribeProvisioningTemplate": withTemplate(describeTemplate),
+		"UpdateProvisioningTemplate": deviceapi.WithBody(updateTemplate), "DeleteProvisioningTemplate": deleteTemplate,
+		"ListProvisioningTemplates": listTemplates, "CreateProvisioningTemplateVersion": deviceapi.WithBody(createTemplateVersion),
+		"DescribeProvisioningTemplateVersion": withTemplate(describeTemplateVersion), "DeleteProvisioningTemplateVersion": deleteTemplateVersion,
+		"ListProvisioningTemplateVersions": withTemplate(listTemplateVersions), "RegisterThing": deviceapi.WithBody(registerThing),
+
+		"CreateTopicRule": createRule, "ReplaceTopicRule": replaceRule, "GetTopicRule": getRule, "DeleteTopicRule": deleteRule, "ListTopicRules": listRules,
+		"EnableTopicRule": switchRule(false), "DisableTopicRule": switchRule(true),
+
+		"ListTagsForResource": listTags, "TagResource": deviceapi.WithBody(changeTags), "UntagResource": deviceapi.WithBody(changeTags),
+	},
 }
 
 // operationList has all operations, so that those without a handler are refused by name.

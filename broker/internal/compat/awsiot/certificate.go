@@ -8,20 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
-
-var certificateOperations = operations{
-	"CreateKeysAndCertificate": createKeys, "CreateCertificateFromCsr": deviceapi.WithBody(createFromRequest),
-	"RegisterCertificate": deviceapi.WithBody(registerCertificate), "RegisterCertificateWithoutCA": deviceapi.WithBody(registerCertificate),
-	"DescribeCertificate": describeCertificate, "UpdateCertificate": updateCertificate, "DeleteCertificate": deleteCertificate,
-	"ListCertificates": listCertificates, "AttachThingPrincipal": attachPrincipal, "DetachThingPrincipal": detachPrincipal,
-	"ListThingPrincipals": listPrincipals("principals", ""), "ListThingPrincipalsV2": listPrincipals("thingPrincipalObjects", "principal"),
-	"ListPrincipalThings": listThingsOfPrincipal("things", ""), "ListPrincipalThingsV2": listThingsOfPrincipal("principalThingObjects", "thingName"),
-}
 
 const (
 	// commonName is the subject of certificates with new keys. Policies may compare it.

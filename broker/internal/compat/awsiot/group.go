@@ -8,16 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
-
-var groupOperations = operations{
-	"CreateThingGroup": deviceapi.WithBody(createGroup), "DescribeThingGroup": withGroup(describeGroup),
-	"UpdateThingGroup": deviceapi.WithBody(updateGroup), "DeleteThingGroup": deletion((*registry.Registry).DeleteGroup), "ListThingGroups": listGroups,
-	"ListThingsInThingGroup": withGroup(listMembers), "ListThingGroupsForThing": withThing(listGroupsOfThing), "AddThingToThingGroup": changeMember(true),
-	"RemoveThingFromThingGroup": changeMember(false), "UpdateThingGroupsForThing": deviceapi.WithBody(updateGroupsOfThing),
-}
 
 type groupProperties struct {
 	Description *string           `json:"thingGroupDescription"`

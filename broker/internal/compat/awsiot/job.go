@@ -7,19 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
-
-var jobOperations = operations{
-	"CreateJob": createJob, "DescribeJob": withJob(describeJob), "GetJobDocument": withJob(getJobDocument),
-	"UpdateJob": deviceapi.WithBody(updateJob), "CancelJob": deviceapi.WithBody(cancelJob), "DeleteJob": deleteJob, "ListJobs": listJobs,
-	"AssociateTargetsWithJob": deviceapi.WithBody(addTargets), "DescribeJobExecution": describeExecution,
-	"CancelJobExecution": deviceapi.WithBody(cancelExecution), "DeleteJobExecution": deleteExecution,
-	"ListJobExecutionsForJob": withJob(listExecutionsOfJob), "ListJobExecutionsForThing": withThing(listExecutionsOfThing),
-}
 
 const (
 	continuous = "CONTINUOUS"

@@ -15,15 +15,6 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
 
-var policyOperations = operations{
-	"CreatePolicy": createPolicy, "GetPolicy": withPolicy(getPolicy), "DeletePolicy": deletePolicy, "ListPolicies": listPolicies,
-	"CreatePolicyVersion": createRevision, "GetPolicyVersion": withPolicy(getPolicy), "DeletePolicyVersion": deleteRevision,
-	"ListPolicyVersions": withPolicy(listRevisions), "SetDefaultPolicyVersion": setCurrentRevision, "AttachPolicy": changeAttachment(true),
-	"DetachPolicy": changeAttachment(false), "AttachPrincipalPolicy": changeAttachment(true), "DetachPrincipalPolicy": changeAttachment(false),
-	"ListAttachedPolicies": listAttachedPolicies, "ListPrincipalPolicies": listAttachedPolicies, "ListTargetsForPolicy": listTargets,
-	"ListPolicyPrincipals": listTargets,
-}
-
 // A policyRequest has the text of a policy.
 type policyRequest struct {
 	Document string  `json:"policyDocument"`

@@ -4,15 +4,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/job"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
-
-var tagOperations = operations{
-	"ListTagsForResource": listTags, "TagResource": deviceapi.WithBody(changeTags), "UntagResource": deviceapi.WithBody(changeTags),
-}
 
 type tag struct{ Key, Value string }
 

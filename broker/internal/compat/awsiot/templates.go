@@ -6,18 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
-
-var templateOperations = operations{
-	"CreateProvisioningTemplate": deviceapi.WithBody(createTemplate), "DescribeProvisioningTemplate": withTemplate(describeTemplate),
-	"UpdateProvisioningTemplate": deviceapi.WithBody(updateTemplate), "DeleteProvisioningTemplate": deleteTemplate,
-	"ListProvisioningTemplates": listTemplates, "CreateProvisioningTemplateVersion": deviceapi.WithBody(createTemplateVersion),
-	"DescribeProvisioningTemplateVersion": withTemplate(describeTemplateVersion), "DeleteProvisioningTemplateVersion": deleteTemplateVersion,
-	"ListProvisioningTemplateVersions": withTemplate(listTemplateVersions), "RegisterThing": deviceapi.WithBody(registerThing),
-}
 
 const fleetProvisioning = "FLEET_PROVISIONING"
 

@@ -9,17 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
 )
-
-var thingOperations = operations{
-	"DescribeEndpoint": describeEndpoint, "CreateThing": deviceapi.WithBody(createThing), "DescribeThing": withThing(describeThing),
-	"UpdateThing": deviceapi.WithBody(updateThing), "DeleteThing": deletion((*registry.Registry).DeleteDevice), "ListThings": listThings,
-	"CreateThingType": deviceapi.WithBody(createType), "DescribeThingType": withType(describeType),
-	"DeprecateThingType": deviceapi.WithBody(deprecateType), "DeleteThingType": deleteType, "ListThingTypes": listTypes,
-}
 
 func describeEndpoint(r *call) (any, error) {
 	if kind := r.query.Get("endpointType"); !slices.Contains([]string{"", "iot:Data", "iot:Data-ATS", "iot:Jobs"}, kind) {
