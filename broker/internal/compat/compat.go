@@ -100,6 +100,17 @@ func (s Sockets) Abandon(err error) error {
 	return err
 }
 
+// With returns an operation of an API that loads what a request is about, and passes that to a function. C is the API's type of requests.
+func With[C, T any](load func(C) (T, error), serve func(C, T) (any, error)) func(C) (any, error) {
+	return func(c C) (any, error) {
+		loaded, err := load(c)
+		if err != nil {
+			return nil, err
+		}
+		return serve(c, loaded)
+	}
+}
+
 // HostOf returns the host by which a client on this machine reaches a listener.
 func HostOf(a netip.AddrPort) string {
 	host := a.Addr().Unmap().String()

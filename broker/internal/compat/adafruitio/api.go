@@ -16,6 +16,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/rate"
@@ -50,18 +51,18 @@ var routes = pathmux.New("/api/v2/*/", map[string]route{
 	"GET feeds/*/data":        {reads, listData},
 	"POST feeds/*/data":       {writes, withBody("datum", postValue)},
 	"POST feeds/*/data/batch": {writes, withBody("data", postBatch)},
-	"GET feeds/*/data/chart":  {reads, getChart},
+	"GET feeds/*/data/chart":  {reads, compat.With((*call).chartParameters, getChart)},
 	"GET feeds/*/data/retain": {reads, getRetained},
 	"GET feeds/*/data/*":      {reads, getValue},
-	"PUT feeds/*/data/*":      {edits, updateValue},
-	"DELETE feeds/*/data/*":   {edits, deleteValue},
+	"PUT feeds/*/data/*":      {edits, compat.With((*call).id, updateValue)},
+	"DELETE feeds/*/data/*":   {edits, compat.With((*call).id, deleteValue)},
 
 	"GET groups":           {0, listGroups},
 	"POST groups":          {0, withBody("group", createGroup)},
 	"GET groups/*":         {reads, getGroup},
 	"PUT groups/*":         {edits, updateGroup},
-	"DELETE groups/*":      {edits, deleteGroup},
-	"GET groups/*/feeds":   {reads, listMembers},
+	"DELETE groups/*":      {edits, compat.With((*call).namedGroup, deleteGroup)},
+	"GET groups/*/feeds":   {reads, compat.With((*call).namedGroup, listMembers)},
 	"POST groups/*/feeds":  {writes, withBody("feed", createFeed)},
 	"POST groups/*/add":    {writes, changeMember(true)},
 	"POST groups/*/remove": {writes, changeMember(false)},

@@ -77,11 +77,7 @@ func (c *call) chartParameters() (p chartParameters, _ error) {
 	return p, nil
 }
 
-func getChart(c *call) (any, error) {
-	p, err := c.chartParameters()
-	if err != nil {
-		return nil, err
-	}
+func getChart(c *call, p chartParameters) (any, error) {
 	s, err := c.History.Get(c.ctx, c.topic)
 	if err != nil {
 		return nil, err

@@ -91,11 +91,7 @@ func getRetained(c *call) (any, error) {
 }
 
 // updateValue keeps the parts of a point that the request leaves out.
-func updateValue(c *call) (any, error) {
-	id, err := c.id()
-	if err != nil {
-		return nil, err
-	}
+func updateValue(c *call, id history.ID) (any, error) {
 	before, err := c.History.Point(c.ctx, c.topic, id)
 	at := locationIn(before)
 	v := sentValue{Value: new(text(before.Value)), sentLocation: sentLocation{text(at.Lat), text(at.Lon), text(at.Ele)}}
@@ -113,11 +109,7 @@ func updateValue(c *call) (any, error) {
 	return c.datumOf(c.key, after), c.History.Replace(c.ctx, c.topic, after)
 }
 
-func deleteValue(c *call) (any, error) {
-	id, err := c.id()
-	if err != nil {
-		return nil, err
-	}
+func deleteValue(c *call, id history.ID) (any, error) {
 	p, err := c.History.Remove(c.ctx, c.topic, id)
 	return c.datumOf(c.key, p), err
 }

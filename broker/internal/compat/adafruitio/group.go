@@ -167,13 +167,12 @@ func (c *call) group(key string) (g *group, err error) {
 	return g, registry.IgnoreAbsence(err)
 }
 
+// namedGroup returns the group in the path.
+func (c *call) namedGroup() (*group, error) { return c.group(c.key) }
+
 func getGroup(c *call) (any, error) { return c.group(c.key) }
 
-func listMembers(c *call) (any, error) {
-	g, err := c.group(c.key)
-	if err != nil {
-		return nil, err
-	}
+func listMembers(_ *call, g *group) (any, error) {
 	return g.Feeds, nil
 }
 
@@ -221,12 +220,9 @@ func updateGroup(c *call) (any, error) {
 }
 
 // deleteGroup deletes a group with its own feeds. Those that were added to it stay.
-func deleteGroup(c *call) (any, error) {
-	g, err := c.group(c.key)
-	if err != nil {
-		return nil, err
-	}
+func deleteGroup(c *call, g *group) (any, error) {
 	for _, f := range g.Feeds {
+		var err error
 		if nameIn(c.key, f.Key) == f.Key {
 			_, err = c.setMember(f.Key, false)
 		} else if err = c.mayWrite(c.seriesOf(f.Key)); err == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/devicepolicy"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/awsiot/sigv4"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/jsondoc"
@@ -60,12 +61,12 @@ var handlers = map[string]map[string]func(*call) (any, error){
 		"CreateKeysAndCertificate": createKeys, "CreateCertificateFromCsr": deviceapi.WithBody(createFromRequest),
 		"RegisterCertificate": deviceapi.WithBody(registerCertificate), "RegisterCertificateWithoutCA": deviceapi.WithBody(registerCertificate),
 		"DescribeCertificate": describeCertificate, "UpdateCertificate": updateCertificate, "DeleteCertificate": deleteCertificate,
-		"ListCertificates": listCertificates, "AttachThingPrincipal": attachPrincipal, "DetachThingPrincipal": detachPrincipal,
+		"ListCertificates": listCertificates, "AttachThingPrincipal": compat.With((*call).principal, attachPrincipal), "DetachThingPrincipal": compat.With((*call).principal, detachPrincipal),
 		"ListThingPrincipals": listPrincipals("principals", ""), "ListThingPrincipalsV2": listPrincipals("thingPrincipalObjects", "principal"),
 		"ListPrincipalThings": listThingsOfPrincipal("things", ""), "ListPrincipalThingsV2": listThingsOfPrincipal("principalThingObjects", "thingName"),
 
-		"CreatePolicy": createPolicy, "GetPolicy": withPolicy(getPolicy), "DeletePolicy": deletePolicy, "ListPolicies": listPolicies,
-		"CreatePolicyVersion": createRevision, "GetPolicyVersion": withPolicy(getPolicy), "DeletePolicyVersion": deleteRevision,
+		"CreatePolicy": compat.With((*call).decodePolicy, createPolicy), "GetPolicy": withPolicy(getPolicy), "DeletePolicy": deletePolicy, "ListPolicies": listPolicies,
+		"CreatePolicyVersion": compat.With((*call).decodePolicy, createRevision), "GetPolicyVersion": withPolicy(getPolicy), "DeletePolicyVersion": deleteRevision,
 		"ListPolicyVersions": withPolicy(listRevisions), "SetDefaultPolicyVersion": setCurrentRevision, "AttachPolicy": changeAttachment(true),
 		"DetachPolicy": changeAttachment(false), "AttachPrincipalPolicy": changeAttachment(true), "DetachPrincipalPolicy": changeAttachment(false),
 		"ListAttachedPolicies": listAttachedPolicies, "ListPrincipalPolicies": listAttachedPolicies, "ListTargetsForPolicy": listTargets,
@@ -213,13 +214,7 @@ func (r *call) Decode(into any) error {
 // withStored returns an adapter for the operations on the object that the path names in a table.
 func withStored[T any](table func(*call) *document.Table[T]) func(func(*call, *T) (any, error)) func(*call) (any, error) {
 	return func(serve func(*call, *T) (any, error)) func(*call) (any, error) {
-		return func(r *call) (any, error) {
-			stored, err := table(r).Get(r.ctx, r.args[0])
-			if err != nil {
-				return nil, err
-			}
-			return serve(r, stored)
-		}
+		return compat.With(func(r *call) (*T, error) { return table(r).Get(r.ctx, r.args[0]) }, serve)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet/registry"
@@ -169,19 +170,11 @@ func (r *call) principal() (string, error) {
 	return id, err
 }
 
-func attachPrincipal(r *call) (any, error) {
-	id, err := r.principal()
-	if err != nil {
-		return nil, err
-	}
+func attachPrincipal(r *call, id string) (any, error) {
 	return nil, r.registry.Attach(r.ctx, r.args[0], id, r.query.Get("thingPrincipalType") == exclusiveThing)
 }
 
-func detachPrincipal(r *call) (any, error) {
-	id, err := r.principal()
-	if err != nil {
-		return nil, err
-	}
+func detachPrincipal(r *call, id string) (any, error) {
 	return nil, r.registry.Detach(r.ctx, r.args[0], id)
 }
 
@@ -215,15 +208,11 @@ func listPrincipals(list, field string) func(*call) (any, error) {
 
 // listThingsOfPrincipal returns an operation that lists the things of the request's certificate. Field is for attachment.
 func listThingsOfPrincipal(list, field string) func(*call) (any, error) {
-	return func(r *call) (any, error) {
-		id, err := r.principal()
-		if err != nil {
-			return nil, err
-		}
+	return compat.With((*call).principal, func(r *call, id string) (any, error) {
 		c, err := r.certificate(id)
 		if err != nil {
 			return nil, err
 		}
 		return pageOfNames(r, list, c.Devices, func(name string) any { return r.attachment(c, field, name) })
-	}
+	})
 }

@@ -30,14 +30,10 @@ func (r *call) decodePolicy() (in policyRequest, err error) {
 	return in, err
 }
 
-func createPolicy(r *call) (any, error) {
-	in, err := r.decodePolicy()
-	if err != nil {
-		return nil, err
-	}
+func createPolicy(r *call, in policyRequest) (any, error) {
 	p := registry.Policy{Name: r.args[0], Meta: in.Tags.meta()}
 	number := p.Add(in.statements, in.Document)
-	_, err = r.registry.Policies.Create(r.ctx, p.Name, p)
+	_, err := r.registry.Policies.Create(r.ctx, p.Name, p)
 	return fields{"policyName": p.Name, "policyArn": r.arn(kindPolicy, p.Name), "policyDocument": in.Document, "policyVersionId": strconv.Itoa(number)}, err
 }
 
@@ -89,11 +85,7 @@ func listPolicies(r *call) (any, error) {
 
 var errTooManyVersions = &exception{"VersionsLimitExceededException", http.StatusConflict, invalid("there are %d versions already: delete one first", registry.MaxRevisions)}
 
-func createRevision(r *call) (any, error) {
-	in, err := r.decodePolicy()
-	if err != nil {
-		return nil, err
-	}
+func createRevision(r *call, in policyRequest) (any, error) {
 	p, err := r.registry.Policies.Update(r.ctx, r.args[0], func(p *registry.Policy) error {
 		if len(p.Revisions) == registry.MaxRevisions {
 			return errTooManyVersions

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -313,11 +314,7 @@ func showUserRules(role entry[object.RoleSpec]) *userRules {
 	return nil
 }
 
-func listUserRules(r *request) (any, error) {
-	roles, err := loadAll[object.RoleSpec](r, object.KindRole, management.Monitoring)
-	if err != nil {
-		return nil, err
-	}
+func listUserRules(r *request, roles iter.Seq[entry[object.RoleSpec]]) (any, error) {
 	return pageOf(r, management.Map(roles, showUserRules), func(u *userRules) bool {
 		return u != nil && strings.Contains(u.User, r.query.Get("like_username"))
 	})

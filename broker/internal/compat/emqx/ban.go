@@ -1,6 +1,7 @@
 package emqx
 
 import (
+	"iter"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
@@ -44,11 +45,7 @@ func showBan(e entry[object.BanSpec]) fields {
 
 func isShown(f fields) bool { return f != nil }
 
-func listBans(r *request) (any, error) {
-	all, err := loadAll[object.BanSpec](r, object.KindBan, management.Monitoring)
-	if err != nil {
-		return nil, err
-	}
+func listBans(r *request, all iter.Seq[entry[object.BanSpec]]) (any, error) {
 	return pageOf(r, management.Map(all, showBan), isShown)
 }
 

@@ -1,6 +1,7 @@
 package emqx
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -58,11 +59,7 @@ func showClient(l management.LocatedSession) fields {
 	return f
 }
 
-func listClients(r *request) (any, error) {
-	sessions, err := r.sessions()
-	if err != nil {
-		return nil, err
-	}
+func listClients(r *request, sessions iter.Seq[client.Session]) (any, error) {
 	if ofConnection := []string{"ip_address", "node", "proto_ver"}; slices.ContainsFunc(ofConnection, r.query.Has) {
 		return pageOf(r, r.clients(sessions), func(f fields) bool {
 			return !slices.ContainsFunc(ofConnection, func(name string) bool { return !r.selects(name, fmt.Sprint(f[name])) })
@@ -139,11 +136,7 @@ func listSubscriptionsOf(r *request) (any, error) {
 	return subscriptionsOf(s), aboutClient(err)
 }
 
-func listSubscriptions(r *request) (any, error) {
-	sessions, err := r.sessions()
-	if err != nil {
-		return nil, err
-	}
+func listSubscriptions(r *request, sessions iter.Seq[client.Session]) (any, error) {
 	all := func(yield func(subscription) bool) {
 		for s := range sessions {
 			if slices.ContainsFunc(subscriptionsOf(s), func(one subscription) bool { return !yield(one) }) {
@@ -175,8 +168,6 @@ func getNode(r *request) (any, error) {
 	all, err := r.nodes()
 	if i := slices.IndexFunc(all, func(f fields) bool { return f["node"] == r.args[0] }); i >= 0 {
 		return all[i], nil
-	} else if err == nil {
-		err = missing("running node", r.args[0])
 	}
-	return nil, err
+	return nil, cmp.Or(err, missing("running node", r.args[0]))
 }

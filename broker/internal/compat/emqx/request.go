@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/management"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
@@ -166,6 +167,11 @@ func loadAll[T any](r *request, kind object.Kind, needed management.Tag) (iter.S
 	}
 	l, err := r.service.Objects(r.caller, management.Query{VirtualHost: r.key(kind, "").VirtualHost, Kind: kind})
 	return management.Map(l.Items, entryOf[T]), err
+}
+
+// withAll returns an operation on the objects of a kind, for a caller with the tag Monitoring.
+func withAll[T any](kind object.Kind, serve func(*request, iter.Seq[entry[T]]) (any, error)) func(*request) (any, error) {
+	return compat.With(func(r *request) (iter.Seq[entry[T]], error) { return loadAll[T](r, kind, management.Monitoring) }, serve)
 }
 
 // put returns the change that stores the entry.

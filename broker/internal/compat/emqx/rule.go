@@ -74,11 +74,7 @@ var eventKinds = map[string]object.EventKind{
 	"session_subscribed": object.EventSubscribed, "session_unsubscribed": object.EventUnsubscribed,
 }
 
-func listRules(r *request) (any, error) {
-	all, err := r.rules()
-	if err != nil {
-		return nil, err
-	}
+func listRules(r *request, all iter.Seq[rule]) (any, error) {
 	return pageOf(r, management.Map(all, func(e rule) fields {
 		if !isRule(e) || !r.selects("enable", strconv.FormatBool(!e.spec.Disabled)) || !strings.Contains(e.Name, r.query.Get("like_id")) {
 			return nil
@@ -185,11 +181,7 @@ func updateRule(r *request) (any, error) {
 	return r.store(e, &in)
 }
 
-func deleteRule(r *request) (any, error) {
-	e, err := r.rule()
-	if err != nil {
-		return nil, err
-	}
+func deleteRule(r *request, e rule) (any, error) {
 	return nil, r.apply(deletion(e.Key))
 }
 

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -35,11 +36,7 @@ func showTrace(e entry[object.TraceSpec]) fields {
 	return f
 }
 
-func listTraces(r *request) (any, error) {
-	all, err := loadAll[object.TraceSpec](r, object.KindTrace, management.Monitoring)
-	if err != nil {
-		return nil, err
-	}
+func listTraces(_ *request, all iter.Seq[entry[object.TraceSpec]]) (any, error) {
 	return slices.AppendSeq([]fields{}, management.Map(all, showTrace)), nil
 }
 

@@ -78,11 +78,7 @@ func showUser(a account) fields {
 	return fields{"user_id": a.Name, "is_superuser": a.isSuperuser()}
 }
 
-func listUsers(r *request) (any, error) {
-	all, err := r.accounts()
-	if err != nil {
-		return nil, err
-	}
+func listUsers(r *request, all iter.Seq[account]) (any, error) {
 	return pageOf(r, management.Map(all, showUser), func(f fields) bool {
 		return f != nil && strings.Contains(f["user_id"].(string), r.query.Get("like_user_id")) && r.selects("is_superuser", strconv.FormatBool(f["is_superuser"] == true))
 	})
@@ -139,11 +135,7 @@ func updateUser(r *request) (any, error) {
 	return showUser(a), r.apply(changes...)
 }
 
-func deleteUser(r *request) (any, error) {
-	a, err := r.user()
-	if err != nil {
-		return nil, err
-	}
+func deleteUser(r *request, a account) (any, error) {
 	return nil, r.apply(deletion(a.Key))
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -334,11 +335,7 @@ func (r *request) renewCopies(p part, changed rule) (changes []object.Change, er
 	return changes, nil
 }
 
-func (p part) list(r *request) (any, error) {
-	all, err := r.rules()
-	if err != nil {
-		return nil, err
-	}
+func (p part) list(r *request, all iter.Seq[rule]) (any, error) {
 	shown := []any{}
 	for e := range all {
 		if p.isKeptBy(e) {

@@ -15,6 +15,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/pathmux"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/broker/internal/compat"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/fleet"
@@ -67,9 +68,9 @@ var routes = pathmux.New("/api/v0002/", map[string]route{
 
 	"GET mgmt/requests":                    {http.StatusOK, listRequests, false},
 	"POST mgmt/requests":                   {http.StatusAccepted, deviceapi.WithBody(createRequest), false},
-	"GET mgmt/requests/*":                  {http.StatusOK, getRequest, false},
+	"GET mgmt/requests/*":                  {http.StatusOK, compat.With((*call).job, (*call).showRequest), false},
 	"DELETE mgmt/requests/*":               {http.StatusNoContent, deleteRequest, false},
-	"GET mgmt/requests/*/deviceStatus":     {http.StatusOK, listOutcomes, false},
+	"GET mgmt/requests/*/deviceStatus":     {http.StatusOK, compat.With((*call).job, listOutcomes), false},
 	"GET mgmt/requests/*/deviceStatus/*/*": {http.StatusOK, getOutcome, false},
 })
 

@@ -128,13 +128,8 @@ func createRequest(c *call, in newRequest) (any, error) {
 	return map[string]string{"reqId": j.ID}, err
 }
 
-func getRequest(c *call) (any, error) {
-	j, err := c.Fleet.Jobs.Table.Get(c.ctx, c.args[0])
-	if err != nil {
-		return nil, err
-	}
-	return c.showRequest(j)
-}
+// job returns the management request in the path.
+func (c *call) job() (*job.Job, error) { return c.Fleet.Jobs.Table.Get(c.ctx, c.args[0]) }
 
 func deleteRequest(c *call) (any, error) {
 	const force = true
@@ -149,10 +144,7 @@ func showOutcome(e *job.Execution) (any, error) {
 	}{deviceNamed(e.Device), progressOf(e.Status.IsPending(), e.Status != job.Succeeded), e.Details["message"]}, nil
 }
 
-func listOutcomes(c *call) (any, error) {
-	if _, err := c.Fleet.Jobs.Table.Get(c.ctx, c.args[0]); err != nil {
-		return nil, err
-	}
+func listOutcomes(c *call, _ *job.Job) (any, error) {
 	all := func(ctx context.Context, after string) iter.Seq2[*job.Execution, error] {
 		return c.Fleet.Jobs.OfJob(ctx, c.args[0], "", after)
 	}

@@ -97,10 +97,6 @@ func (a *API) bind(r *request) error {
 	return nil
 }
 
-func (a *API) unbind(r *request) error {
-	b, err := a.findBinding(r)
-	if err != nil {
-		return err
-	}
+func (a *API) unbind(r *request, b client.Binding) error {
 	return r.done(a.service.Unbind(r.Context(), r.caller, b.VirtualHost, b.BindingSpec))
 }

@@ -109,11 +109,7 @@ func (a *API) findConnection(r *request) (client.Connection, error) {
 // reasonHeader has the text that the client of a closed connection gets.
 const reasonHeader = "X-Reason"
 
-func (a *API) closeConnection(r *request) error {
-	c, err := a.findConnection(r)
-	if err != nil {
-		return err
-	}
+func (a *API) closeConnection(r *request, c client.Connection) error {
 	return r.done(a.service.CloseConnection(r.Context(), r.caller, c.ID, r.Header.Get(reasonHeader)))
 }
 

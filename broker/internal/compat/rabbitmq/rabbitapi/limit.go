@@ -46,6 +46,8 @@ func valueOf[T any](r *request, none T) (T, error) {
 	return *body.Value, nil
 }
 
+func limitValue(r *request) (integer, error) { return valueOf(r, unlimited) }
+
 // limitedHosts returns the virtual hosts of the path that have limits.
 func (c *catalogue) limitedHosts(r *request) ([]client.VirtualHost, error) {
 	all, err := hosts(c.service, r)
@@ -56,11 +58,7 @@ func hostLimitsOf(v client.VirtualHost) fields {
 	return fields{"vhost": v.Name, "value": definitions.HostLimits(v.Spec)}
 }
 
-func (c *catalogue) setHostLimit(r *request) error {
-	value, err := valueOf(r, unlimited)
-	if err != nil {
-		return err
-	}
+func (c *catalogue) setHostLimit(r *request, value integer) error {
 	return r.done(c.storeHostLimits(r, map[string]integer{r.path["name"]: value}))
 }
 
@@ -91,12 +89,8 @@ func (c *catalogue) userLimits(r *request) (all []fields, err error) {
 	return all, err
 }
 
-func (c *catalogue) setUserLimit(r *request) error {
-	value, err := valueOf(r, unlimited)
-	if err != nil {
-		return err
-	}
-	err = editExisting(c, r, userKey(r.path["user"]), func(spec *object.UserSpec) error {
+func (c *catalogue) setUserLimit(r *request, value integer) error {
+	err := editExisting(c, r, userKey(r.path["user"]), func(spec *object.UserSpec) error {
 		keepPassword(spec)
 		return limitUser(spec, r.path["name"], value)
 	})
@@ -143,11 +137,7 @@ func (c *catalogue) getParameter(r *request) error {
 }
 
 // setParameter replaces all limits of a virtual host; a DELETE leaves none.
-func (c *catalogue) setParameter(r *request) error {
-	before, err := c.limitedHosts(r)
-	if err != nil {
-		return err
-	}
+func (c *catalogue) setParameter(r *request, before []client.VirtualHost) error {
 	given, err := valueOf(r, map[string]integer{})
 	if err != nil {
 		return err

@@ -30,11 +30,7 @@ func (a *API) linkFields(l client.Link, p client.LinkProgress) fields {
 func (a *API) shovels(r *request) ([]client.Link, error) { return a.links(r, definitions.Shovel) }
 
 // getShovel responds with the fields of a shovel's parameter, as RabbitMQ 4.2 does, and with its status. It has no secrets.
-func (a *API) getShovel(r *request) error {
-	all, err := a.shovels(r)
-	if err != nil {
-		return err
-	}
+func (a *API) getShovel(r *request, all []client.Link) error {
 	l, err := find(slices.Values(all), func(l client.Link) bool { return l.Name == r.path["name"] })
 	if err != nil {
 		return err

@@ -82,24 +82,12 @@ func wholeList[S, T any](r *request, list source[S], q management.Query, convert
 
 // listOf returns a handler that responds with the items that fetch returns.
 func listOf[S, T any](fetch func(*request) ([]S, error), convert func(S) T) handler {
-	return func(r *request) error {
-		items, err := fetch(r)
-		if err != nil {
-			return err
-		}
-		return serveList(r, management.Map(slices.Values(items), convert))
-	}
+	return with(fetch, func(r *request, items []S) error { return serveList(r, management.Map(slices.Values(items), convert)) })
 }
 
 // itemOf is listOf for one item.
 func itemOf[S, T any](fetch func(*request) (S, error), convert func(S) T) handler {
-	return func(r *request) error {
-		item, err := fetch(r)
-		if err != nil {
-			return err
-		}
-		return r.reply(convert(item))
-	}
+	return with(fetch, func(r *request, item S) error { return r.reply(convert(item)) })
 }
 
 // unchanged is the conversion of items that have the form of the response already.

@@ -78,13 +78,7 @@ func (p linkParameters) find(r *request) (link, error) {
 	return l, err
 }
 
-func (p linkParameters) get(r *request) error {
-	l, err := p.find(r)
-	if err != nil {
-		return err
-	}
-	return r.reply(linkParameterOf(r, l))
-}
+func replyWithLink(r *request, l link) error { return r.reply(linkParameterOf(r, l)) }
 
 // linkValue returns the body's field "value", if the caller may change the links in the path's virtual host.
 func (c *catalogue) linkValue(r *request) (json.RawMessage, error) {
@@ -104,11 +98,7 @@ func (c *catalogue) linkValue(r *request) (json.RawMessage, error) {
 }
 
 // put replaces a link, which stays paused and in its sets. The header Warning names the keys without effect.
-func (p linkParameters) put(r *request) error {
-	value, err := p.linkValue(r)
-	if err != nil {
-		return err
-	}
+func (p linkParameters) put(r *request, value json.RawMessage) error {
 	k := linkKey(r)
 	spec, warnings, err := definitions.LinkOf(p.component, k.VirtualHost, value)
 	if err != nil {
@@ -176,23 +166,15 @@ func (p linkParameters) delete(r *request) error {
 	return p.remove(r, linkKey(r))
 }
 
-func (c *catalogue) getUpstreamSet(r *request) error {
+func (c *catalogue) findUpstreamSet(r *request) (fields, error) {
 	all, err := c.parameters(r)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	set, err := find(slices.Values(all), func(p fields) bool { return p["component"] == definitions.UpstreamSet && p["name"] == r.path["name"] })
-	if err != nil {
-		return err
-	}
-	return r.reply(set)
+	return find(slices.Values(all), func(p fields) bool { return p["component"] == definitions.UpstreamSet && p["name"] == r.path["name"] })
 }
 
-func (c *catalogue) putUpstreamSet(r *request) error {
-	value, err := c.linkValue(r)
-	if err != nil {
-		return err
-	}
+func (c *catalogue) putUpstreamSet(r *request, value json.RawMessage) error {
 	members, err := definitions.MembersOf(r.path["name"], value)
 	if err != nil {
 		return badRequest("%s %q: %v", definitions.UpstreamSet, r.path["name"], err)

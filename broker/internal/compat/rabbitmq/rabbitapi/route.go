@@ -14,6 +14,17 @@ import (
 
 type handler func(*request) error
 
+// with returns a handler that fetches what a request is about, and passes that to a function.
+func with[T any](fetch func(*request) (T, error), serve func(*request, T) error) handler {
+	return func(r *request) error {
+		fetched, err := fetch(r)
+		if err != nil {
+			return err
+		}
+		return serve(r, fetched)
+	}
+}
+
 // A route is a path below /api with a handler for each of its methods.
 type route struct {
 	path                   string // {name} matches a segment, which becomes a value of request.path
@@ -70,11 +81,11 @@ func (a *API) table() []route {
 		{path: "vhosts/{vhost}/channels", get: a.listChannels},
 		{path: "vhost-limits", get: listOf(c.limitedHosts, hostLimitsOf)},
 		{path: "vhost-limits/{vhost}", get: listOf(c.limitedHosts, hostLimitsOf)},
-		{path: "vhost-limits/{vhost}/{name}", put: c.setHostLimit, delete: c.setHostLimit},
+		{path: "vhost-limits/{vhost}/{name}", put: with(limitValue, c.setHostLimit), delete: with(limitValue, c.setHostLimit)},
 
 		{path: "connections", get: a.listConnections},
 		{path: "connections/username/{user}", get: a.listConnections, delete: a.closeConnectionsOfUser},
-		{path: "connections/{connection}", get: itemOf(a.findConnection, a.connectionOf), delete: a.closeConnection},
+		{path: "connections/{connection}", get: itemOf(a.findConnection, a.connectionOf), delete: with(a.findConnection, a.closeConnection)},
 		{path: "connections/{connection}/channels", get: a.listChannels},
 		{path: "channels", get: a.listChannels},
 		{path: "channels/{name}", get: a.getChannel},
@@ -101,8 +112,8 @@ func (a *API) table() []route {
 		{path: "bindings/{vhost}", get: bindings},
 		{path: "bindings/{vhost}/e/{source}/q/{queue}", get: bindings, post: a.bind},
 		{path: "bindings/{vhost}/e/{source}/e/{exchange}", get: bindings, post: a.bind},
-		{path: "bindings/{vhost}/e/{source}/q/{queue}/{key}", get: itemOf(a.findBinding, bindingOf), delete: a.unbind},
-		{path: "bindings/{vhost}/e/{source}/e/{exchange}/{key}", get: itemOf(a.findBinding, bindingOf), delete: a.unbind},
+		{path: "bindings/{vhost}/e/{source}/q/{queue}/{key}", get: itemOf(a.findBinding, bindingOf), delete: with(a.findBinding, a.unbind)},
+		{path: "bindings/{vhost}/e/{source}/e/{exchange}/{key}", get: itemOf(a.findBinding, bindingOf), delete: with(a.findBinding, a.unbind)},
 
 		{path: "users", get: users.list},
 		{path: "users/without-permissions", get: listOf(c.usersWithoutPermissions, userOf)},
@@ -112,7 +123,7 @@ func (a *API) table() []route {
 		{path: "users/{user}/topic-permissions", get: listOf(c.topicPermissions, unchanged)},
 		{path: "user-limits", get: listOf(c.userLimits, unchanged)},
 		{path: "user-limits/{user}", get: listOf(c.userLimits, unchanged)},
-		{path: "user-limits/{user}/{name}", put: c.setUserLimit, delete: c.setUserLimit},
+		{path: "user-limits/{user}/{name}", put: with(limitValue, c.setUserLimit), delete: with(limitValue, c.setUserLimit)},
 		{path: "permissions", get: listOf(c.permissions, permissionOf)},
 		{path: "permissions/{vhost}/{user}", get: c.getPermission, put: c.putPermission, delete: c.deletePermission},
 		{path: "topic-permissions", get: listOf(c.topicPermissions, unchanged)},
@@ -129,17 +140,17 @@ func (a *API) table() []route {
 		{path: "parameters", get: listOf(c.parameters, unchanged)},
 		{path: "parameters/{component}", get: listOf(c.parameters, unchanged)},
 		{path: "parameters/{component}/{vhost}", get: listOf(c.parameters, unchanged)},
-		{path: "parameters/vhost-limits/{vhost}/limits", get: c.getParameter, put: c.setParameter, delete: c.setParameter},
-		{path: "parameters/shovel/{vhost}/{name}", get: shovels.get, put: shovels.put, delete: shovels.delete},
-		{path: "parameters/federation-upstream/{vhost}/{name}", get: upstreams.get, put: upstreams.put, delete: upstreams.delete},
-		{path: "parameters/federation-upstream-set/{vhost}/{name}", get: c.getUpstreamSet, put: c.putUpstreamSet, delete: c.deleteUpstreamSet},
+		{path: "parameters/vhost-limits/{vhost}/limits", get: c.getParameter, put: with(c.limitedHosts, c.setParameter), delete: with(c.limitedHosts, c.setParameter)},
+		{path: "parameters/shovel/{vhost}/{name}", get: with(shovels.find, replyWithLink), put: with(c.linkValue, shovels.put), delete: shovels.delete},
+		{path: "parameters/federation-upstream/{vhost}/{name}", get: with(upstreams.find, replyWithLink), put: with(c.linkValue, upstreams.put), delete: upstreams.delete},
+		{path: "parameters/federation-upstream-set/{vhost}/{name}", get: itemOf(c.findUpstreamSet, unchanged), put: with(c.linkValue, c.putUpstreamSet), delete: c.deleteUpstreamSet},
 		{path: "parameters/{component}/{vhost}/{name}", get: notFound, put: refuseParameter, delete: notFound},
 		{path: "global-parameters", get: globals.list},
 		{path: "global-parameters/{name}", get: globals.get, put: c.putGlobalParameter, delete: globals.delete},
 
 		{path: "shovels", get: listOf(a.shovels, a.shovelOf)},
 		{path: "shovels/{vhost}", get: listOf(a.shovels, a.shovelOf)},
-		{path: "shovels/vhost/{vhost}/{name}", get: a.getShovel, delete: shovels.deleteShovel},
+		{path: "shovels/vhost/{vhost}/{name}", get: with(a.shovels, a.getShovel), delete: shovels.deleteShovel},
 		{path: "shovels/vhost/{vhost}/{name}/restart", delete: shovels.restartShovel},
 		{path: "federation-links", get: listOf(a.federationLinks, unchanged)},
 		{path: "federation-links/{vhost}", get: listOf(a.federationLinks, unchanged)},
