@@ -141,22 +141,16 @@ func (a account) feedOf(s history.Series) feed {
 	return f
 }
 
-// feeds yields the user's feeds. An error ends it.
-func (a account) feeds() iter.Seq2[feed, error] {
-	return func(yield func(feed, error) bool) {
-		for s, err := range a.History.All(a.ctx, a.seriesOf(""), "") {
-			if !yield(a.feedOf(s), err) {
-				return
-			}
-		}
-	}
+// series yields the series of the user's feeds. An error ends it.
+func (a account) series() iter.Seq2[history.Series, error] {
+	return a.History.All(a.ctx, a.seriesOf(""), "")
 }
 
 // feedsWhere returns the feeds that the peer may read, and for which a function is true.
 func (c *call) feedsWhere(wanted func(feed) bool) ([]feed, error) {
 	all := []feed{}
-	for f, err := range c.feeds() {
-		if err == nil && wanted(f) && c.mayRead(c.seriesOf(f.Key)) == nil {
+	for s, err := range c.series() {
+		if f := c.feedOf(s); err == nil && wanted(f) && c.mayRead(c.seriesOf(f.Key)) == nil {
 			all, err = append(all, f), c.reserve(f)
 		}
 		if err != nil {

@@ -106,11 +106,11 @@ func (a account) storeInGroup(group string, values sentValues) (out []datum, err
 // lastOfGroup returns the last values of a group's feeds, as far as one message has room for them.
 func (a account) lastOfGroup(group string) (groupMessage, error) {
 	last, bytes := groupMessage{Feeds: make(map[string]string)}, 0
-	for f, err := range a.feeds() {
+	for s, err := range a.series() {
 		if err != nil {
 			return last, err
 		}
-		if f.LastValue != nil && slices.Contains(f.groups, group) && a.mayRead(a.seriesOf(f.Key)) == nil {
+		if f := a.feedOf(s); f.LastValue != nil && slices.Contains(f.groups, group) && a.mayRead(a.seriesOf(f.Key)) == nil {
 			if bytes += len(f.Key) + len(*f.LastValue); bytes > history.MaxAppendBytes {
 				return last, registry.Invalid("the last values of group %q have more than %d bytes: get them feed by feed", group, history.MaxAppendBytes)
 			}

@@ -66,7 +66,7 @@ func (d *Dialect) checkOwner(a account) error {
 
 // isEmpty reports whether the account has neither feeds nor groups.
 func (a account) isEmpty() (bool, error) {
-	for _, err := range a.feeds() {
+	for _, err := range a.series() {
 		return false, err
 	}
 	for _, err := range a.groupDocuments().In(a.ctx, a.groupIndex(), "") {

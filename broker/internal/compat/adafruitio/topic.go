@@ -3,6 +3,7 @@ package adafruitio
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/deviceapi"
@@ -68,12 +69,8 @@ func (p place) canonical() string { return p.user + "/" + p.kind + "/" + p.key }
 
 // formatOf returns the format with a suffix.
 func formatOf(suffix string) (_ format, ok bool) {
-	for f, known := range suffixes {
-		if suffix == known {
-			return format(f), true
-		}
-	}
-	return bare, false
+	n := slices.Index(suffixes[:], suffix)
+	return format(max(n, 0)), n >= 0
 }
 
 // Inbound implements dialect.Publishing.

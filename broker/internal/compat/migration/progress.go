@@ -93,8 +93,10 @@ func combine(from side, a activity, links []client.Link, present inventory, at t
 }
 
 // total returns how many messages the links have yet to move.
-func (o observation) total() (n int) {
-	for _, d := range o.backlog {
+func (o observation) total() int { return sum(o.backlog) }
+
+func sum(depths map[object.Key]depth) (n int) {
+	for _, d := range depths {
 		n += d.ready + d.unacked
 	}
 	return n
@@ -109,11 +111,7 @@ func (o observation) String() string {
 	case len(o.links) == 0 && o.messages == nil:
 		return text + o.remark
 	case len(o.links) == 0:
-		waiting := 0
-		for _, d := range o.messages {
-			waiting += d.ready + d.unacked
-		}
-		return fmt.Sprintf("%s, %s%s", text, amount(waiting, "queued message"), o.remark)
+		return fmt.Sprintf("%s, %s%s", text, amount(sum(o.messages), "queued message"), o.remark)
 	}
 	text += fmt.Sprintf(", %s to move, %.0f a second%s", amount(o.total(), "message"), o.rate, o.remark)
 	if len(o.troubles) > 0 {
