@@ -147,11 +147,8 @@ func (e FleetEditor) ChangeCredential(ctx context.Context, id string, change cli
 
 // AttachCredential gives a device a credential. Only a certificate can be shared.
 func (e FleetEditor) AttachCredential(ctx context.Context, id, device string, shared bool) error {
-	if err := e.fleet.Registry.Attach(ctx, device, id, !shared); err != nil {
-		return err
-	}
-	e.record("credential attached", id, "device", device)
-	return nil
+	err := e.fleet.Registry.Attach(ctx, device, id, !shared)
+	return e.recordUnless(err, "credential attached", id, "device", device)
 }
 
 // DetachCredential is the reverse of AttachCredential. The credential stays active.
@@ -162,11 +159,8 @@ func (e FleetEditor) DetachCredential(ctx context.Context, id, device string) er
 	if (noDevice != nil || !slices.Contains(d.Credentials, id)) && (noCredential != nil || !slices.Contains(c.Devices, device)) {
 		return cmp.Or(noDevice, noCredential, error(errcode.Errorf(errcode.NotFound, "device %q does not have credential %s", device, id)))
 	}
-	if err := r.Detach(ctx, device, id); err != nil {
-		return err
-	}
-	e.record("credential detached", id, "device", device)
-	return nil
+	err := r.Detach(ctx, device, id)
+	return e.recordUnless(err, "credential detached", id, "device", device)
 }
 
 // DeleteCredential deletes a credential. With force it first takes the credential from its devices.
@@ -186,9 +180,6 @@ func (e FleetEditor) DeleteCredential(ctx context.Context, id string, force bool
 			return err
 		}
 	}
-	if err := r.Credentials.Delete(ctx, id, nil); err != nil {
-		return err
-	}
-	e.record("credential deleted", id)
-	return nil
+	err = r.Credentials.Delete(ctx, id, nil)
+	return e.recordUnless(err, "credential deleted", id)
 }

@@ -107,11 +107,8 @@ func (e FleetEditor) DeleteDevice(ctx context.Context, name string, how client.D
 			return err
 		}
 	}
-	if err := r.DeleteDevice(ctx, name, how.Version); err != nil {
-		return err
-	}
-	e.record("device deleted", name)
-	return nil
+	err = r.DeleteDevice(ctx, name, how.Version)
+	return e.recordUnless(err, "device deleted", name)
 }
 
 func (e FleetEditor) takeCredential(ctx context.Context, device, id string) error {
@@ -166,9 +163,6 @@ func (e FleetEditor) DeleteGroup(ctx context.Context, name string) error {
 	if isDeclared, err := e.undeclare(ctx, object.KindDeviceGroup, name, object.DeleteIfUnused); isDeclared {
 		return err
 	}
-	if err := e.fleet.Registry.DeleteGroup(ctx, name, nil); err != nil {
-		return err
-	}
-	e.record("device group deleted", name)
-	return nil
+	err := e.fleet.Registry.DeleteGroup(ctx, name, nil)
+	return e.recordUnless(err, "device group deleted", name)
 }

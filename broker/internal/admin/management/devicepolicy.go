@@ -59,11 +59,8 @@ func (e FleetEditor) DeletePolicy(ctx context.Context, name string) error {
 	if isDeclared, err := e.undeclare(ctx, object.KindDevicePolicy, name, object.DeleteIfUnused); isDeclared {
 		return err
 	}
-	if err := e.fleet.Registry.Policies.Delete(ctx, name, nil); err != nil {
-		return err
-	}
-	e.record("device policy deleted", name)
-	return nil
+	err := e.fleet.Registry.Policies.Delete(ctx, name, nil)
+	return e.recordUnless(err, "device policy deleted", name)
 }
 
 func statementOf(s client.Statement) devicepolicy.Statement {

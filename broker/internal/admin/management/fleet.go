@@ -108,6 +108,14 @@ func (e FleetEditor) record(event, name string, details ...any) {
 	by.Change(event, append([]any{"vhost", e.fleet.Host.Name(), "name", name}, details...)...)
 }
 
+// recordUnless records a change unless it has failed, and returns its error.
+func (e FleetEditor) recordUnless(err error, event, name string, details ...any) error {
+	if err == nil {
+		e.record(event, name, details...)
+	}
+	return err
+}
+
 const (
 	defaultPageItems = 100
 	maxPageItems     = 500

@@ -60,11 +60,8 @@ func (e FleetEditor) PutSeries(ctx context.Context, name string, change client.R
 
 // DeleteSeries deletes a series with its points.
 func (e FleetEditor) DeleteSeries(ctx context.Context, name string) error {
-	if err := e.fleet.History.Delete(ctx, name); err != nil {
-		return err
-	}
-	e.record("series deleted", name)
-	return nil
+	err := e.fleet.History.Delete(ctx, name)
+	return e.recordUnless(err, "series deleted", name)
 }
 
 // Points returns a page of the points of a series.
@@ -120,11 +117,8 @@ func (e FleetEditor) ReplacePoint(ctx context.Context, name, id string, p client
 	if p.ID != "" && p.ID != id || !p.Time.IsZero() && !p.Time.Equal(at.Time()) {
 		return registry.Invalid("the id and the time of a point cannot change: delete it, and append another")
 	}
-	if err := e.fleet.History.Replace(ctx, name, history.Point{ID: at, Value: p.Value, Attributes: history.AttributesOf(p.Attributes)}); err != nil {
-		return err
-	}
-	e.record("point replaced", name, "id", id)
-	return nil
+	err = e.fleet.History.Replace(ctx, name, history.Point{ID: at, Value: p.Value, Attributes: history.AttributesOf(p.Attributes)})
+	return e.recordUnless(err, "point replaced", name, "id", id)
 }
 
 // DeletePoint deletes a point of a series.
@@ -133,11 +127,8 @@ func (e FleetEditor) DeletePoint(ctx context.Context, name, id string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := e.fleet.History.Remove(ctx, name, at); err != nil {
-		return err
-	}
-	e.record("point deleted", name, "id", id)
-	return nil
+	_, err = e.fleet.History.Remove(ctx, name, at)
+	return e.recordUnless(err, "point deleted", name, "id", id)
 }
 
 // Intervals sums up a range of a series.

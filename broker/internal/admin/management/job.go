@@ -70,28 +70,19 @@ func (e FleetEditor) CreateJob(ctx context.Context, name string, s client.JobSpe
 func (e FleetEditor) CancelJob(ctx context.Context, name string, c client.JobCancellation) error {
 	switch {
 	case c.Device == "":
-		if _, err := e.fleet.Jobs.Cancel(ctx, name, job.Cancellation{Comment: c.Comment, Force: c.Force}); err != nil {
-			return err
-		}
-		e.record("job canceled", name, "force", c.Force)
+		_, err := e.fleet.Jobs.Cancel(ctx, name, job.Cancellation{Comment: c.Comment, Force: c.Force})
+		return e.recordUnless(err, "job canceled", name, "force", c.Force)
 	case c.Comment != "":
 		return registry.Invalid("a comment is kept with a canceled job, and not with the execution of one device")
-	default:
-		if err := e.fleet.Jobs.CancelExecution(ctx, c.Device, name, c.Force, nil, nil); err != nil {
-			return err
-		}
-		e.record("execution canceled", name, "device", c.Device, "force", c.Force)
 	}
-	return nil
+	err := e.fleet.Jobs.CancelExecution(ctx, c.Device, name, c.Force, nil, nil)
+	return e.recordUnless(err, "execution canceled", name, "device", c.Device, "force", c.Force)
 }
 
 // DeleteJob deletes a job with its executions. A job in progress needs force.
 func (e FleetEditor) DeleteJob(ctx context.Context, name string, force bool) error {
-	if err := e.fleet.Jobs.Delete(ctx, name, force); err != nil {
-		return err
-	}
-	e.record("job deleted", name)
-	return nil
+	err := e.fleet.Jobs.Delete(ctx, name, force)
+	return e.recordUnless(err, "job deleted", name)
 }
 
 // Executions returns a page of a job's executions in the order of their devices, or of a device's in the order of their jobs.
