@@ -28,7 +28,7 @@ func (f *Fleet) Policy(ctx context.Context, name string) (client.DevicePolicy, e
 	}
 	_, out := listPolicy(p)
 	current := p.Revision(p.Current)
-	out.Statements, out.Source = convert(current.Statements, describeStatement), current.Source
+	out.Statements, out.Source = registry.Recode[[]client.Statement](current.Statements), current.Source
 	return counted(f, out)
 }
 
@@ -37,7 +37,7 @@ func (e FleetEditor) PutPolicy(ctx context.Context, name string, spec client.Dev
 	if len(spec.Statements) == 0 {
 		return client.Declared{}, registry.Invalid("policy %q needs statements", name)
 	}
-	statements := convert(spec.Statements, statementOf)
+	statements := registry.Recode[[]devicepolicy.Statement](spec.Statements)
 	p, created, err := put(ctx, &e.fleet.Registry.Policies, name, func(p *registry.Policy) {
 		if current := p.Revision(p.Current); current != nil && reflect.DeepEqual(current.Statements, statements) {
 			return
@@ -61,31 +61,4 @@ func (e FleetEditor) DeletePolicy(ctx context.Context, name string) error {
 	}
 	err := e.fleet.Registry.Policies.Delete(ctx, name, nil)
 	return e.recordUnless(err, "device policy deleted", name)
-}
-
-func statementOf(s client.Statement) devicepolicy.Statement {
-	return devicepolicy.Statement{
-		Deny: s.Deny, Resources: s.Resources, Actions: convert(s.Actions, func(a string) devicepolicy.Action { return devicepolicy.Action(a) }),
-		Conditions: convert(s.Conditions, func(c client.StatementCondition) devicepolicy.Condition {
-			return devicepolicy.Condition{Variable: c.Variable, Operator: devicepolicy.Operator(c.Operator), Values: c.Values, Not: c.Not, IfAbsent: c.IfAbsent}
-		}),
-	}
-}
-
-// describeStatement is the reverse of statementOf.
-func describeStatement(s devicepolicy.Statement) client.Statement {
-	return client.Statement{
-		Deny: s.Deny, Resources: s.Resources, Actions: convert(s.Actions, func(a devicepolicy.Action) string { return string(a) }),
-		Conditions: convert(s.Conditions, func(c devicepolicy.Condition) client.StatementCondition {
-			return client.StatementCondition{Variable: c.Variable, Operator: string(c.Operator), Values: c.Values, Not: c.Not, IfAbsent: c.IfAbsent}
-		}),
-	}
-}
-
-// convert returns the results of a function for all elements; nil for none.
-func convert[From, To any](all []From, fn func(From) To) (out []To) {
-	for _, v := range all {
-		out = append(out, fn(v))
-	}
-	return out
 }

@@ -162,12 +162,7 @@ func mayReplace(h *hub.Hub, by *auth.Access, k object.Key) error {
 	if !exists {
 		return nil
 	}
-	var name string
-	if k.Kind == object.KindRule {
-		name = catalog.Stored[object.RuleSpec](&o).User
-	} else {
-		name = catalog.Stored[object.LinkSpec](&o).User
-	}
+	name := actorOf(&o).user
 	user, exists := h.Catalog().Get(object.Key{Kind: object.KindUser, Name: name})
 	if !exists || !slices.Contains(catalog.Stored[object.UserSpec](&user).Tags, string(Administrator)) {
 		return nil

@@ -22,7 +22,7 @@ func (t translator) Translate(o *object.Object) []document.Document {
 	switch o.Kind {
 	case object.KindDevicePolicy:
 		s := catalog.Stored[object.DevicePolicySpec](o)
-		v := Revision{Number: 1, Created: s.Modified, Statements: recode[[]devicepolicy.Statement](s.Statements), Source: s.Document}
+		v := Revision{Number: 1, Created: s.Modified, Statements: Recode[[]devicepolicy.Statement](s.Statements), Source: s.Document}
 		return t.Policies.Documents(o.Name, &Policy{Name: o.Name, Meta: metaOf(o, s.Times), Revisions: []Revision{v}, Current: 1, Last: 1})
 	case object.KindDeviceGroup:
 		s := catalog.Stored[object.DeviceGroupSpec](o)
@@ -87,8 +87,8 @@ func credentialIn(c object.DeviceCredential) (Credential, error) {
 	return Credential{ID: c.TokenID, Status: Active}, nil
 }
 
-// recode converts between types with the same JSON.
-func recode[To any](from any) (to To) {
+// Recode converts between types with the same JSON.
+func Recode[To any](from any) (to To) {
 	text, err := json.Marshal(from)
 	if err == nil {
 		err = json.Unmarshal(text, &to)
@@ -101,7 +101,7 @@ func recode[To any](from any) (to To) {
 
 // Statements returns statements as a spec has them.
 func Statements(all []devicepolicy.Statement) []object.DeviceStatement {
-	return recode[[]object.DeviceStatement](all)
+	return Recode[[]object.DeviceStatement](all)
 }
 
 // Uncover precedes every change of an object, and removes the entries that it covers. With keepsDevice, a device gets an entry without

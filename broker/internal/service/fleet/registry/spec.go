@@ -19,7 +19,7 @@ func CheckStatements(all []object.DeviceStatement) error {
 	if len(all) == 0 {
 		return errors.New("a policy needs statements or a document")
 	}
-	return devicepolicy.Check(recode[[]devicepolicy.Statement](all))
+	return devicepolicy.Check(Recode[[]devicepolicy.Statement](all))
 }
 
 // CheckGroup checks a spec, and sorts its policies.
