@@ -82,9 +82,7 @@ func (c *Config) HasListener(schemes ...string) bool {
 func (a *ActiveMQ) validate(errs *problems) {
 	errs.addIf(slices.Contains(a.VirtualHosts, ""), "activemq.virtualHosts: a name is empty; the default virtual host is \"/\"")
 	for i, t := range a.VirtualTopics {
-		if t.Name == "" || strings.Contains(strings.TrimSuffix(t.Name, ">"), ">") {
-			errs.add("activemq.virtualTopics[%d].name: %q is no pattern such as VirtualTopic.>", i, t.Name)
-		}
+		errs.addIf(t.Name == "" || strings.Contains(strings.TrimSuffix(t.Name, ">"), ">"), "activemq.virtualTopics[%d].name: %q is no pattern such as VirtualTopic.>", i, t.Name)
 		if len(t.Prefix) < 2 || !strings.HasSuffix(t.Prefix, ".") || strings.Contains(t.Prefix, ">") {
 			errs.add("activemq.virtualTopics[%d].prefix: %q is no prefix such as Consumer.*. with its final dot", i, t.Prefix)
 		}

@@ -40,9 +40,7 @@ func (a Audit) validate(errs *problems) {
 	errs.addIf(len(a.Categories) > 0 && !a.Enabled(), "audit.categories: needs audit.directory or audit.stdout")
 	errs.addIf(a.UnknownNames && !a.Has(AuditRefusals), "audit.unknownNames: needs an audit log with the category refusals")
 	for _, c := range a.Categories {
-		if all := []string{AuditLogins, AuditRefusals, AuditChanges, AuditTopology}; !slices.Contains(all, c) {
-			errs.add("audit.categories: %q is not one of %v", c, all)
-		}
+		errs.oneOf("audit.categories", c, AuditLogins, AuditRefusals, AuditChanges, AuditTopology)
 	}
 	if a.FileBytes != 0 {
 		within(errs, "audit.fileBytes", a.FileBytes, 64<<10, 1<<40)

@@ -88,9 +88,7 @@ func (c Config) validateCluster() (errs problems) {
 	if _, err := ParseListener(PeerScheme + "://" + k.Listen); k.Listen != "" && err != nil {
 		wrong("cluster.listen: want HOST:PORT, such as :25671, not %q", k.Listen)
 	}
-	if k.Certificates == "" {
-		wrong("listeners: peer://%s needs cluster.certificates (--peer-certs), a directory that turnstone peer-certs creates", listeners[0])
-	}
+	errs.addIf(k.Certificates == "", "listeners: peer://%s needs cluster.certificates (--peer-certs), a directory that turnstone peer-certs creates", listeners[0])
 	if k.Address != "" {
 		errs.check("cluster.address: ", CheckPeerAddress(k.Address))
 	} else if host, _, _ := net.SplitHostPort(listeners[0]); isWildcard(host) {

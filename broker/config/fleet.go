@@ -80,9 +80,7 @@ func (c *Config) validateFleets(errs *problems) {
 	fleetDialects := slices.DeleteFunc(Dialects(), func(name string) bool { return !dialects[name].ofFleets })
 	for _, f := range c.AllFleets() {
 		wrong := func(is bool, format string, args ...any) {
-			if is {
-				errs.add("fleets: vhost %q: "+format, append([]any{f.VirtualHost}, args...)...)
-			}
+			errs.addIf(is, "fleets: vhost %q: "+format, append([]any{f.VirtualHost}, args...)...)
 		}
 		wrong(hosts[f.VirtualHost], "it is there twice")
 		wrong(f.Dialect != "" && !dialects[f.Dialect].ofFleets, "dialect must be %s or empty", strings.Join(fleetDialects, ", "))
@@ -98,9 +96,7 @@ func (c *Config) validateFleets(errs *problems) {
 		}
 	}
 	speaks := func(f Fleet) bool { return f.Dialect == c.Dialect }
-	if dialects[c.Dialect].ofFleets && !slices.ContainsFunc(c.AllFleets(), speaks) {
-		errs.add("dialect: %s needs a fleet with that dialect, or no fleets at all", c.Dialect)
-	}
+	errs.addIf(dialects[c.Dialect].ofFleets && !slices.ContainsFunc(c.AllFleets(), speaks), "dialect: %s needs a fleet with that dialect, or no fleets at all", c.Dialect)
 }
 
 // DocumentLimit returns DocumentBytes or its default. Default leaves the key unset, since brokers without fleets would refuse it.

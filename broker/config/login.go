@@ -214,6 +214,19 @@ func namesListener(name, listener string) bool {
 	return name == listener || name == scheme
 }
 
+// Kind returns the key that makes the source's kind, such as ldap. It is empty unless the source has exactly one such key.
+func (s *LoginSource) Kind() string {
+	kinds := map[string]bool{
+		"internal": s.Internal != nil, "anonymous": s.Anonymous != nil, "token": s.Token != nil,
+		"ldap": s.LDAP != nil, "http": s.HTTP != nil, "certificate": s.Certificate != nil,
+	}
+	maps.DeleteFunc(kinds, func(_ string, isSet bool) bool { return !isSet })
+	if len(kinds) != 1 {
+		return ""
+	}
+	return slices.Collect(maps.Keys(kinds))[0]
+}
+
 // Attributes returns the names of the attributes that Require and Grants depend on, in order.
 func (s *LoginSource) Attributes() []string {
 	names := slices.Collect(maps.Keys(s.Require))

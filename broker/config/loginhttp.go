@@ -102,11 +102,11 @@ func (s *LoginSource) validateHTTP(errs *problems) {
 	errs.addIf(s.InternalUsers && h.DecidesRights(), "internalUsers: such users have the broker's rights, so keep only the service's URL for logins")
 	for i, header := range h.Headers {
 		key := fmt.Sprintf("http.headers[%d]", i)
-		errs.addIf(!httpguts.ValidHeaderFieldName(header.Name), key+".name: is no name of a header, such as Authorization")
-		errs.addIf(strings.EqualFold(header.Name, "Content-Type"), key+": the broker sets Content-Type: remove it; for emqx, form: true posts a form")
-		errs.addIf((header.Value == "") == (header.ValueFile == ""), key+": needs either value or valueFile")
-		errs.addIf(!httpguts.ValidHeaderFieldValue(header.Value), key+".value: must be one line without control characters")
-		errs.addIf(EMQXPlaceholder.MatchString(header.Value), key+".value: placeholders work only in a URL and in a body")
+		errs.addIf(!httpguts.ValidHeaderFieldName(header.Name), "%s.name: is no name of a header, such as Authorization", key)
+		errs.addIf(strings.EqualFold(header.Name, "Content-Type"), "%s: the broker sets Content-Type: remove it; for emqx, form: true posts a form", key)
+		errs.addIf((header.Value == "") == (header.ValueFile == ""), "%s: needs either value or valueFile", key)
+		errs.addIf(!httpguts.ValidHeaderFieldValue(header.Value), "%s.value: must be one line without control characters", key)
+		errs.addIf(EMQXPlaceholder.MatchString(header.Value), "%s.value: placeholders work only in a URL and in a body", key)
 	}
 	h.TLS.validate("http.tls", errs)
 
@@ -137,14 +137,12 @@ func (s *LoginSource) validateHTTP(errs *problems) {
 func (h *HTTPSource) validateRequest(errs *problems, key string, r *EMQXRequest, further ...string) {
 	h.validateURL(errs, key+".url", r.URL)
 	validateMethod(errs, key+".method", r.Method)
-	errs.addIf(r.Form && r.Method == "get", key+".form: a request with the method get has no body")
+	errs.addIf(r.Form && r.Method == "get", "%s.form: a request with the method get has no body", key)
 	errs.addIf(slices.ContainsFunc(slices.Collect(maps.Values(r.Body)), formerPlaceholder.MatchString),
-		key+".body: a placeholder of EMQX 4, such as %P, would be sent as it is: write ${password} and so on")
+		"%s.body: a placeholder of EMQX 4, such as %%P, would be sent as it is: write ${password} and so on", key)
 	known := append([]string{"username", "clientid", "peerhost", "cert_subject", "cert_common_name"}, further...)
 	for _, name := range r.Placeholders() {
-		if !slices.Contains(known, name) {
-			errs.add("%s: the placeholder ${%s} is not one of %s", key, name, strings.Join(known, ", "))
-		}
+		errs.addIf(!slices.Contains(known, name), "%s: the placeholder ${%s} is not one of %s", key, name, strings.Join(known, ", "))
 	}
 }
 
@@ -161,7 +159,5 @@ func (h *HTTPSource) validateURL(errs *problems, key, raw string) {
 }
 
 func validateMethod(errs *problems, key, method string) {
-	if method != "" && method != "post" && method != "get" {
-		errs.add("%s: %q is not post or get", key, method)
-	}
+	errs.addIf(method != "" && method != "post" && method != "get", "%s: %q is not post or get", key, method)
 }

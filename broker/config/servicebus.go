@@ -59,11 +59,7 @@ func IsServiceBus(listener string) bool {
 
 func (s *ServiceBus) validate(errs *problems) {
 	for name, vhost := range s.Hosts {
-		if !hostName.MatchString(name) || name != strings.ToLower(name) {
-			errs.add("serviceBus.hosts: %q is no host name in lower case and without a port", name)
-		}
-		if vhost == "" {
-			errs.add("serviceBus.hosts: %q needs the name of a virtual host", name)
-		}
+		errs.addIf(!hostName.MatchString(name) || name != strings.ToLower(name), "serviceBus.hosts: %q is no host name in lower case and without a port", name)
+		errs.addIf(vhost == "", "serviceBus.hosts: %q needs the name of a virtual host", name)
 	}
 }

@@ -76,38 +76,29 @@ func (c Config) Validate() error {
 			wrong("webSocket.origins: %q is no pattern such as *.example.com", o)
 		}
 	}
-	oneOf := func(key, value string, allowed ...string) {
-		if !slices.Contains(allowed, value) {
-			wrong("%s: %q is not one of %v", key, value, allowed)
-		}
-	}
 	if c.Dialect != "" {
-		oneOf("dialect", c.Dialect, Dialects()...)
+		errs.oneOf("dialect", c.Dialect, Dialects()...)
 	}
-	oneOf("serviceBus.emulatorKey", c.EmulatorKey(), EmulatorKeyNever, EmulatorKeyLoopback, EmulatorKeyAlways)
+	errs.oneOf("serviceBus.emulatorKey", c.EmulatorKey(), EmulatorKeyNever, EmulatorKeyLoopback, EmulatorKeyAlways)
 	c.ServiceBus.validate(&errs)
 	c.ActiveMQ.validate(&errs)
 	c.validateFleets(&errs)
-	oneOf("tls.minVersion", c.TLS.MinVersion, "1.2", "1.3")
+	errs.oneOf("tls.minVersion", c.TLS.MinVersion, "1.2", "1.3")
 	c.TLS.validateCipherSuites(&errs)
-	oneOf("log.format", c.Log.Format, "text", "json")
-	oneOf("log.level", c.Log.Level, "debug", "info", "warn", "error")
-	oneOf("auth.anonymous", c.Auth.Anonymous, "loopback", "always", "never")
-	oneOf("auth.defaultPasswords", c.Auth.DefaultPasswords, "", DefaultPasswordsLoopback, DefaultPasswordsNetwork, DefaultPasswordsAlways, DefaultPasswordsBootstrap)
-	oneOf("auth.metricsFrom", c.Auth.MetricsFrom, "", MetricsFromNetwork, MetricsFromAlways)
-	oneOf("auth.certificateName", c.Auth.CertificateName, "", CertificateCommonName, CertificateDNSName, CertificateEmail, CertificateURI, CertificateNone)
-	oneOf("auth.unknownUsers", c.Auth.UnknownUsers, "", UnknownUsersRefuse, UnknownUsersAnonymous)
-	oneOf("auth.certificateUsers", c.Auth.CertificateUsers, "", CertificateUsersKnown, CertificateUsersAny)
+	errs.oneOf("log.format", c.Log.Format, "text", "json")
+	errs.oneOf("log.level", c.Log.Level, "debug", "info", "warn", "error")
+	errs.oneOf("auth.anonymous", c.Auth.Anonymous, "loopback", "always", "never")
+	errs.oneOf("auth.defaultPasswords", c.Auth.DefaultPasswords, "", DefaultPasswordsLoopback, DefaultPasswordsNetwork, DefaultPasswordsAlways, DefaultPasswordsBootstrap)
+	errs.oneOf("auth.metricsFrom", c.Auth.MetricsFrom, "", MetricsFromNetwork, MetricsFromAlways)
+	errs.oneOf("auth.certificateName", c.Auth.CertificateName, "", CertificateCommonName, CertificateDNSName, CertificateEmail, CertificateURI, CertificateNone)
+	errs.oneOf("auth.unknownUsers", c.Auth.UnknownUsers, "", UnknownUsersRefuse, UnknownUsersAnonymous)
+	errs.oneOf("auth.certificateUsers", c.Auth.CertificateUsers, "", CertificateUsersKnown, CertificateUsersAny)
 	if n := c.Auth.ScramIterations; n != NoScram && (n < object.MinScramIterations || n > object.MaxScramIterations) {
 		wrong("auth.scramIterations: %d is neither within %d and %d nor -1, which makes no keys for SCRAM", n, object.MinScramIterations, object.MaxScramIterations)
 	}
 	for i, u := range c.Auth.BootstrapUsers {
-		if u.Name == "" {
-			wrong("auth.bootstrapUsers[%d].name: must not be empty", i)
-		}
-		if u.PasswordFile == "" && u.Password == "" {
-			wrong("auth.bootstrapUsers[%d].passwordFile: must name the file that holds the password", i)
-		}
+		errs.addIf(u.Name == "", "auth.bootstrapUsers[%d].name: must not be empty", i)
+		errs.addIf(u.PasswordFile == "" && u.Password == "", "auth.bootstrapUsers[%d].passwordFile: must name the file that holds the password", i)
 	}
 	c.Auth.Flapping.validate(&errs)
 	c.validatePageLogin(&errs)
@@ -115,10 +106,10 @@ func (c Config) Validate() error {
 	errs.addIf(c.MQTT.Exchange == "", "mqtt.exchange: must name a topic exchange")
 	within(&errs, "mqtt.maxKeepAliveSeconds", c.MQTT.MaxKeepAliveSeconds, 0, math.MaxUint16)
 	within(&errs, "mqtt.maxSessionExpirySeconds", c.MQTT.MaxSessionExpirySeconds, 1, math.MaxUint32)
-	oneOf("mqtt.sharedSubscriptions", c.MQTT.SharedSubscriptions, ShareRoundRobin, ShareSticky, ShareHashTopic, ShareHashClient)
-	oneOf("mqtt.subscribe", c.MQTT.Subscribe, "", SubscribeRefuse, SubscribeFilter)
-	oneOf("mqtt.takeover", c.MQTT.Takeover, "", TakeoverByOwner, TakeoverByAnyone)
-	oneOf("mqtt.publish", c.MQTT.Publish, "", PublishRefuse, PublishDrop)
+	errs.oneOf("mqtt.sharedSubscriptions", c.MQTT.SharedSubscriptions, ShareRoundRobin, ShareSticky, ShareHashTopic, ShareHashClient)
+	errs.oneOf("mqtt.subscribe", c.MQTT.Subscribe, "", SubscribeRefuse, SubscribeFilter)
+	errs.oneOf("mqtt.takeover", c.MQTT.Takeover, "", TakeoverByOwner, TakeoverByAnyone)
+	errs.oneOf("mqtt.publish", c.MQTT.Publish, "", PublishRefuse, PublishDrop)
 	within(&errs, "mqtt.sysIntervalSeconds", c.MQTT.SysIntervalSeconds, -1, 86400)
 	errs.check("mqtt.serverReference: ", checkReference(c.MQTT.ServerReference))
 	errs.addIf(c.MQTT.ServerMoved && c.MQTT.ServerReference == "", "mqtt.serverMoved: needs mqtt.serverReference, which says where to")
@@ -126,7 +117,7 @@ func (c Config) Validate() error {
 	within(&errs, "amqp.heartbeatSeconds", c.AMQP.HeartbeatSeconds, 0, 65535)
 	within(&errs, "amqp.frameMaxBytes", c.AMQP.FrameMaxBytes, 4096, 16<<20)
 	within(&errs, "amqp.channelMax", c.AMQP.ChannelMax, 1, 65535)
-	oneOf("amqp.product", c.AMQP.Product, "", ProductRabbitMQ, ProductTurnstone)
+	errs.oneOf("amqp.product", c.AMQP.Product, "", ProductRabbitMQ, ProductTurnstone)
 	within(&errs, "limits.inFlight", c.Limits.InFlight, 1, 32767)
 	within(&errs, "limits.packetBytes", c.Limits.PacketBytes, 1024, 268_435_460)
 	within(&errs, "drainSeconds", c.DrainSeconds, 0, 600)
@@ -146,12 +137,10 @@ func (c Config) Validate() error {
 	}
 	errs.check("limits.rates.client.", c.Limits.Rates.Client.Check())
 	errs.check("limits.rates.user.", c.Limits.Rates.User.Check())
-	oneOf("limits.rates.onExcess", string(c.Limits.Rates.OnExcess), string(object.SlowDown), string(object.Drop), string(object.Disconnect))
+	errs.oneOf("limits.rates.onExcess", string(c.Limits.Rates.OnExcess), string(object.SlowDown), string(object.Drop), string(object.Disconnect))
 	for _, l := range appendLeaves(nil, reflect.ValueOf(c.Limits), "limits.", false) {
 		mayBeUnset := slices.Contains(optionalLimits, l.Name)
-		if l.value.CanInt() && (l.value.Int() < 0 || l.value.Int() == 0 && !mayBeUnset) {
-			wrong("%s: must be greater than 0", l.Name)
-		}
+		errs.addIf(l.value.CanInt() && (l.value.Int() < 0 || l.value.Int() == 0 && !mayBeUnset), "%s: must be greater than 0", l.Name)
 	}
 	return errors.Join(slices.Concat(errs, c.validateLoginSources(), c.validateCluster())...)
 }
@@ -167,10 +156,14 @@ type problems []error
 
 func (p *problems) add(format string, args ...any) { *p = append(*p, fmt.Errorf(format, args...)) }
 
-func (p *problems) addIf(broken bool, rule string) {
+func (p *problems) addIf(broken bool, format string, args ...any) {
 	if broken {
-		*p = append(*p, errors.New(rule))
+		p.add(format, args...)
 	}
+}
+
+func (p *problems) oneOf(key, value string, allowed ...string) {
+	p.addIf(!slices.Contains(allowed, value), "%s: %q is not one of %v", key, value, allowed)
 }
 
 // check adds an error behind the key that it concerns, unless it is nil.
@@ -181,9 +174,7 @@ func (p *problems) check(key string, err error) {
 }
 
 func within[N int | int64](p *problems, key string, n, low, high N) {
-	if n < low || n > high {
-		p.add("%s: %d is not within %d and %d", key, n, low, high)
-	}
+	p.addIf(n < low || n > high, "%s: %d is not within %d and %d", key, n, low, high)
 }
 
 // ParseListener reads a listener URL.

@@ -22,9 +22,7 @@ func (c Config) validateLoginSources() (all []error) {
 		errs.addIf(slices.ContainsFunc(before, func(o LoginSource) bool { return o.Name == s.Name }), "name: an earlier source has the same name")
 		errs.addIf(s.Internal != nil && slices.ContainsFunc(before, func(o LoginSource) bool { return o.Internal != nil }), "internal: an earlier source is internal too")
 		for _, name := range s.Listeners {
-			if !slices.Contains(Schemes, name) && !slices.Contains(c.Listeners, name) {
-				errs.add("listeners: %q is neither a scheme such as mqtts nor one of %v", name, c.Listeners)
-			}
+			errs.addIf(!slices.Contains(Schemes, name) && !slices.Contains(c.Listeners, name), "listeners: %q is neither a scheme such as mqtts nor one of %v", name, c.Listeners)
 		}
 		s.validate(&errs)
 		for _, err := range errs {
@@ -42,13 +40,7 @@ func (s *LoginSource) Check() []error {
 }
 
 func (s *LoginSource) validate(errs *problems) {
-	kinds := 0
-	for _, isSet := range []bool{s.Internal != nil, s.Anonymous != nil, s.Token != nil, s.LDAP != nil, s.HTTP != nil, s.Certificate != nil} {
-		if isSet {
-			kinds++
-		}
-	}
-	errs.addIf(kinds != 1, "token: a source needs exactly one of token, ldap, http, certificate, internal and anonymous; write internal: {} for a kind without settings")
+	errs.addIf(s.Kind() == "", "token: a source needs exactly one of token, ldap, http, certificate, internal and anonymous; write internal: {} for a kind without settings")
 	errs.addIf(slices.Contains(s.VirtualHosts, ""), "virtualHosts: a name is empty")
 	within(errs, "maxLoginSeconds", s.MaxLoginSeconds, 0, 366*86400)
 	within(errs, "cacheSeconds", s.CacheSeconds, 0, 86400)
@@ -86,9 +78,7 @@ func (s *LoginSource) validate(errs *problems) {
 
 func (s *LoginSource) validateGrants(errs *problems) {
 	for i, g := range s.Grants {
-		if len(g.Roles)+len(g.Tags) == 0 {
-			errs.add("grants[%d]: has neither roles nor tags", i)
-		}
+		errs.addIf(len(g.Roles)+len(g.Tags) == 0, "grants[%d]: has neither roles nor tags", i)
 		for _, tag := range g.Tags {
 			switch {
 			case !slices.Contains(object.Tags, tag):
@@ -105,9 +95,7 @@ func (s *LoginSource) validateAttributes(errs *problems, known ...string) {
 	known = append([]string{"user"}, known...)
 	check := func(key string, m Match) {
 		for _, name := range slices.Sorted(maps.Keys(m)) {
-			if !slices.Contains(known, name) {
-				errs.add("%s: %q is not one of %v", key, name, known)
-			}
+			errs.oneOf(key, name, known...)
 		}
 	}
 	check("require", s.Require)
@@ -139,14 +127,10 @@ func (t *TokenSource) validate(errs *problems) {
 		errs.add("token.issuer: the keys must come from issuer, discoveryURL, keysURL or keys")
 	}
 	for i, k := range t.Keys {
-		if (k.File == "") == (k.SecretFile == "") {
-			errs.add("token.keys[%d]: needs either file or secretFile", i)
-		}
+		errs.addIf((k.File == "") == (k.SecretFile == ""), "token.keys[%d]: needs either file or secretFile", i)
 	}
 	for _, name := range t.Algorithms {
-		if !slices.Contains(TokenAlgorithms, name) {
-			errs.add("token.algorithms: %q is not one of %v", name, TokenAlgorithms)
-		}
+		errs.oneOf("token.algorithms", name, TokenAlgorithms...)
 	}
 	errs.addIf(len(t.Audiences) == 0 && !t.AnyAudience,
 		"token.audiences: must name this broker as the claim aud does, or tokens for other services would be valid here; token.anyAudience accepts those")
@@ -168,15 +152,15 @@ func (l *LDAPSource) validate(errs *problems) {
 	}
 	errs.addIf((l.BindDN == "") != (l.BindPasswordFile+l.BindPassword == ""), "ldap.bindDN: it and bindPasswordFile belong together")
 	errs.addIf(l.UserDN == "" && l.UserBase == "", "ldap.userBase: set it to search for users, or userDN to bind without a search")
-	errs.addIf(l.UserDN != "" && !strings.Contains(l.UserDN, "%u"), "ldap.userDN: must have %u, which stands for the user's name")
-	errs.addIf(l.UserFilter != "" && !strings.Contains(l.UserFilter, "%u"), "ldap.userFilter: must have %u, which stands for the user's name")
+	errs.addIf(l.UserDN != "" && !strings.Contains(l.UserDN, "%u"), "ldap.userDN: must have %%u, which stands for the user's name")
+	errs.addIf(l.UserFilter != "" && !strings.Contains(l.UserFilter, "%u"), "ldap.userFilter: must have %%u, which stands for the user's name")
 	errs.addIf(l.UserFilter != "" && l.UserBase == "", "ldap.userFilter: needs ldap.userBase")
 	errs.addIf(l.GroupBase == "" && (l.GroupFilter != "" || l.NestedGroups), "ldap.groupBase: groupFilter and nestedGroups need it")
 	errs.addIf(l.GroupFilter != "" && !strings.Contains(l.GroupFilter, "%d") && !strings.Contains(l.GroupFilter, "%u"),
-		"ldap.groupFilter: must have %d for the member's DN, or %u for the user's name")
+		"ldap.groupFilter: must have %%d for the member's DN, or %%u for the user's name")
 	l.TLS.validate("ldap.tls", errs)
 }
 
 func (t ClientTLS) validate(key string, errs *problems) {
-	errs.addIf((t.CertFile == "") != (t.KeyFile == ""), key+": certFile and keyFile belong together")
+	errs.addIf((t.CertFile == "") != (t.KeyFile == ""), "%s: certFile and keyFile belong together", key)
 }

@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
-	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 )
 
@@ -53,26 +52,10 @@ func (s *Server) loginSources(*request) ([]client.LoginSource, error) {
 	for _, source := range s.Hub.Authority().LoginSources() {
 		if c, n := s.Hub.Configuration().Auth.Source(source.Name()), source.Counts(); c != nil {
 			out = append(out, client.LoginSource{
-				Name: c.Name, Kind: kindOfSource(c), Listeners: c.Listeners, VirtualHosts: c.VirtualHosts,
+				Name: c.Name, Kind: c.Kind(), Listeners: c.Listeners, VirtualHosts: c.VirtualHosts,
 				Admitted: n.Admitted.Load(), Refused: n.Refused.Load(), Unknown: n.Unknown.Load(), Failed: n.Failed.Load(),
 			})
 		}
 	}
 	return out, nil
-}
-
-func kindOfSource(c *config.LoginSource) string {
-	switch {
-	case c.Token != nil:
-		return "token"
-	case c.LDAP != nil:
-		return "ldap"
-	case c.HTTP != nil:
-		return "http"
-	case c.Certificate != nil:
-		return "certificate"
-	case c.Anonymous != nil:
-		return "anonymous"
-	}
-	return "internal"
 }
