@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/scrub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
@@ -104,16 +105,9 @@ func (s *Server) guardData() (end func() error, err error) {
 	}
 	witness()
 	endTicks := background(func(stop <-chan struct{}) {
-		tick := time.NewTicker(witnessInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				witness()
-				s.removeSetAside()
-			case <-stop:
-				return
-			}
+		for syncs.Sleep(witnessInterval, stop) {
+			witness()
+			s.removeSetAside()
 		}
 	})
 	return func() error {

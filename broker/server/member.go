@@ -13,6 +13,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/httpapi"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -136,12 +137,8 @@ func (s *Server) hasCaughtUp() bool { return s.caughtUp.Load() || s.hub.Node().A
 
 // await returns when a condition on the state of the cluster holds, which changes with its ticks, or when ctx has ended.
 func await(ctx context.Context, holds func() bool) error {
-	tick := time.NewTicker(raftgroup.TickInterval / 2)
-	defer tick.Stop()
 	for !holds() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !syncs.Sleep(raftgroup.TickInterval/2, ctx.Done()) {
 			return ctx.Err()
 		}
 	}

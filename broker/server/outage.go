@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
@@ -24,15 +25,8 @@ func (s *Server) watchOutages(ctx context.Context) error {
 	}
 	s.reportOutage()      //nolint:errcheck // the loop logs an outage that lasts
 	s.running.Go(func() { // ends when ctx does
-		tick := time.NewTicker(raftgroup.TickInterval / 2)
-		defer tick.Stop()
 		var stayedAt time.Time // when the node was last seen not to leave
-		for warned := false; ; {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
+		for warned := false; syncs.Sleep(raftgroup.TickInterval/2, ctx.Done()); {
 			lasted, why := s.reportOutage()
 			leaves := errors.Is(why, errLeaving) || errors.Is(why, errSlowDisk)
 			if !leaves {

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 )
 
 // peers is the transport to the other members. It notes the messages that reveal a misplaced node, to explain them to the operator.
@@ -153,10 +154,7 @@ func (p *peers) awaitStranger(ctx context.Context, timeout time.Duration) (stran
 	heard := make(chan stranger, 1)
 	defer p.Transport.Listen(func(m replication.Message) {
 		if h := m.Heartbeat; h != nil && h.Report != nil {
-			select {
-			case heard <- stranger{h.Cluster, h.Address}:
-			default: // one is enough
-			}
+			syncs.Offer(heard, stranger{h.Cluster, h.Address}) // one is enough
 		}
 	}, func(string) {})()
 	select {

@@ -12,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 )
 
@@ -147,16 +148,12 @@ var errUnconfirmed = errcode.Errorf(errcode.Unavailable, "the cluster has not co
 // awaitWish returns the members once they show a wish that was stored after a revision of the roster. The view is as old as the last tick,
 // so until then it could call the former members settled.
 func (cl *Cluster) awaitWish(ctx context.Context, after uint64, wanted []client.WantedMember) (client.Members, error) {
-	tick := time.NewTicker(raftgroup.TickInterval / 4)
-	defer tick.Stop()
 	for {
 		v := cl.hub.Node().Members()
 		if m := cl.members(v); v.Roster.Revision > after && slices.Equal(m.Wanted(), wanted) {
 			return m, nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !syncs.Sleep(raftgroup.TickInterval/4, ctx.Done()) {
 			return client.Members{}, errcode.Errorf(errcode.Unavailable, "the change of the members was stored, but this node does not show it: list the members")
 		}
 	}
