@@ -50,13 +50,13 @@ func (p *pump) endDropping() {
 	}
 }
 
-// drop settles the messages of a buffer as not selected, until ctx ends.
-func (f *flow) drop(ctx context.Context, buffer *local.End) error {
+// consume opens a source outside of the pump, and passes its deliveries to handle until that is done or fails, or ctx ends.
+func (f *flow) consume(ctx context.Context, from end.End, limit int, handle func(end.Source, *end.Inbox, []end.Delivery) (isDone bool, _ error)) error {
 	account := f.budget.OpenLane(budget.Moving, f.vhost)
 	defer account.Close()
 	wake := end.NewSignal()
-	inbox := end.NewInbox(f.spec.InFlight(), account, wake)
-	source, err := buffer.OpenSource(ctx, inbox)
+	inbox := end.NewInbox(limit, account, wake)
+	source, err := from.OpenSource(ctx, inbox)
 	if err != nil {
 		return err
 	}
@@ -71,6 +71,15 @@ func (f *flow) drop(ctx context.Context, buffer *local.End) error {
 		if err != nil {
 			return err
 		}
+		if isDone, err := handle(source, inbox, deliveries); isDone || err != nil {
+			return err
+		}
+	}
+}
+
+// drop settles the messages of a buffer as not selected, until ctx ends.
+func (f *flow) drop(ctx context.Context, buffer *local.End) error {
+	return f.consume(ctx, buffer, f.spec.InFlight(), func(source end.Source, inbox *end.Inbox, deliveries []end.Delivery) (bool, error) {
 		tags, bytes := make([]uint64, len(deliveries)), int64(0)
 		for i, d := range deliveries {
 			tags[i] = d.Tag
@@ -78,8 +87,6 @@ func (f *flow) drop(ctx context.Context, buffer *local.End) error {
 		}
 		inbox.Release(len(tags), bytes)
 		source.(end.Keeper).Skip(tags)
-		if err := source.Settle(ctx, nil, end.Accept); err != nil {
-			return err
-		}
-	}
+		return false, source.Settle(ctx, nil, end.Accept)
+	})
 }

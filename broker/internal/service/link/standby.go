@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/turnstone-mq/turnstone/broker/internal/platform/budget"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/webhook"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -51,34 +50,20 @@ func (s *standby) trim(ctx context.Context, f *flow) error {
 
 // discard removes the first messages of a flow's source.
 func discard(ctx context.Context, f *flow, messages int) error {
-	account := f.budget.OpenLane(budget.Moving, f.vhost)
-	defer account.Close()
-	wake := end.NewSignal()
-	inbox := end.NewInbox(min(messages, f.spec.InFlight()), account, wake)
-	source, err := f.from.OpenSource(ctx, inbox)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	for messages > 0 {
-		select {
-		case <-wake:
-		case <-ctx.Done():
-			return fmt.Errorf("cannot discard %d messages that the other broker has moved: %w", messages, ctx.Err())
-		}
-		deliveries, err := inbox.Take(nil)
-		if err != nil {
-			return err
-		}
+	err := f.consume(ctx, f.from, min(messages, f.spec.InFlight()), func(source end.Source, inbox *end.Inbox, deliveries []end.Delivery) (bool, error) {
 		for _, d := range deliveries[:min(len(deliveries), messages)] {
 			if err := source.Settle(ctx, []uint64{d.Tag}, end.Accept); err != nil {
-				return err
+				return false, err
 			}
 			inbox.Release(1, d.Size())
 			messages--
 		}
+		return messages == 0, nil
+	})
+	if err == nil && messages > 0 {
+		return fmt.Errorf("cannot discard %d messages that the other broker has moved: %w", messages, ctx.Err())
 	}
-	return nil
+	return err
 }
 
 // isServedElsewhere reports whether the broker for which the link stands by does its work.

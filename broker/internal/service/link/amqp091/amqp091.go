@@ -66,6 +66,14 @@ func (e *End) controlled(ctx context.Context, use func(*conn) error) (err error)
 	return use(e.control)
 }
 
+// request makes one call on the control connection, whose response must be an M.
+func (e *End) request[M frame.Method](ctx context.Context, m frame.Method) error {
+	return e.controlled(ctx, func(c *conn) error {
+		_, err := call[M](ctx, c, m)
+		return err
+	})
+}
+
 // Close implements end.End. A later declaration or count connects again.
 func (e *End) Close() {
 	e.mu.Lock()
@@ -128,19 +136,13 @@ func (e *End) Remove(ctx context.Context, discard bool) error {
 }
 
 func (e *End) unbind(ctx context.Context) error {
-	return e.controlled(ctx, func(c *conn) error {
-		_, err := call[*frame.QueueUnbindOk](ctx, c, &frame.QueueUnbind{Queue: e.queue, Exchange: e.End.Exchange, RoutingKey: e.End.RoutingKey})
-		return err
-	})
+	return e.request[*frame.QueueUnbindOk](ctx, &frame.QueueUnbind{Queue: e.queue, Exchange: e.End.Exchange, RoutingKey: e.End.RoutingKey})
 }
 
 // deleteQueue deletes the end's queue, which has no bindings. Without discard it spares one that has messages.
 func (e *End) deleteQueue(ctx context.Context, discard bool) error {
 	remove := func(ifEmpty bool) error {
-		return e.controlled(ctx, func(c *conn) error {
-			_, err := call[*frame.QueueDeleteOk](ctx, c, &frame.QueueDelete{Queue: e.queue, IfEmpty: ifEmpty})
-			return err
-		})
+		return e.request[*frame.QueueDeleteOk](ctx, &frame.QueueDelete{Queue: e.queue, IfEmpty: ifEmpty})
 	}
 	if discard {
 		return remove(false)

@@ -95,18 +95,11 @@ func (u *Upstream) declareExchange(ctx context.Context, c *conn) error {
 }
 
 func (u *Upstream) exists(ctx context.Context, exchange string) (bool, error) {
-	err := u.declare(ctx, &frame.ExchangeDeclare{Exchange: exchange, Passive: true})
+	err := u.request[*frame.ExchangeDeclareOk](ctx, &frame.ExchangeDeclare{Exchange: exchange, Passive: true})
 	if hasCode(err, frame.NotFound) {
 		return false, nil
 	}
 	return err == nil, err
-}
-
-func (u *Upstream) declare(ctx context.Context, m *frame.ExchangeDeclare) error {
-	return u.controlled(ctx, func(c *conn) error {
-		_, err := call[*frame.ExchangeDeclareOk](ctx, c, m)
-		return err
-	})
 }
 
 // replace gives an internal exchange all bindings, and then deletes the former one.
@@ -116,9 +109,9 @@ func (u *Upstream) replace(ctx context.Context, former, next string) error {
 		object.FederationMaxHops: int64(u.Spec.Hops()), object.FederationDownstream: u.down.Cluster, object.FederationDownstreamVHost: u.Link.VirtualHost,
 	})
 	there, err := u.exists(ctx, next)
-	if err == nil && !there && u.declare(ctx, internal) != nil { // a broker without that type sends all messages, and Forward checks them
+	if err == nil && !there && u.request[*frame.ExchangeDeclareOk](ctx, internal) != nil { // a broker without that type sends all messages, and Forward checks them
 		internal.Type, internal.Arguments = object.ExchangeFanout, nil
-		err = u.declare(ctx, internal)
+		err = u.request[*frame.ExchangeDeclareOk](ctx, internal)
 	}
 	if err != nil {
 		return err
@@ -266,10 +259,7 @@ func (u *Upstream) Remove(ctx context.Context, discard bool) error {
 		return nil
 	}
 	for _, internal := range []string{u.queue + " A", u.queue + " B"} {
-		err := u.controlled(ctx, func(c *conn) error {
-			_, err := call[*frame.ExchangeDeleteOk](ctx, c, &frame.ExchangeDelete{Exchange: internal})
-			return err
-		})
+		err := u.request[*frame.ExchangeDeleteOk](ctx, &frame.ExchangeDelete{Exchange: internal})
 		if err != nil && !hasCode(err, frame.NotFound) {
 			return err
 		}
