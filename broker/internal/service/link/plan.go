@@ -24,46 +24,41 @@ type flowKey struct {
 	exchange, queue string // the federated one
 }
 
-// A planner keeps the flows of a run as its spec asks.
-type planner interface {
-	// follow starts and stops flows. It is called from time to time, and returns why flows are missing.
-	follow(ctx context.Context) error
-}
-
-func (r *run) planner() planner {
+// planner returns the function that starts and stops the flows of a run as its spec asks. That function is called from time to time, and
+// returns why flows are missing.
+func (r *run) planner() func(context.Context) error {
+	start, started := r.startDirections, false
 	switch {
 	case r.rule != nil:
-		return &rulePlanner{run: r}
+		start = r.startRule
 	case r.spec.Mode == object.LinkFederate:
-		return &federation{run: r}
+		return (&federation{run: r}).follow
 	}
-	return &directions{run: r}
+	return func(ctx context.Context) (err error) {
+		if !started {
+			err = start(ctx)
+		}
+		started = err == nil
+		return err
+	}
 }
 
-// directions is the planner of a link with a source and a target.
-type directions struct {
-	*run
-	started bool
-}
-
-func (p *directions) follow(ctx context.Context) error {
-	if p.started {
-		return nil
-	}
-	source, err := p.newEnd(object.LinkForward)
+// startDirections starts the flows of a link with a source and a target.
+func (r *run) startDirections(ctx context.Context) error {
+	source, err := r.newEnd(object.LinkForward)
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	target, err := p.newEnd(object.LinkReverse)
+	target, err := r.newEnd(object.LinkReverse)
 	if err != nil {
 		return fmt.Errorf("target: %w", err)
 	}
 	var flows []*flow
 	for _, d := range []object.LinkDirection{object.LinkForward, object.LinkReverse} {
-		if catalog.Reads(&p.spec, d) {
-			f := p.newFlow(flowKey{direction: d}, source, target)
-			f.shelf = p.newShelf(d)
-			if f.prepare, err = p.newPreparer(d); err != nil {
+		if catalog.Reads(&r.spec, d) {
+			f := r.newFlow(flowKey{direction: d}, source, target)
+			f.shelf = r.newShelf(d)
+			if f.prepare, err = r.newPreparer(d); err != nil {
 				return err
 			}
 			flows = append(flows, f)
@@ -73,13 +68,12 @@ func (p *directions) follow(ctx context.Context) error {
 	if len(flows) == 2 {
 		flows[0].opposite, flows[1].opposite = flows[1], flows[0]
 	}
-	if p.spec.Mode == object.LinkFollowConsumers {
+	if r.spec.Mode == object.LinkFollowConsumers {
 		followConsumers(flows[0], flows[1])
 	}
 	for _, f := range flows {
-		p.startFlow(ctx, f)
+		r.startFlow(ctx, f)
 	}
-	p.started = true
 	return nil
 }
 

@@ -31,24 +31,16 @@ func linkOfRule(s *object.RuleSpec) object.LinkSpec {
 	return l
 }
 
-// rulePlanner is the planner of a rule.
-type rulePlanner struct {
-	*run
-	started bool
-}
-
-func (p *rulePlanner) follow(ctx context.Context) error {
-	if p.started {
-		return nil
-	}
-	plan, source, err := p.ruleSource()
+// startRule starts the flow of a rule.
+func (r *run) startRule(ctx context.Context) error {
+	plan, source, err := r.ruleSource()
 	if err != nil {
 		return err
 	}
-	f := p.newFlow(flowKey{direction: object.LinkForward}, source, nil)
+	f := r.newFlow(flowKey{direction: object.LinkForward}, source, nil)
 	target, err := rule.New(rule.Options{
-		Hub: p.Hub, Host: p.host, Fleets: p.Fleets, Logger: p.Logger, Access: p.access, Plan: plan, Counts: p.counts, Turns: p.turns,
-		EndOptions: func(e *object.LinkEnd) (end.Options, error) { return p.endOptions(e, object.LinkReverse) },
+		Hub: r.Hub, Host: r.host, Fleets: r.Fleets, Logger: r.Logger, Access: r.access, Plan: plan, Counts: r.counts, Turns: r.turns,
+		EndOptions: func(e *object.LinkEnd) (end.Options, error) { return r.endOptions(e, object.LinkReverse) },
 		Account:    f.stall.currentAccount, OnCompute: f.stall.compute, OnFailure: f.progress.note,
 		OnRetry: func(err error) {
 			if !errors.Is(err, budget.ErrExhausted) {
@@ -60,23 +52,22 @@ func (p *rulePlanner) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.to, f.isPatient, f.mayAct = target, true, func() bool { return p.mayAct() && p.isCurrent() }
-	f.setsAside, f.stall.countsAttempts = true, p.rule.Attempts() > 0
+	f.to, f.isPatient, f.mayAct = target, true, func() bool { return r.mayAct() && r.isCurrent() }
+	f.setsAside, f.stall.countsAttempts = true, r.rule.Attempts() > 0
 	f.prepare = func(m *message.Message, _ bool) verdict {
 		v := send
 		if !target.Takes(m) {
 			v = skip
-		} else if isLoop(m, mapping.Hops(m)+1, p.spec.Hops()) {
+		} else if isLoop(m, mapping.Hops(m)+1, r.spec.Hops()) {
 			v = looped
 			target.Trace(m, "it has passed maxHops rules and links")
 		}
-		if v != send && !p.isCurrent() {
+		if v != send && !r.isCurrent() {
 			return send // which mayAct prevents: the message returns to the queue, for the rule's next revision
 		}
 		return v
 	}
-	p.startFlow(ctx, f)
-	p.started = true
+	r.startFlow(ctx, f)
 	return nil
 }
 

@@ -171,7 +171,7 @@ func (r *run) serve(ctx context.Context) error {
 		r.federated.links.Add(1)
 		defer r.federated.links.Add(-1)
 	}
-	planner := r.planner()
+	follow := r.planner()
 	for generation := uint64(0); ; {
 		if now := r.Hub.Authority().Generation(); now != generation {
 			if err := r.review(); err != nil {
@@ -179,7 +179,7 @@ func (r *run) serve(ctx context.Context) error {
 			}
 			generation = now
 		}
-		r.own.settle(planner.follow(ctx))
+		r.own.settle(follow(ctx))
 		if r.isFinished() {
 			return r.deleteLink(ctx)
 		}
