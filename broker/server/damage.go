@@ -104,8 +104,8 @@ func (s *Server) guardData() (end func() error, err error) {
 		failed = err != nil
 	}
 	witness()
-	endTicks := background(func(stop <-chan struct{}) {
-		for syncs.Sleep(witnessInterval, stop) {
+	endTicks := background(context.Background(), func(ctx context.Context) {
+		for syncs.Sleep(witnessInterval, ctx.Done()) {
 			witness()
 			s.removeSetAside()
 		}
@@ -119,7 +119,7 @@ func (s *Server) guardData() (end func() error, err error) {
 // startScrubber begins to check the stored data in the background.
 func (s *Server) startScrubber(context.Context) error {
 	scrubber := s.hub.Storage().NewScrubber(&s.scrubbed)
-	s.onStop(background(func(stop <-chan struct{}) { scrubber.Run(scrub.Delay, stop) }))
+	s.runBeforeHubStops(context.Background(), func(ctx context.Context) { scrubber.Run(scrub.Delay, ctx.Done()) })
 	return nil
 }
 

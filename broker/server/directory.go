@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -97,14 +98,11 @@ func lock(dir string) (release func() error, err error) {
 }
 
 func sign(f *os.File) error {
-	host, err := os.Hostname()
-	if err != nil {
-		host = "unknown"
-	}
+	host, _ := os.Hostname() // empty after an error
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
-	return json.NewEncoder(f).Encode(holder{os.Getpid(), host, time.Now().UTC().Truncate(time.Second)})
+	return json.NewEncoder(f).Encode(holder{os.Getpid(), cmp.Or(host, "unknown"), time.Now().UTC().Truncate(time.Second)})
 }
 
 // heldBy returns a description of the process that holds a lock file. One that has just taken the lock may not have written

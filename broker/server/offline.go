@@ -14,19 +14,14 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/membership"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/offline"
+	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 )
 
 // Forced is the result of ForceNewCluster.
 type Forced struct {
-	Cluster string // the new id
-	Logs    []LogEnd
-}
-
-// A LogEnd is the newest entry of a group, and the newest that was known to be committed. Group 0 is the metadata; the others are shards.
-type LogEnd struct {
-	Group                  uint32
-	Index, Term, Committed uint64
+	Cluster string           // the new id
+	Logs    []raftgroup.Tail // group 0 is the metadata; the others are shards
 }
 
 // ForceNewCluster makes the data directory of a stopped member the only member of a new cluster. Data that only other members have are lost.
@@ -50,12 +45,8 @@ func force(o hub.Options) (f Forced, err error) {
 		}
 	}
 	f.Cluster = newID()
-	tails, err := offline.ForceNewCluster(o, f.Cluster, voterSlot)
-	if err != nil {
+	if f.Logs, err = offline.ForceNewCluster(o, f.Cluster, voterSlot); err != nil {
 		return f, fmt.Errorf("force a new cluster in data directory %s: %w", o.Config.DataDir, err)
-	}
-	for _, t := range tails {
-		f.Logs = append(f.Logs, LogEnd(t))
 	}
 	return f, nil
 }

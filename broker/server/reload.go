@@ -41,12 +41,12 @@ func (c *settings) state() (pending []string, content string, problem error) {
 // watchFiles applies changes of the TLS files, of the configuration file, of the files of login sources and of administrators'
 // password files, and of the memory limit, when they happen and on Reload.
 func (s *Server) watchFiles(ctx context.Context) error {
-	s.onStop(background(func(stop <-chan struct{}) {
+	s.runBeforeHubStops(context.Background(), func(watching context.Context) {
 		tick := time.NewTicker(pollInterval)
 		defer tick.Stop()
 		for {
 			select {
-			case <-stop:
+			case <-watching.Done():
 				return
 			case <-tick.C:
 			case <-s.options.Reload:
@@ -55,7 +55,7 @@ func (s *Server) watchFiles(ctx context.Context) error {
 			crash.Each(crash.Task{Logger: s.logger, Text: "files were not read again because of an internal error; please report it"},
 				s.reloadCertificates, s.settings.followMemory, s.settings.reload, s.reloadLoginSources, s.reloadLoginHold, func() { s.passwords.reload(ctx) })
 		}
-	}))
+	})
 	return nil
 }
 

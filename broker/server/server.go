@@ -375,15 +375,3 @@ func (s *Server) crashed(p *crash.Panic) {
 	crash.Log(s.logger, "the process ends without a clean stop because of an internal error; the next start recovers from the log; please report it", p, attrs...)
 	s.options.Crashed()
 }
-
-// background runs a function in a goroutine. The returned function closes stop, and waits until the function has returned.
-func background(run func(stop <-chan struct{})) (end func() error) {
-	var running crash.Group
-	stop := make(chan struct{})
-	running.Go(func() { run(stop) }) // ends when stop is closed
-	return func() error {
-		close(stop)
-		running.Wait()
-		return nil
-	}
-}

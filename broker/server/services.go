@@ -30,14 +30,19 @@ func (s *Server) startLinks(ctx context.Context) error {
 
 // runBeforeHubStops is runServices for a service whose end the stop waits for at its turn.
 func (s *Server) runBeforeHubStops(ctx context.Context, run func(context.Context)) {
+	s.onStop(background(ctx, run))
+}
+
+// background runs a function in a goroutine. The returned function cancels its context, and waits until the function has returned.
+func background(ctx context.Context, run func(context.Context)) (end func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running crash.Group
 	running.Go(func() { run(ctx) }) // ends when ctx does
-	s.onStop(func() error {
+	return func() error {
 		cancel()
 		running.Wait()
 		return nil
-	})
+	}
 }
 
 // byLink returns the metrics of the links that this node runs.

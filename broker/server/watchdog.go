@@ -19,7 +19,7 @@ func (s *Server) newWatchdog() *watchdog.Watchdog {
 
 // startWatchdog is the last step of a start, which may take any time.
 func (s *Server) startWatchdog(context.Context) error {
-	s.endWatchdog = background(s.watchdog.Run)
+	s.endWatchdog = background(context.Background(), func(ctx context.Context) { s.watchdog.Run(ctx.Done()) })
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/quota"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mqtt"
 )
 
@@ -35,16 +36,10 @@ type Options struct {
 
 // Run keeps the topics up to date until ctx ends. It looks every second whether they are due: the interval may change at any time.
 func Run(ctx context.Context, o Options) {
-	t := time.NewTicker(time.Second)
-	defer t.Stop()
 	b := &bulletin{Options: o, began: time.Now()}
-	for {
+	b.look(time.Now())
+	for syncs.Sleep(time.Second, ctx.Done()) {
 		b.look(time.Now())
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
 	}
 }
 
