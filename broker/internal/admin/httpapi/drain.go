@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,19 +18,16 @@ type draining struct {
 // drainingProblem is why a draining broker is not ready.
 const drainingProblem = "broker is draining: DELETE /v1/drain lets clients in again"
 
-func (s *Server) startDrain(w http.ResponseWriter, r *http.Request) error {
-	if err := orderBody.decode(r, &struct{}{}); err != nil {
-		return err
-	}
+func (s *Server) startDrain(r *request, _ struct{}) (client.SafeToStop, error) {
 	s.setDraining(true)
-	callerOf(r).Audit().Change("drain begun")
-	return s.safeToStop(w, r)
+	r.caller.Audit().Change("drain begun")
+	return s.safeToStop(r)
 }
 
-func (s *Server) endDrain(w http.ResponseWriter, r *http.Request) error {
+func (s *Server) endDrain(r *request) (client.SafeToStop, error) {
 	s.setDraining(false)
-	callerOf(r).Audit().Change("drain ended")
-	return s.safeToStop(w, r)
+	r.caller.Audit().Change("drain ended")
+	return s.safeToStop(r)
 }
 
 // setDraining is idempotent. The last call counts, also of concurrent requests.
@@ -49,7 +45,7 @@ func (s *Server) Draining() bool { return s.drain.on.Load() }
 // safeToStop reports whether the broker can be stopped. With one voter, a stop loses no message that must survive it, as
 // soon as the broker has recovered: accepted durable messages are on the disk. While the broker drains, it waits for
 // clients to leave as well. One of several voters must leave a quorum behind.
-func (s *Server) safeToStop(w http.ResponseWriter, _ *http.Request) error {
+func (s *Server) safeToStop(*request) (client.SafeToStop, error) {
 	out := client.SafeToStop{Reasons: s.Problems(), Draining: s.Draining(), Connections: s.Count()}
 	if out.Draining && out.Connections > 0 {
 		out.Reasons = append(slices.Clip(out.Reasons), fmt.Sprintf("%d connections were asked to leave and are still open", out.Connections))
@@ -70,5 +66,5 @@ func (s *Server) safeToStop(w http.ResponseWriter, _ *http.Request) error {
 	if n := out.Connections; n > 0 {
 		out.Ending = append(out.Ending, fmt.Sprintf("%d connections, which can reconnect", n))
 	}
-	return answer(w, http.StatusOK, out)
+	return out, nil
 }

@@ -44,13 +44,13 @@ func (s *Server) fleets(r *request) (client.FleetPage[client.FleetSummary], erro
 	return s.Management.Fleets(r.context())
 }
 
-func (s *Server) config(w http.ResponseWriter, _ *http.Request) error {
+func (s *Server) config(*request) (out client.ConfigState, _ error) {
 	c := s.Hub.Config()
 	raw, err := json.Marshal(c)
 	if err != nil {
-		return fmt.Errorf("encode configuration: %w", err)
+		return out, fmt.Errorf("encode configuration: %w", err)
 	}
-	out := client.ConfigState{Hash: c.Hash(), Config: raw, Abilities: []string{client.AbilityRestorePolicies}}
+	out = client.ConfigState{Hash: c.Hash(), Config: raw, Abilities: []string{client.AbilityRestorePolicies}}
 	for _, k := range config.Keys() {
 		out.Keys = append(out.Keys, client.ConfigKey(k))
 	}
@@ -59,29 +59,25 @@ func (s *Server) config(w http.ResponseWriter, _ *http.Request) error {
 	if out.Pending = pending; problem != nil {
 		out.Problem = problem.Error()
 	}
-	return answer(w, http.StatusOK, out)
+	return out, nil
 }
 
 // takeConfig puts the live keys of a configuration into force.
-func (s *Server) takeConfig(w http.ResponseWriter, r *http.Request) error {
-	var file client.ConfigFile
-	if err := configBody.decode(r, &file); err != nil {
-		return err
-	}
+func (s *Server) takeConfig(r *request, file client.ConfigFile) (out client.ConfigState, _ error) {
 	const yamlCost = 256 // for each byte: a node can be as short as two, and is converted to JSON and decoded again
-	if err := configBody.reserve(r, yamlCost*int64(len(file.Text)), "a decoded configuration"); err != nil {
-		return err
+	if err := configBody.reserve(r.http, yamlCost*int64(len(file.Text)), "a decoded configuration"); err != nil {
+		return out, err
 	}
 	before := s.Hub.Config()
 	restart, err := s.TakeConfig(file.Text)
 	if err != nil {
-		return failf(http.StatusBadRequest, "text: %v", err)
+		return out, failf(http.StatusBadRequest, "text: %v", err)
 	}
 	if len(restart) > 0 {
-		return failf(http.StatusConflict, "text changes %s, which requires a restart: update the broker's configuration file and restart it", strings.Join(restart, ", "))
+		return out, failf(http.StatusConflict, "text changes %s, which requires a restart: update the broker's configuration file and restart it", strings.Join(restart, ", "))
 	}
 	if keys, _ := config.Changed(before, s.Hub.Config()); len(keys) > 0 {
-		callerOf(r).Audit().Change("configuration changed", "keys", keys)
+		r.caller.Audit().Change("configuration changed", "keys", keys)
 	}
-	return s.config(w, r)
+	return s.config(r)
 }

@@ -101,7 +101,7 @@ func (s *Server) managementRoutes() []route {
 		{del, "/v1/exchange", anyTag, query{vhost, exchange, ifUnused}, call(h.deleteExchange), "Delete an exchange as an AMQP client does"},
 		{post, "/v1/bind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.bind), "Create a binding as an AMQP client does"},
 		{post, "/v1/unbind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.unbind), "Delete a binding as an AMQP client does"},
-		{post, "/v1/route", anyTag, nil, withBody(ObjectBody, byTag, h.route), "The queues that a message would reach, and by which bindings; changes nothing"},
+		{post, "/v1/route", anyTag, nil, withBody(ObjectBody, byTag, withoutContext(m.Route)), "The queues that a message would reach, and by which bindings; changes nothing"},
 		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish)), "Publish a message, and wait for its confirmation"},
 		{post, "/v1/policy/preview", policymaker, nil, withBody(ObjectBody, byTag, withCaller(m.PreviewPolicy)), "The queues and exchanges to which a policy would apply; changes nothing"},
 		{post, "/v1/rule/test", anyTag, nil, withBody(ObjectBody, byTag, withCaller(m.TestRule)), "What a rule would do with a sample; stores and sends nothing; needs the tag policymaker or monitoring"},
@@ -238,10 +238,6 @@ func (h managed) bind(r *request, spec object.BindingSpec) (client.Declared, err
 
 func (h managed) unbind(r *request, spec object.BindingSpec) (done, error) {
 	return done{}, h.service.Unbind(r.context(), r.caller, r.VirtualHost, spec)
-}
-
-func (h managed) route(r *request, m client.RouteRequest) (client.Route, error) {
-	return h.service.Route(r.caller, m)
 }
 
 func (h managed) connection(r *request) (client.Connection, error) {
