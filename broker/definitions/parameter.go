@@ -15,18 +15,10 @@ import (
 // Parameters are the settings of RabbitMQ's plug-ins: limits of virtual hosts, policies of operators, shovels, federation.
 // Policies have keys of plug-ins as well.
 
-// without has the consequence of a missing component, or of a policy key that begins so and has no counterpart.
-var without = []struct{ begin, consequence string }{
-	{"stream-", "streams do not exist"},
-	{"max-age", "streams do not exist"},
-}
-
-// consequence returns the consequence of a missing counterpart.
+// consequence returns the consequence of a missing component, or of a policy key without a counterpart.
 func consequence(name string) string {
-	for _, w := range without {
-		if strings.HasPrefix(name, w.begin) {
-			return w.consequence
-		}
+	if strings.HasPrefix(name, "stream-") || strings.HasPrefix(name, "max-age") {
+		return "streams do not exist"
 	}
 	return "it has no meaning here"
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,11 +48,8 @@ const (
 )
 
 func newKeyExpression(text, user, host string) *keyExpression {
-	if text == "" {
-		text = "^$"
-	}
 	names := strings.NewReplacer(userPlaceholder, regexp.QuoteMeta(user), hostPlaceholder, regexp.QuoteMeta(host))
-	e := &keyExpression{text: names.Replace(text)}
+	e := &keyExpression{text: names.Replace(cmp.Or(text, "^$"))}
 	if !strings.Contains(e.text, clientPlaceholder) {
 		e.matches, _ = compileNamed(e.text)
 	}

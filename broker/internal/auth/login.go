@@ -70,16 +70,11 @@ func (a *Access) Expired(now time.Time) bool {
 // Expires returns when the peer's credential expires; zero for never.
 func (a *Access) Expires() time.Time {
 	if l := a.principal.login; l != nil {
-		return timeOf(l.terms.Load().expires)
+		if expires := l.terms.Load().expires; expires != 0 {
+			return time.Unix(expires, 0)
+		}
 	}
 	return time.Time{}
-}
-
-func timeOf(expires int64) time.Time {
-	if expires == 0 {
-		return time.Time{}
-	}
-	return time.Unix(expires, 0)
 }
 
 // Revision grows when the rights from the peer's login source may have changed. The peer's answers hold until this number or

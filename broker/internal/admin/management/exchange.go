@@ -5,6 +5,7 @@ import (
 	"unsafe"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/router"
@@ -38,7 +39,7 @@ func (s *Service) Exchanges(c *Caller, q Query) (List[client.Exchange], error) {
 		},
 		numbers: map[string]func(row) float64{
 			"bindings":     func(r row) float64 { return float64(r.host.Router().BindingCount(r.Name)) },
-			"spec.durable": func(r row) float64 { return numberOf(r.Spec.Durable) },
+			"spec.durable": func(r row) float64 { return metrics.OneIf(r.Spec.Durable) },
 		},
 		item:     func(r row) client.Exchange { return s.describeExchange(r.host, r.Name, r.Spec) },
 		rowBytes: unsafe.Sizeof(router.Exchange{}),

@@ -203,10 +203,3 @@ func Map[S, T any](items iter.Seq[S], convert func(S) T) iter.Seq[T] {
 
 // itself is the item function of tables whose rows point to their items.
 func itself[T any](row *T) T { return *row }
-
-func numberOf(on bool) float64 {
-	if on {
-		return 1
-	}
-	return 0
-}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/catalog"
@@ -32,7 +33,7 @@ func (s *Service) Queues(c *Caller, q Query) (List[client.Queue], error) {
 	type row = *hub.Queue
 	t := table[row, client.Queue]{
 		key:     func(r row) (string, string) { return r.VirtualHost(), r.Name() },
-		tie:     func(a, b row) int { return cmp.Compare(numberOf(a.IsSession()), numberOf(b.IsSession())) },
+		tie:     func(a, b row) int { return cmp.Compare(metrics.OneIf(a.IsSession()), metrics.OneIf(b.IsSession())) },
 		numbers: queueNumbers(&s.sampler.tracks),
 		texts: map[string]func(row) string{
 			"name": row.Name, "vhost": row.VirtualHost, "type": func(r row) string { return typeOf(r.Spec()) },
@@ -76,7 +77,7 @@ func queueNumbers(t *tracks) map[string]func(*hub.Queue) float64 {
 		"published":     func(r row) float64 { return float64(r.Metrics().Published) },
 		"delivered":     func(r row) float64 { return float64(r.Metrics().Delivered) },
 		"settled":       func(r row) float64 { return float64(r.Metrics().Settled) },
-		"spec.durable":  func(r row) float64 { return numberOf(r.Spec().Durable) },
+		"spec.durable":  func(r row) float64 { return metrics.OneIf(r.Spec().Durable) },
 		"rates.publish": func(r row) float64 { return rates(r).Publish },
 		"rates.deliver": func(r row) float64 { return rates(r).Deliver },
 		"rates.settle":  func(r row) float64 { return rates(r).Settle },

@@ -1,6 +1,7 @@
 package token
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,10 +50,7 @@ func appendListed(rules []auth.TopicRule, fields map[string]any) ([]auth.TopicRu
 	permission, _ := fields["permission"].(string)
 	action, _ := fields["action"].(string)
 	rule, known := actions[action]
-	topics := fields["topic"]
-	if topics == nil {
-		topics = fields["topics"]
-	}
+	topics := cmp.Or(fields["topic"], fields["topics"])
 	switch {
 	case permission != "allow" && permission != "deny":
 		return nil, errors.New("permission must be allow or deny")

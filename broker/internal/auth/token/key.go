@@ -2,6 +2,7 @@ package token
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/json"
@@ -49,9 +50,7 @@ func readKeys(k config.TokenKey, files map[string][]byte) (keys []jose.JSONWebKe
 		return nil, fmt.Errorf("%s: %w", k.File+k.SecretFile, err)
 	}
 	for i := range keys {
-		if k.ID != "" {
-			keys[i].KeyID = k.ID
-		}
+		keys[i].KeyID = cmp.Or(k.ID, keys[i].KeyID)
 	}
 	return keys, nil
 }

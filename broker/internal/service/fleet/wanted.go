@@ -87,7 +87,7 @@ func (r *request) checkPolicy(st *step, s *object.DevicePolicySpec) error {
 	if err == nil && len(statements) == 0 {
 		err = errors.New("no statement of the document concerns this fleet: check its actions, and the region and the account in its resources")
 	}
-	s.Statements = registry.Statements(statements)
+	s.Statements = registry.Recode[[]object.DeviceStatement](statements)
 	return invalid(err)
 }
 

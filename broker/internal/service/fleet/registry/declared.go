@@ -99,11 +99,6 @@ func Recode[To any](from any) (to To) {
 	return to
 }
 
-// Statements returns statements as a spec has them.
-func Statements(all []devicepolicy.Statement) []object.DeviceStatement {
-	return Recode[[]object.DeviceStatement](all)
-}
-
 // Uncover precedes every change of an object, and removes the entries that it covers. With keepsDevice, a device gets an entry without
 // credentials in their place.
 func (r *Registry) Uncover(ctx context.Context, o *object.Object, keepsDevice bool) error {
@@ -137,7 +132,7 @@ func (r *Registry) SpecOf(k object.Key) (spec any, _ error) {
 			return nil, err
 		}
 		v := orZero(p.Revision(p.Current))
-		return object.DevicePolicySpec{Statements: Statements(v.Statements), Document: v.Source}, nil
+		return object.DevicePolicySpec{Statements: Recode[[]object.DeviceStatement](v.Statements), Document: v.Source}, nil
 	case object.KindDeviceGroup:
 		g, err := r.Groups.Peek(k.Name)
 		if g == nil {

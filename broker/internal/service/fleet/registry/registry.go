@@ -8,12 +8,11 @@ package registry
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"time"
+	"uuid"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/broker/internal/hub/document"
@@ -112,12 +111,7 @@ func (m *Meta) Touch(tx *document.Tx) error {
 }
 
 // NewUID returns a random UUID. RFC 9562 §5.4
-func NewUID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
+func NewUID() string { return uuid.NewV4().String() }
 
 // Invalid returns an error with errcode.Invalid.
 func Invalid(format string, args ...any) error {

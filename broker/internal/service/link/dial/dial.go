@@ -3,6 +3,7 @@
 package dial
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -165,9 +166,7 @@ func (d *Dialer) open(ctx context.Context, u *url.URL, subprotocol string) (net.
 		return conn, err
 	}
 	config := d.tls.Clone()
-	if config.ServerName == "" {
-		config.ServerName = u.Hostname()
-	}
+	config.ServerName = cmp.Or(config.ServerName, u.Hostname())
 	secure := tls.Client(conn, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		Abort(conn)
