@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -54,12 +55,7 @@ func (c Cluster) Joins(name string) bool {
 }
 
 // PeerListener returns the HOST:PORT of the peer listener; it is empty for a single node.
-func (c Config) PeerListener() string {
-	if hosts := c.peerListeners(); len(hosts) > 0 {
-		return hosts[0]
-	}
-	return ""
-}
+func (c Config) PeerListener() string { return cmp.Or(c.peerListeners()...) }
 
 func (c Config) peerListeners() (hosts []string) {
 	for _, l := range c.Listeners {

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -179,12 +180,7 @@ func (a *Access) askOrDeny(p *permission, action Action, verb string, r Resource
 }
 
 // resourceName returns the name that expressions see: the default exchange, which has none, is called amq.default.
-func resourceName(name string) string {
-	if name == "" {
-		return "amq.default"
-	}
-	return name
-}
+func resourceName(name string) string { return cmp.Or(name, "amq.default") }
 
 // placeholders returns the values of placeholders in filters.
 func (a *Access) placeholders() placeholders {

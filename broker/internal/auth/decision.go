@@ -189,13 +189,10 @@ func (i *Inquiry) ask(refused error, rule func(p *permission) string) {
 
 // plain returns the permission without the roles; one that allows nothing if the user has none.
 func (p *permission) plain() *permission {
-	switch {
-	case len(p.roles) == 0:
+	if len(p.roles) == 0 {
 		return p
-	case p.own == nil:
-		return nothing
 	}
-	return p.own
+	return cmp.Or(p.own, nothing)
 }
 
 var nothing = &permission{expressions: newExpressions("", "", "")}

@@ -10,6 +10,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,12 +32,7 @@ const sweepInterval = time.Minute
 // kinds are the kinds of objects that run as links.
 var kinds = []object.Kind{object.KindLink, object.KindRule}
 
-func nounOf(k object.Key) string {
-	if k.Kind == object.KindRule {
-		return "rule"
-	}
-	return "link"
-}
+func nounOf(k object.Key) string { return strings.ToLower(string(k.Kind)) }
 
 // claimOf returns the name of a link's claim. No client id has a zero.
 func claimOf(k object.Key) string { return nounOf(k) + "\x00" + k.Name }

@@ -162,9 +162,7 @@ func (js *Jobs) prepare(ctx context.Context, tx *document.Tx, before, j *Job) er
 	if j == nil {
 		return nil
 	}
-	if before == nil {
-		before = new(Job)
-	}
+	before = cmp.Or(before, new(Job))
 	if j.Status == Canceled || j.Status == Deleting {
 		tx.SetEssential()
 	}

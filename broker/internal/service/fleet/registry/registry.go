@@ -7,6 +7,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -217,9 +218,4 @@ func IgnoreExisting(err error) error {
 }
 
 // orZero returns a value, or for nil an empty one.
-func orZero[T any](v *T) *T {
-	if v == nil {
-		return new(T)
-	}
-	return v
-}
+func orZero[T any](v *T) *T { return cmp.Or(v, new(T)) }

@@ -141,9 +141,7 @@ func (c *connection) handle(frame []byte) (err error) {
 	default:
 		return fmt.Errorf("the peer has sent an unexpected %v", t)
 	}
-	if err == nil {
-		return nil
-	} else if _, ok := errors.AsType[*packet.Error](err); ok {
+	if _, ok := errors.AsType[*packet.Error](err); ok {
 		return fmt.Errorf("the peer has sent an invalid %v: %w", packet.TypeOf(frame), err)
 	}
 	return err
