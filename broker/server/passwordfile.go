@@ -140,17 +140,15 @@ func readPasswordRecord(dir string) (r passwordRecord, err error) {
 // setPassword changes the password of an administrator, also of a user that has an owner or has lost the tag. A user that was deleted is
 // created again as on the first day.
 func (p *passwordFiles) setPassword(ctx context.Context, u config.BootstrapUser, password string) error {
-	key := object.Key{Kind: object.KindUser, Name: u.Name}
-	there, _ := p.server.hub.Catalog().Select("", object.KindUser, map[int]bool{key.Bucket(): true})
-	i := slices.IndexFunc(there, func(o object.Object) bool { return o.Key == key })
-	if i < 0 {
+	user, exists := p.server.hub.Catalog().Get(object.Key{Kind: object.KindUser, Name: u.Name})
+	if !exists {
 		changes, err := firstUsers([]config.BootstrapUser{u})
 		if err != nil {
 			return err
 		}
 		return p.server.applyAll(ctx, catalog.Anyone, slices.DeleteFunc(changes, func(c object.Change) bool { return c.Kind == object.KindVirtualHost }))
 	}
-	spec, err := object.Decode[object.UserSpec](there[i])
+	spec, err := object.Decode[object.UserSpec](user)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,6 @@ import (
 type Fleet struct {
 	fleet   *fleet.Fleet
 	caller  *Caller
-	cluster *Cluster
 	service *Service
 }
 
@@ -82,7 +81,7 @@ func (s *Service) openFleet(c *Caller, vhost string, changes bool) (*Fleet, erro
 	if s.options.Fleets == nil {
 		return nil, errcode.Errorf(errcode.NotFound, "this broker has no fleets")
 	}
-	return &Fleet{fleet: s.options.Fleets.Of(v), caller: c, cluster: s.Cluster, service: s}, nil
+	return &Fleet{fleet: s.options.Fleets.Of(v), caller: c, service: s}, nil
 }
 
 // undeclare deletes an object of the catalogue for an administrator, and reports whether it has tried to. Its owner sees that as drift.

@@ -40,18 +40,15 @@ var linkTable = table[linkRow, client.Link]{
 
 // Links lists the links with their status, whichever node runs them. It needs the tag Monitoring, or Policymaker in their virtual host.
 func (s *Service) Links(c *Caller, q Query) (List[client.Link], error) {
-	rows, err := describeRunning(s, c, q, object.KindLink, s.Cluster.runningLinks, s.describeLink)
-	if err != nil {
-		return List[client.Link]{}, err
-	}
-	return linkTable.list(c, rows, q)
+	return listRunning(s, c, q, &linkTable, object.KindLink, s.Cluster.runningLinks, s.describeLink)
 }
 
-// describeRunning joins the links or the rules that a caller sees with their status.
-func describeRunning[T any](s *Service, c *Caller, q Query, kind object.Kind, status func() map[object.Key]T, join func(object.Object, T) T) (rows []*T, err error) {
+// listRunning joins the links or the rules that a caller sees with their status.
+func listRunning[T any](s *Service, c *Caller, q Query, t *table[*T, T], kind object.Kind, status func() map[object.Key]T, join func(object.Object, T) T) (List[T], error) {
 	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
-		return nil, err
+		return List[T]{}, err
 	}
+	var rows []*T
 	all, _ := s.hub.Catalog().List("", kind)
 	running, sees := sync.OnceValue(status), c.seesObjects()
 	for _, o := range all {
@@ -59,7 +56,7 @@ func describeRunning[T any](s *Service, c *Caller, q Query, kind object.Kind, st
 			rows = append(rows, new(join(o, running()[o.Key])))
 		}
 	}
-	return rows, nil
+	return t.list(c, rows, q)
 }
 
 // describeLink joins a link with the status that a node has reported, unless that belongs to an earlier revision.

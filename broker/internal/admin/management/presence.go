@@ -79,7 +79,7 @@ func (f *Fleet) addPresence(ctx context.Context, devices []client.Device, limit 
 	for i := range devices {
 		r.Devices = append(r.Devices, devices[i].Name)
 	}
-	p, complete := f.cluster.presence(ctx, r)
+	p, complete := f.service.Cluster.presence(ctx, r)
 	for i := range devices {
 		d := &devices[i]
 		switch connections := p.ByDevice[d.Name]; {

@@ -49,11 +49,7 @@ var ruleTable = table[ruleRow, client.Rule]{
 
 // Rules lists the rules with their status, whichever node runs them. It needs what Links needs.
 func (s *Service) Rules(c *Caller, q Query) (List[client.Rule], error) {
-	rows, err := describeRunning(s, c, q, object.KindRule, s.Cluster.runningRules, s.describeRule)
-	if err != nil {
-		return List[client.Rule]{}, err
-	}
-	return ruleTable.list(c, rows, q)
+	return listRunning(s, c, q, &ruleTable, object.KindRule, s.Cluster.runningRules, s.describeRule)
 }
 
 // describeRule joins a rule with the status that a node has reported, unless that belongs to an earlier revision.
