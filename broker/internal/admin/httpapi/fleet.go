@@ -80,8 +80,8 @@ func (s *Server) fleetRoutes() []route {
 
 		{get, "/v1/documents", anyTag, query{vhost, owner}, fleetGet(m, "device", reader.DocumentNames), "List the names of a device's documents"},
 		{get, "/v1/document", anyTag, query{vhost, owner, document}, fleetCall(m.Fleet, getDocument), "Read a document"},
-		{post, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetCall(m.EditFleet, writeDocument(merge))), "Merge an object into a document (RFC 7386), or create it"},
-		{put, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetCall(m.EditFleet, writeDocument(replace))), "Replace or create a document"},
+		{post, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetWithBody(m, writeDocument(merge))), "Merge an object into a document (RFC 7386), or create it"},
+		{put, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetWithBody(m, writeDocument(replace))), "Replace or create a document"},
 		{del, "/v1/document", anyTag, query{vhost, owner, document, version}, fleetAction(m, deleteDocument), "Delete a document"},
 
 		{get, "/v1/series/list", anyTag, paged(prefix), fleetList(m, reader.ListSeries), "List the series of the history"},
@@ -91,7 +91,7 @@ func (s *Server) fleetRoutes() []route {
 		{get, "/v1/series/points", anyTag, paged(series, from, to, oldestFirst), fleetCall(m.Fleet, readPoints), "List the points of a series, the newest first"},
 		{post, "/v1/series/points", anyTag, query{vhost, series}, fleetPut(m, "name", editor.AppendPoints), "Append up to 1,000 points, all or none, and create the series if necessary"},
 		{get, "/v1/series/point", anyTag, query{vhost, series, point}, fleetCall(m.Fleet, getPoint), "Show a point"},
-		{put, "/v1/series/point", anyTag, query{vhost, series, point}, takes[client.Point](fleetAction(m, replacePoint)), "Replace the value and the attributes of a point"},
+		{put, "/v1/series/point", anyTag, query{vhost, series, point}, fleetWithBody(m, replacePoint), "Replace the value and the attributes of a point"},
 		{del, "/v1/series/point", anyTag, query{vhost, series, point}, fleetAction(m, deletePoint), "Delete a point"},
 		{get, "/v1/series/intervals", anyTag, query{vhost, series, from, to, interval}, fleetCall(m.Fleet, readIntervals), "Sum up the points of a series by interval"},
 
@@ -167,12 +167,19 @@ func fleetGet[Out any](m *management.Service, parameter string, fn func(reader, 
 
 // fleetPut adapts a method whose arguments are one parameter and the body.
 func fleetPut[In, Out any](m *management.Service, parameter string, fn func(editor, context.Context, string, In) (Out, error)) operation {
+	return fleetWithBody(m, func(e editor, r fleetRequest, in In) (Out, error) {
+		return fn(e, r.context(), r.parameters.Get(parameter), in)
+	})
+}
+
+// fleetWithBody serves a change whose body is an In.
+func fleetWithBody[In, Out any](m *management.Service, fn func(editor, fleetRequest, In) (Out, error)) operation {
 	return takes[In](fleetCall(m.EditFleet, func(e editor, r fleetRequest) (out Out, err error) {
 		var in In
 		if err := fleetBody.decode(r.http, &in); err != nil {
 			return out, err
 		}
-		return fn(e, r.context(), r.parameters.Get(parameter), in)
+		return fn(e, r, in)
 	}))
 }
 
@@ -205,12 +212,8 @@ func getDocument(f reader, r fleetRequest) (client.Document, error) {
 	return f.Document(r.context(), r.document())
 }
 
-func writeDocument(replace bool) func(editor, fleetRequest) (client.Document, error) {
-	return func(e editor, r fleetRequest) (client.Document, error) {
-		var patch json.RawMessage
-		if err := fleetBody.decode(r.http, &patch); err != nil {
-			return client.Document{}, err
-		}
+func writeDocument(replace bool) func(editor, fleetRequest, json.RawMessage) (client.Document, error) {
+	return func(e editor, r fleetRequest, patch json.RawMessage) (client.Document, error) {
 		return e.WriteDocument(r.context(), devicedoc.Edit{Target: r.document(), Replace: replace, Version: r.version}, patch)
 	}
 }

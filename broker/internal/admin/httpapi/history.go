@@ -43,12 +43,8 @@ func getPoint(f reader, r fleetRequest) (client.Point, error) {
 	return f.Point(r.context(), r.Name, r.parameters.Get("point"))
 }
 
-func replacePoint(e editor, r fleetRequest) error {
-	var p client.Point
-	if err := fleetBody.decode(r.http, &p); err != nil {
-		return err
-	}
-	return e.ReplacePoint(r.context(), r.Name, r.parameters.Get("point"), p)
+func replacePoint(e editor, r fleetRequest, p client.Point) (done, error) {
+	return done{}, e.ReplacePoint(r.context(), r.Name, r.parameters.Get("point"), p)
 }
 
 func deletePoint(e editor, r fleetRequest) error {

@@ -43,7 +43,7 @@ func (s *Service) Links(c *Caller, q Query) (List[client.Link], error) {
 	return listRunning(s, c, q, &linkTable, object.KindLink, s.Cluster.runningLinks, s.describeLink)
 }
 
-// listRunning joins the links or the rules that a caller sees with their status.
+// listRunning lists the links or the rules that a caller sees, joined with their status.
 func listRunning[T any](s *Service, c *Caller, q Query, t *table[*T, T], kind object.Kind, status func() map[object.Key]T, join func(object.Object, T) T) (List[T], error) {
 	if _, err := s.visibleHosts(c, q.VirtualHost); err != nil {
 		return List[T]{}, err

@@ -121,16 +121,18 @@ func (h *History) run(ctx context.Context, in transactor, key string, fn func(*s
 }
 
 // view runs a function that reads a series which exists.
-func (h *History) view(ctx context.Context, key string, fn func(*series) error) error {
-	return h.run(ctx, h.store.View, key, func(s *series) error {
+func (h *History) view[T any](ctx context.Context, key string, fn func(*series) (T, error)) (out T, err error) {
+	err = h.run(ctx, h.store.View, key, func(s *series) (err error) {
 		switch {
 		case !s.trim():
 			return errUntrimmed
 		case !s.exists():
 			return errNoSeries(key)
 		}
-		return fn(s)
+		out, err = fn(s)
+		return err
 	})
+	return out, err
 }
 
 // change runs a function that changes a series, which may not exist.
@@ -174,12 +176,8 @@ func (h *History) trim(ctx context.Context, key string) (err error) {
 }
 
 // Get returns the state of a series.
-func (h *History) Get(ctx context.Context, key string) (out Series, err error) {
-	err = h.view(ctx, key, func(s *series) error {
-		out = s.describe()
-		return nil
-	})
-	return out, err
+func (h *History) Get(ctx context.Context, key string) (Series, error) {
+	return h.view(ctx, key, func(s *series) (Series, error) { return s.describe(), nil })
 }
 
 // All yields the series whose keys have a prefix and are above a key, in their order. Both may be empty. An error ends it. It reads only

@@ -93,11 +93,10 @@ func (h *History) Points(ctx context.Context, key string, r Range, o Order, afte
 			in = in.behind(after, o)
 		}
 		for bytes, hasMore := blockBytes, true; hasMore; bytes = min(4*bytes+blockBytes, maxStepBytes) { // most callers want few
-			var points []Point
-			err := h.view(ctx, key, func(s *series) error {
+			points, err := h.view(ctx, key, func(s *series) (points []Point, _ error) {
 				points, hasMore = s.read(in, o, bytes)
 				bytes /= 2 // a shorter attempt is less likely to meet an append
-				return nil
+				return points, nil
 			})
 			if err != nil {
 				yield(Point{}, err)
@@ -114,29 +113,25 @@ func (h *History) Points(ctx context.Context, key string, r Range, o Order, afte
 }
 
 // First returns the first point of a series in an order.
-func (h *History) First(ctx context.Context, key string, o Order) (first Point, err error) {
-	err = h.view(ctx, key, func(s *series) error {
+func (h *History) First(ctx context.Context, key string, o Order) (Point, error) {
+	return h.view(ctx, key, func(s *series) (Point, error) {
 		points, _ := s.read(Range{}.span(), o, 0)
 		if len(points) == 0 {
-			return errcode.Errorf(errcode.NotFound, "series %q has no points", key)
+			return Point{}, errcode.Errorf(errcode.NotFound, "series %q has no points", key)
 		}
-		first = points[0]
-		return nil
+		return points[0], nil
 	})
-	return first, err
 }
 
 // Point returns the point with an id.
-func (h *History) Point(ctx context.Context, key string, id ID) (p Point, err error) {
-	err = h.view(ctx, key, func(s *series) error {
+func (h *History) Point(ctx context.Context, key string, id ID) (Point, error) {
+	return h.view(ctx, key, func(s *series) (Point, error) {
 		b, i := s.find(id)
 		if b == nil {
-			return errNoPoint(key, id)
+			return Point{}, errNoPoint(key, id)
 		}
-		p = b.points[i]
-		return nil
+		return b.points[i], nil
 	})
-	return p, err
 }
 
 // scan calls a function for each point of a range, from the oldest on. It refuses a range of more than maxScanBytes with errcode.TooMany.

@@ -118,11 +118,7 @@ func (c *Credential) checkDetached() error {
 // SetStatus changes the status of a credential. When it returns, every node refuses a credential that is not active. Its connections end
 // within seconds.
 func (r *Registry) SetStatus(ctx context.Context, id string, s Status) error {
-	_, err := r.Credentials.Update(ctx, id, func(c *Credential) error {
-		c.Status = s
-		return nil
-	})
-	return err
+	return edit(ctx, &r.Credentials, id, func(c *Credential) { c.Status = s })
 }
 
 // An attachment is in the credential and in the device, and counts only while it is in both. So a call that has failed between the two
@@ -134,19 +130,14 @@ func (r *Registry) Attach(ctx context.Context, device, id string, exclusive bool
 	if err := cmp.Or(err, r.Devices.CheckUndeclared(device)); err != nil {
 		return err
 	}
-	_, err = r.Credentials.Update(ctx, id, func(c *Credential) error {
+	err = edit(ctx, &r.Credentials, id, func(c *Credential) {
 		c.Devices = append(Without(c.Devices, device), device)
 		c.Exclusive = exclusive || c.Certificate == nil || c.Exclusive && len(c.Devices) > 1
-		return nil
 	})
 	if err != nil {
 		return err
 	}
-	_, err = r.Devices.Update(ctx, device, func(d *Device) error {
-		d.Credentials = append(Without(d.Credentials, id), id)
-		return nil
-	})
-	return err
+	return edit(ctx, &r.Devices, device, func(d *Device) { d.Credentials = append(Without(d.Credentials, id), id) })
 }
 
 // TakeCredential takes a credential from a device, and deletes it unless another device has it. The device lists the credential until the
@@ -172,17 +163,13 @@ func (r *Registry) TakeCredential(ctx context.Context, device, id string) (delet
 
 // Detach is the reverse of Attach. It fails for absence only if neither the device nor the credential exists.
 func (r *Registry) Detach(ctx context.Context, device, id string) error {
-	_, noDevice := r.Devices.Update(ctx, device, func(d *Device) error {
-		d.Credentials = Without(d.Credentials, id)
-		return nil
-	})
+	noDevice := edit(ctx, &r.Devices, device, func(d *Device) { d.Credentials = Without(d.Credentials, id) })
 	if err := IgnoreAbsence(noDevice); err != nil {
 		return err
 	}
-	_, err := r.Credentials.Update(ctx, id, func(c *Credential) error {
+	err := edit(ctx, &r.Credentials, id, func(c *Credential) {
 		c.Devices = Without(c.Devices, device)
 		c.Exclusive = c.Exclusive && len(c.Devices) > 0
-		return nil
 	})
 	if noDevice == nil {
 		return IgnoreAbsence(err)

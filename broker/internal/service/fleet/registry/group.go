@@ -106,20 +106,12 @@ func (r *Registry) DeleteGroup(ctx context.Context, name string, version *uint64
 
 // Join adds a device to a group.
 func (r *Registry) Join(ctx context.Context, device, group string) error {
-	_, err := r.Devices.Update(ctx, device, func(d *Device) error {
-		d.Groups = append(d.Groups, group)
-		return nil
-	})
-	return err
+	return edit(ctx, &r.Devices, device, func(d *Device) { d.Groups = append(d.Groups, group) })
 }
 
 // Leave is the reverse of Join.
 func (r *Registry) Leave(ctx context.Context, device, group string) error {
-	_, err := r.Devices.Update(ctx, device, func(d *Device) error {
-		d.Groups = Without(d.Groups, group)
-		return nil
-	})
-	return err
+	return edit(ctx, &r.Devices, device, func(d *Device) { d.Groups = Without(d.Groups, group) })
 }
 
 // Members yields the names of a group's own devices behind a name, in their order.

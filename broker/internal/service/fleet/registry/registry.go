@@ -219,3 +219,12 @@ func IgnoreExisting(err error) error {
 
 // orZero returns a value, or for nil an empty one.
 func orZero[T any](v *T) *T { return cmp.Or(v, new(T)) }
+
+// edit makes a change that cannot fail by itself to an entry of a table.
+func edit[T any](ctx context.Context, in *document.Table[T], name string, change func(*T)) error {
+	_, err := in.Update(ctx, name, func(v *T) error {
+		change(v)
+		return nil
+	})
+	return err
+}
