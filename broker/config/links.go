@@ -12,8 +12,7 @@ type Links struct {
 
 func (l Links) validate(errs *problems) {
 	for _, network := range l.AllowedNetworks {
-		if _, err := object.ParseNetwork(network); err != nil {
-			errs.add("links.allowedNetworks: %w", err)
-		}
+		_, err := object.ParseNetwork(network)
+		errs.check("links.allowedNetworks: ", err)
 	}
 }

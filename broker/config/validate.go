@@ -63,18 +63,14 @@ func (c Config) Validate() error {
 		}
 	}
 	for _, n := range c.ProxyProtocol.TrustedNetworks {
-		if _, err := netip.ParsePrefix(n); err != nil {
-			wrong("proxyProtocol.trustedNetworks: %q is no network such as 10.0.0.0/8", n)
-		}
+		_, err := netip.ParsePrefix(n)
+		errs.addIf(err != nil, "proxyProtocol.trustedNetworks: %q is no network such as 10.0.0.0/8", n)
 	}
 	c.Links.validate(&errs)
-	if p := c.WebSocket.Path; p != "" && p[0] != '/' {
-		wrong("webSocket.path: %q must begin with /", p)
-	}
+	errs.addIf(c.WebSocket.Path != "" && c.WebSocket.Path[0] != '/', "webSocket.path: %q must begin with /", c.WebSocket.Path)
 	for _, o := range c.WebSocket.Origins {
-		if _, err := path.Match(o, ""); err != nil {
-			wrong("webSocket.origins: %q is no pattern such as *.example.com", o)
-		}
+		_, err := path.Match(o, "")
+		errs.addIf(err != nil, "webSocket.origins: %q is no pattern such as *.example.com", o)
 	}
 	if c.Dialect != "" {
 		errs.oneOf("dialect", c.Dialect, Dialects()...)
