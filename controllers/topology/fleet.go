@@ -24,45 +24,24 @@ var deviceKind, deviceGroupKind = kindIndex(object.KindDevice), kindIndex(object
 func isRefreshed(kind int) bool { return kind == deviceKind || kind == deviceGroupKind }
 
 func devicePolicy(o v1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1.DevicePolicy).Spec
-	spec := object.DevicePolicySpec{Document: s.Document}
-	for _, given := range s.Statements {
-		statement := object.DeviceStatement{Deny: given.Deny, Actions: given.Actions, Resources: given.Resources}
-		for _, c := range given.Conditions {
-			statement.Conditions = append(statement.Conditions, object.DeviceCondition(c))
-		}
-		spec.Statements = append(spec.Statements, statement)
-	}
-	return object.New(object.KindDevicePolicy, s.VHost, o.NameInBroker(), spec)
+	return overlay[object.DevicePolicySpec](object.KindDevicePolicy, o.VirtualHost(), o.NameInBroker(), o.(*v1.DevicePolicy).Spec, nil)
 }
 
 func deviceGroup(o v1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1.DeviceGroup).Spec
-	return object.New(object.KindDeviceGroup, s.VHost, o.NameInBroker(), object.DeviceGroupSpec{
-		Parent: s.Parent, Description: s.Description, Attributes: attributesOf(s.Attributes), Policies: slices.Sorted(slices.Values(s.Policies)),
+	return overlay(object.KindDeviceGroup, o.VirtualHost(), o.NameInBroker(), o.(*v1.DeviceGroup).Spec, func(spec *object.DeviceGroupSpec) {
+		slices.Sort(spec.Policies)
 	})
 }
 
 func provisioningTemplate(o v1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1.ProvisioningTemplate).Spec
-	spec := object.ProvisioningTemplateSpec{Body: s.Body, Description: s.Description, Disabled: s.Disabled}
-	return object.New(object.KindProvisioningTemplate, s.VHost, o.NameInBroker(), spec)
+	return overlay[object.ProvisioningTemplateSpec](object.KindProvisioningTemplate, o.VirtualHost(), o.NameInBroker(), o.(*v1.ProvisioningTemplate).Spec, nil)
 }
 
 func device(o v1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1.Device).Spec
-	return object.New(object.KindDevice, s.VHost, o.NameInBroker(), object.DeviceSpec{
-		Type: s.Type, Attributes: attributesOf(s.Attributes), Disabled: s.Disabled,
-		Groups: slices.Sorted(slices.Values(s.Groups)), Policies: slices.Sorted(slices.Values(s.Policies)),
+	return overlay(object.KindDevice, o.VirtualHost(), o.NameInBroker(), o.(*v1.Device).Spec, func(spec *object.DeviceSpec) {
+		slices.Sort(spec.Groups)
+		slices.Sort(spec.Policies)
 	})
-}
-
-func attributesOf(given map[string]v1.DeviceAttribute) map[string]string {
-	out := make(map[string]string, len(given))
-	for key, value := range given {
-		out[key] = string(value)
-	}
-	return out
 }
 
 // needsInFleet returns the keys of the groups and policies that an object refers to.

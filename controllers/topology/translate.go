@@ -11,7 +11,6 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
@@ -19,36 +18,34 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
-func virtualHost(o v1.Topology, _ *scope) (object.Object, error) {
-	s := o.(*v1.VirtualHost).Spec
-	spec := object.VirtualHostSpec{Description: s.Description, MaxConnections: int(s.MaxConnections), MaxQueues: int(s.MaxQueues), NoConnections: s.NoConnections, NoQueues: s.NoQueues,
-		DefaultQueueType: s.DefaultQueueType, TopicMapping: object.TopicMapping(s.TopicMapping), Tags: slices.Sorted(slices.Values(s.Tags)), Tracing: s.Tracing}
-	for _, e := range slices.Sorted(slices.Values(s.Events)) {
-		spec.Events = append(spec.Events, object.EventKind(e))
+// overlay returns a resource whose spec S has each field of the given spec that has the same JSON name. The function finish, which may be
+// nil, completes the spec.
+func overlay[S any](kind object.Kind, vhost, name string, given any, finish func(*S)) (object.Object, error) {
+	var spec S
+	if err := resource.Overlay(&spec, given); err != nil {
+		return object.Object{}, fmt.Errorf("spec: %w", err)
 	}
-	return object.New(object.KindVirtualHost, "", o.NameInBroker(), spec)
+	if finish != nil {
+		finish(&spec)
+	}
+	return object.New(kind, vhost, name, spec)
+}
+
+func virtualHost(o v1.Topology, _ *scope) (object.Object, error) {
+	return overlay(object.KindVirtualHost, "", o.NameInBroker(), o.(*v1.VirtualHost).Spec, func(spec *object.VirtualHostSpec) {
+		slices.Sort(spec.Tags)
+		slices.Sort(spec.Events)
+	})
 }
 
 func user(o v1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1.User).Spec
 	spec := object.UserSpec{Tags: slices.Sorted(slices.Values(s.Tags)), ClientIDs: slices.Sorted(slices.Values(s.ClientIDs))}
 	spec.Disabled, spec.DisplayName, spec.Description = s.Disabled, s.DisplayName, s.Description
-	if l := s.Limits; l != nil {
-		spec.Limits = object.UserLimits{
-			MaxConnections: int(l.MaxConnections), NoConnections: l.NoConnections, Client: rateOf(l.Client), User: rateOf(l.User), OnExcess: object.OnExcess(l.OnExcess),
-		}
+	if err := resource.Overlay(&spec.Limits, s.Limits); err != nil {
+		return object.Object{}, fmt.Errorf("limits: %w", err)
 	}
 	return object.New(object.KindUser, "", o.NameInBroker(), spec)
-}
-
-func rateOf(r *v1.Rate) object.Rate {
-	if r == nil {
-		return object.Rate{}
-	}
-	return object.Rate{
-		MessagesPerSecond: float64(ptr.Deref(r.MessagesPerSecond, 0)), BytesPerSecond: float64(ptr.Deref(r.BytesPerSecond, 0)),
-		ConnectsPerSecond: float64(ptr.Deref(r.ConnectsPerSecond, 0)),
-	}
 }
 
 func permission(o v1.Topology, sc *scope) (object.Object, error) {
@@ -61,41 +58,18 @@ func permission(o v1.Topology, sc *scope) (object.Object, error) {
 		}
 		name = u.NameInBroker()
 	}
-	spec := object.PermissionSpec{Configure: p.Spec.Configure, Write: p.Spec.Write, Read: p.Spec.Read, Roles: assignments(p.Spec.Roles)}
-	for _, r := range p.Spec.Topics {
-		spec.Topics = append(spec.Topics, object.TopicRule{Filter: r.Filter, Publish: r.Publish, Subscribe: r.Subscribe})
-	}
-	for _, r := range p.Spec.TopicPermissions {
-		spec.TopicPermissions = append(spec.TopicPermissions, object.TopicPermission{Exchange: r.Exchange, Write: r.Write, Read: r.Read})
-	}
-	return object.New(object.KindPermission, p.Spec.VHost, name, spec)
+	return overlay[object.PermissionSpec](object.KindPermission, p.Spec.VHost, name, p.Spec, nil)
 }
 
 func topicPolicy(o v1.Topology, _ *scope) (object.Object, error) {
 	s := o.(*v1.TopicPolicy).Spec
-	spec := object.TopicPolicySpec{
-		Priority: int(s.Priority), Filter: s.Filter, Publishers: s.Publishers, Subscribers: s.Subscribers, RetainAllowed: s.RetainAllowed,
-		MessageExpirySeconds: ptr.Deref(s.MessageExpirySeconds, 0), MaxPayloadBytes: ptr.Deref(s.MaxPayloadBytes, 0),
-		MaxMessagesPerSecond: float64(ptr.Deref(s.MaxMessagesPerSecond, 0)), MaxBytesPerSecond: float64(ptr.Deref(s.MaxBytesPerSecond, 0)),
-		OnExcess: object.OnExcess(s.OnExcess),
-	}
-	if s.MaxQoS != nil {
-		spec.MaxQoS = new(uint8(*s.MaxQoS))
-	}
-	if r := s.Rewrite; r != nil {
-		spec.Rewrite = &object.TopicRewrite{To: r.To, Publish: r.Publish, Subscribe: r.Subscribe}
-	}
-	for _, a := range s.AutoSubscribe {
-		spec.AutoSubscribe = append(spec.AutoSubscribe, object.AutoSubscription{
-			Filter: a.Filter, QoS: uint8(a.QoS), NoLocal: a.NoLocal, RetainAsPublished: a.RetainAsPublished, RetainHandling: uint8(a.RetainHandling),
-		})
-	}
-	if s.Queues != nil {
-		spec.QueuePattern = s.Queues.Pattern
-		spec.QueueArguments = object.Arguments{}
-		settings(spec.QueueArguments, s.Queues.QueueSettings)
-	}
-	return object.New(object.KindTopicPolicy, s.VHost, o.NameInBroker(), spec)
+	return overlay(object.KindTopicPolicy, s.VHost, o.NameInBroker(), s, func(spec *object.TopicPolicySpec) {
+		if s.Queues != nil {
+			spec.QueuePattern = s.Queues.Pattern
+			spec.QueueArguments = object.Arguments{}
+			settings(spec.QueueArguments, s.Queues.QueueSettings)
+		}
+	})
 }
 
 func policy(o v1.Topology, _ *scope) (object.Object, error) {

@@ -32,6 +32,9 @@ type Source struct {
 	Declared v1.Topology
 }
 
+// lostCredential is what an export says about every device.
+const lostCredential = "the manifest has none, so the operator generates a token: to keep the present one, name it in tokenSecretRef or certificateSecretRef"
+
 // Export returns manifests for a broker's objects, in the order of keys. Objects that every broker has by default
 // are left out without a report; objects and fields that a manifest cannot have are reported as skipped. The
 // permissions and links of a user with a manifest refer to that, so that they wait for it.

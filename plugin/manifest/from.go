@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
 
 // kinds has a function for each kind that returns the Kubernetes object for an object of a broker, without its metadata, its broker and
@@ -22,7 +23,7 @@ var kinds = map[object.Kind]func(object.Object) (v1.Topology, error){
 	object.KindVirtualHost:          from(virtualHost),
 	object.KindUser:                 from(user),
 	object.KindPermission:           from(permission),
-	object.KindRole:                 from(role),
+	object.KindRole:                 from(overlay[v1.Role, object.RoleSpec]),
 	object.KindTopicPolicy:          from(topicPolicy),
 	object.KindPolicy:               from(policy),
 	object.KindOperatorPolicy:       from(policy),
@@ -30,11 +31,11 @@ var kinds = map[object.Kind]func(object.Object) (v1.Topology, error){
 	object.KindQueue:                from(queue),
 	object.KindBinding:              from(binding),
 	object.KindLink:                 from(link),
-	object.KindRule:                 from(rule),
+	object.KindRule:                 from(overlay[v1.Rule, object.RuleSpec]),
 	object.KindDevicePolicy:         from(devicePolicy),
-	object.KindDeviceGroup:          from(deviceGroup),
-	object.KindProvisioningTemplate: from(provisioningTemplate),
-	object.KindDevice:               from(device),
+	object.KindDeviceGroup:          from(overlay[v1.DeviceGroup, object.DeviceGroupSpec]),
+	object.KindProvisioningTemplate: from(overlay[v1.ProvisioningTemplate, object.ProvisioningTemplateSpec]),
+	object.KindDevice:               from(overlay[v1.Device, object.DeviceSpec]),
 	object.KindBan:                  from(ban),
 }
 
@@ -48,19 +49,27 @@ func from[S any](f func(object.Object, S) (v1.Topology, error)) func(object.Obje
 	}
 }
 
-func virtualHost(_ object.Object, s object.VirtualHostSpec) (v1.Topology, error) {
-	out := &v1.VirtualHost{Spec: v1.VirtualHostSpec{Description: s.Description, MaxConnections: int32(s.MaxConnections), MaxQueues: int32(s.MaxQueues), NoConnections: s.NoConnections, NoQueues: s.NoQueues,
-		DefaultQueueType: s.DefaultQueueType, TopicMapping: string(s.TopicMapping), Tags: s.Tags, Tracing: s.Tracing}}
+// overlay returns an object of the kind T whose spec has each field of the given spec that has the same JSON name.
+func overlay[T, S any](o object.Object, spec S) (v1.Topology, error) {
+	out := any(new(T)).(v1.Topology)
+	if vhost := specField(out, "VHost"); vhost.IsValid() {
+		vhost.SetString(o.VirtualHost)
+	}
+	if err := resource.Overlay(out, map[string]S{"spec": spec}); err != nil {
+		return out, fmt.Errorf("a Kubernetes object cannot express all of it: %w", err)
+	}
+	return out, nil
+}
+
+func virtualHost(o object.Object, s object.VirtualHostSpec) (v1.Topology, error) {
 	if s.MaxConnections > math.MaxInt32 || s.MaxQueues > math.MaxInt32 {
 		return nil, fmt.Errorf("a limit is over %d", math.MaxInt32)
 	}
+	out, err := overlay[v1.VirtualHost](o, s)
 	if s.ProtectedFromDeletion {
-		out.Spec.DeletionPolicy = v1.DeletionRetain
+		out.(*v1.VirtualHost).Spec.DeletionPolicy = v1.DeletionRetain
 	}
-	for _, e := range s.Events {
-		out.Spec.Events = append(out.Spec.Events, string(e))
-	}
-	return out, nil
+	return out, err
 }
 
 func user(_ object.Object, s object.UserSpec) (v1.Topology, error) {
@@ -72,119 +81,55 @@ func user(_ object.Object, s object.UserSpec) (v1.Topology, error) {
 	if s.Limits.MaxConnections > math.MaxInt32 {
 		return nil, fmt.Errorf("limits.maxConnections is over %d", math.MaxInt32)
 	}
-	l := &v1.UserLimits{MaxConnections: int32(s.Limits.MaxConnections), NoConnections: s.Limits.NoConnections}
-	l.OnExcess = string(s.Limits.OnExcess)
-	var err error
-	if l.Client, err = rate(s.Limits.Client); err != nil {
-		return nil, fmt.Errorf("limits.client.%w", err)
-	}
-	if l.User, err = rate(s.Limits.User); err != nil {
-		return nil, fmt.Errorf("limits.user.%w", err)
-	}
-	out.Spec.Limits = l
-	return out, nil
+	return out, cmp.Or(checkRate("limits.client.", s.Limits.Client), checkRate("limits.user.", s.Limits.User), resource.Overlay(&out.Spec.Limits, s.Limits))
 }
 
-func rate(r object.Rate) (*v1.Rate, error) {
-	if r == (object.Rate{}) {
-		return nil, nil
-	}
-	out := &v1.Rate{}
-	var err error
-	if out.MessagesPerSecond, err = whole("messagesPerSecond", r.MessagesPerSecond); err != nil {
-		return nil, err
-	}
-	if out.BytesPerSecond, err = whole("bytesPerSecond", r.BytesPerSecond); err != nil {
-		return nil, err
-	}
-	out.ConnectsPerSecond, err = whole("connectsPerSecond", r.ConnectsPerSecond)
-	return out, err
+// checkRate returns an error if a Kubernetes object cannot hold a rate, whose fields begin with prefix.
+func checkRate(prefix string, r object.Rate) error {
+	return cmp.Or(
+		checkWhole(prefix+"messagesPerSecond", r.MessagesPerSecond),
+		checkWhole(prefix+"bytesPerSecond", r.BytesPerSecond),
+		checkWhole(prefix+"connectsPerSecond", r.ConnectsPerSecond),
+	)
 }
 
-// whole returns a number as an integer field of a Kubernetes object; none for zero.
-func whole(field string, f float64) (*int64, error) {
-	if f == 0 {
-		return nil, nil
-	}
+// checkWhole returns an error if an integer field of a Kubernetes object cannot hold a number.
+func checkWhole(field string, f float64) error {
 	if f != math.Trunc(f) || math.Abs(f) >= 1<<53 {
-		return nil, fmt.Errorf("%s: %v is not a whole number, and nothing else can be written", field, f)
+		return fmt.Errorf("%s: %v is not a whole number, and nothing else can be written", field, f)
 	}
-	return new(int64(f)), nil
+	return nil
 }
 
 func permission(o object.Object, s object.PermissionSpec) (v1.Topology, error) {
 	if s.NoAccess {
 		return nil, fmt.Errorf("user %q has only topic permissions there, and a Permission would let it connect", o.Name)
 	}
-	out := &v1.Permission{Spec: v1.PermissionSpec{VHost: o.VirtualHost, User: o.Name, Configure: s.Configure, Write: s.Write, Read: s.Read}}
-	out.Spec.Roles = assignments(s.Roles)
-	for _, t := range s.Topics {
-		out.Spec.Topics = append(out.Spec.Topics, v1.TopicRule{Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe})
-	}
-	for _, t := range s.TopicPermissions {
-		out.Spec.TopicPermissions = append(out.Spec.TopicPermissions, v1.TopicPermission{Exchange: t.Exchange, Write: t.Write, Read: t.Read})
-	}
-	return out, nil
-}
-
-func role(o object.Object, s object.RoleSpec) (v1.Topology, error) {
-	out := &v1.Role{Spec: v1.RoleSpec{
-		VHost: o.VirtualHost, Users: s.Users, Priority: int32(s.Priority), Configure: s.Configure, Write: s.Write, Read: s.Read,
-		NoWildcards: s.NoWildcards, Roles: assignments(s.Roles), DisplayName: s.DisplayName, Description: s.Description,
-	}}
-	for _, t := range s.Topics {
-		out.Spec.Topics = append(out.Spec.Topics, v1.RoleRule{
-			Filter: t.Filter, Publish: t.Publish, Subscribe: t.Subscribe, Deny: t.Deny,
-			Receive: t.Receive, Unsubscribe: t.Unsubscribe, Match: string(t.Match), Priority: int64(t.Priority),
-		})
-	}
-	return out, nil
-}
-
-func assignments(roles []object.RoleAssignment) (out []v1.RoleAssignment) {
-	for _, r := range roles {
-		out = append(out, v1.RoleAssignment{Name: r.Name, Priority: int64(r.Priority)})
-	}
-	return out
+	out, err := overlay[v1.Permission](o, s)
+	out.(*v1.Permission).Spec.User = o.Name
+	return out, err
 }
 
 func topicPolicy(o object.Object, s object.TopicPolicySpec) (v1.Topology, error) {
-	out := &v1.TopicPolicy{Spec: v1.TopicPolicySpec{
-		VHost: o.VirtualHost, Priority: int32(s.Priority), Filter: s.Filter, Publishers: s.Publishers, Subscribers: s.Subscribers,
-		RetainAllowed: s.RetainAllowed, OnExcess: string(s.OnExcess),
-	}}
-	if s.MaxQoS != nil {
-		out.Spec.MaxQoS = new(int32(*s.MaxQoS))
-	}
-	if s.MessageExpirySeconds != 0 {
-		out.Spec.MessageExpirySeconds = &s.MessageExpirySeconds
-	}
-	if s.MaxPayloadBytes != 0 {
-		out.Spec.MaxPayloadBytes = &s.MaxPayloadBytes
-	}
-	var err error
-	if out.Spec.MaxMessagesPerSecond, err = whole("maxMessagesPerSecond", s.MaxMessagesPerSecond); err != nil {
+	if err := cmp.Or(checkWhole("maxMessagesPerSecond", s.MaxMessagesPerSecond), checkWhole("maxBytesPerSecond", s.MaxBytesPerSecond)); err != nil {
 		return nil, err
 	}
-	if out.Spec.MaxBytesPerSecond, err = whole("maxBytesPerSecond", s.MaxBytesPerSecond); err != nil {
-		return nil, err
-	}
-	if r := s.Rewrite; r != nil {
-		out.Spec.Rewrite = &v1.TopicRewrite{To: r.To, Publish: r.Publish, Subscribe: r.Subscribe}
-	}
-	for _, a := range s.AutoSubscribe {
-		out.Spec.AutoSubscribe = append(out.Spec.AutoSubscribe, v1.AutoSubscription{
-			Filter: a.Filter, QoS: int32(a.QoS), NoLocal: a.NoLocal, RetainAsPublished: a.RetainAsPublished, RetainHandling: int32(a.RetainHandling),
-		})
-	}
+	out, err := overlay[v1.TopicPolicy](o, s)
 	if s.QueuePattern != "" {
 		typed, rest := queueSettings(s.QueueArguments)
 		if len(rest) > 0 {
 			return nil, fmt.Errorf("queues: arguments %v have no field", slices.Sorted(maps.Keys(rest)))
 		}
-		out.Spec.Queues = &v1.QueuePolicy{Pattern: s.QueuePattern, QueueSettings: typed}
+		out.(*v1.TopicPolicy).Spec.Queues = &v1.QueuePolicy{Pattern: s.QueuePattern, QueueSettings: typed}
 	}
-	return out, nil
+	return out, err
+}
+
+func devicePolicy(o object.Object, s object.DevicePolicySpec) (v1.Topology, error) {
+	if s.Document != "" { // the statements are its translation
+		s.Statements = nil
+	}
+	return overlay[v1.DevicePolicy](o, s)
 }
 
 func policy(o object.Object, s object.PolicySpec) (v1.Topology, error) {

@@ -30,13 +30,6 @@ func Link(vhost string, s object.LinkSpec) (*v1.Link, error) {
 	return out, err
 }
 
-func rule(o object.Object, s object.RuleSpec) (v1.Topology, error) {
-	out := &v1.Rule{}
-	err := resource.Overlay(&out.Spec, s)
-	out.Spec.VHost = o.VirtualHost
-	return out, err
-}
-
 // linkSecret returns the name of the Secret that an exported Link or Rule needs.
 func linkSecret(l v1.Runner, s Source) string {
 	return l.GetName() + "-" + strings.ToLower(string(s.Kind))
