@@ -36,7 +36,7 @@ func addBan() verb {
 			"No ban keeps the broker's own administrators from the admin API.",
 		example: "  turnstone bans add client=pump-7 --for 2h --reason 'floods plant/#'\n  turnstone bans add user=bob,network=192.0.2.0/24",
 		flags: func(set *pflag.FlagSet) {
-			set.Var(durationFlag{&lasts}, "for", "end the ban after `DURATION`, such as 30m or 7d (default never)")
+			set.Func("for", "end the ban after `DURATION`, such as 30m or 7d (default never)", durationFlag(&lasts))
 			set.StringVar(&spec.Reason, "reason", "", "`TEXT` for administrators")
 			set.BoolVar(&e.discard, "discard", false, "also if that replaces a longer ban and its reason")
 			e.addFlags(set)

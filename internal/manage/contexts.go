@@ -61,12 +61,7 @@ func listContexts() *cobra.Command {
 				c.User, _, _ = strings.Cut(c.User, ":")
 				list = append(list, savedContext{name, name == file.Current, c})
 			}
-			p := printerOf(cmd, f)
-			if len(list) == 0 && f == formatTable {
-				p.remark("no contexts: add one with \"turnstone context set NAME --url URL --user NAME\"")
-			}
-			_, err = contextTable.print(p, selection{}, eachOf(list))
-			return err
+			return contextTable.show(printerOf(cmd, f), selection{}, eachOf(list), `no contexts: add one with "turnstone context set NAME --url URL --user NAME"`)
 		},
 	}
 	f.addFlag(cmd, formatCSV, formatName)

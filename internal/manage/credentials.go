@@ -33,18 +33,14 @@ func credentials() verb {
 func showCredential() verb {
 	return verb{
 		use: "show ID", short: "Show a credential",
-		run: func(ctx context.Context, c *call, args []string) error {
-			d, err := c.Client.Credential(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
-			err = c.describe(d, field{"Credential", d.ID}, field{"Vhost", c.vhost()}, field{"Kind", d.Kind}, field{"Status", d.Status}, field{"Devices", d.Devices},
+		run: withNamed((*client.Client).Credential, func(_ context.Context, c *call, d client.DeviceCredential) error {
+			err := c.describe(d, field{"Credential", d.ID}, field{"Vhost", c.vhost()}, field{"Kind", d.Kind}, field{"Status", d.Status}, field{"Devices", d.Devices},
 				field{"Exclusive", d.Exclusive}, field{"Policies", d.Policies}, field{"Subject", d.Subject}, field{"Expires", unlessNever(d.Expires)}, field{"Created", d.Created})
 			if err != nil || c.format == formatJSON || d.Certificate == "" {
 				return err
 			}
 			return c.lines("\n" + d.Certificate)
-		},
+		}),
 	}
 }
 

@@ -50,21 +50,17 @@ func showDevicePolicy() verb {
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&onlySpec, "spec", false, `print only the spec, as "set" takes it`)
 		},
-		run: func(ctx context.Context, c *call, args []string) error {
-			p, err := c.Client.DevicePolicy(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
+		run: withNamed((*client.Client).DevicePolicy, func(_ context.Context, c *call, p client.DevicePolicy) error {
 			if onlySpec {
 				text, err := json.Marshal(client.DevicePolicySpec{Statements: p.Statements})
 				return cmp.Or(err, c.indented(text))
 			}
-			err = c.describe(p, field{"Policy", p.Name}, field{"Vhost", c.vhost()}, field{"Revision", p.Revision}, field{"Modified", p.Modified})
+			err := c.describe(p, field{"Policy", p.Name}, field{"Vhost", c.vhost()}, field{"Revision", p.Revision}, field{"Modified", p.Modified})
 			if err = cmp.Or(err, statementTable.section(c.printer, "Statements", p.Statements)); err != nil || p.Source == "" || c.format == formatJSON {
 				return err
 			}
 			return c.lines("\nSource:\n" + strings.ReplaceAll(p.Source, "\t", "  "))
-		},
+		}),
 	}
 }
 

@@ -38,19 +38,15 @@ func devices() verb {
 func showDevice() verb {
 	return verb{
 		use: "show DEVICE", short: "Show a device with its connections and credentials", complete: []completer{deviceNames},
-		run: func(ctx context.Context, c *call, args []string) error {
-			d, err := c.Client.Device(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
-			err = c.describe(d, field{"Device", d.Name}, field{"Vhost", c.vhost()}, field{"State", d.State}, field{"Since", unlessNever(d.Since)},
+		run: withNamed((*client.Client).Device, func(ctx context.Context, c *call, d client.Device) error {
+			err := c.describe(d, field{"Device", d.Name}, field{"Vhost", c.vhost()}, field{"State", d.State}, field{"Since", unlessNever(d.Since)},
 				field{"Type", d.Type}, field{"Attributes", pairsText(d.Attributes)}, field{"Groups", d.Groups}, field{"Version", d.Version}, field{"Created", d.Created})
 			if err != nil || c.format == formatJSON {
 				return err
 			}
 			own, err := c.Client.ListCredentials(ctx, client.FleetQuery{VirtualHost: c.vhost(), Device: d.Name})
 			return cmp.Or(err, deviceConnectionTable.section(c.printer, "Connections", d.Connections), credentialTable.section(c.printer, "Credentials", own.Items))
-		},
+		}),
 	}
 }
 
@@ -64,7 +60,7 @@ func addDevice() verb {
 		example: "  turnstone devices add pump-7 --new-token\n  turnstone devices add pump-8 --new-keys pump-8 --policy pumps --attribute site=north",
 		flags: func(set *pflag.FlagSet) {
 			order.addFlags(set)
-			set.Var(pairsFlag{&n.Attributes}, "attribute", "an attribute as `NAME=VALUE`; repeatable")
+			set.Func("attribute", "an attribute as `NAME=VALUE`; repeatable", pairsFlag(&n.Attributes))
 			set.StringArrayVar(&n.Groups, "group", nil, "join `GROUP`; repeatable")
 		},
 		run: func(ctx context.Context, c *call, args []string) (err error) {
@@ -100,7 +96,7 @@ func setDevice() verb {
 			addAttributeFlags(set, &change.SetAttributes, &change.RemoveAttributes)
 			set.StringArrayVar(&change.AddGroups, "group", nil, "join `GROUP`; repeatable")
 			set.StringArrayVar(&change.RemoveGroups, "remove-group", nil, "leave `GROUP`; repeatable")
-			set.Var(versionFlag{&change.Version}, "if-version", "fail unless the device has version `N`")
+			set.Func("if-version", "fail unless the device has version `N`", parseInto(&change.Version, parseVersion))
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if len(change.SetAttributes)+len(change.RemoveAttributes)+len(change.AddGroups)+len(change.RemoveGroups) == 0 {
@@ -116,7 +112,7 @@ func setDevice() verb {
 }
 
 func addAttributeFlags(set *pflag.FlagSet, pairs *map[string]string, remove *[]string) {
-	set.Var(pairsFlag{pairs}, "attribute", "set an attribute as `NAME=VALUE`; repeatable")
+	set.Func("attribute", "set an attribute as `NAME=VALUE`; repeatable", pairsFlag(pairs))
 	set.StringArrayVar(remove, "remove-attribute", nil, "remove the attribute `NAME`; repeatable")
 }
 
@@ -127,7 +123,7 @@ func deleteDevices() verb {
 		long: "A device that has credentials needs --credentials.",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&how.Credentials, "credentials", false, "delete its credentials too, and detach those that other devices share")
-			set.Var(versionFlag{&how.Version}, "if-version", "fail unless the device has version `N`")
+			set.Func("if-version", "fail unless the device has version `N`", parseInto(&how.Version, parseVersion))
 		},
 	}, "device", func(ctx context.Context, c *call, name string) error {
 		return c.Client.DeleteDevice(ctx, c.vhost(), name, how)
@@ -153,14 +149,10 @@ func deviceGroups() verb {
 func showDeviceGroup() verb {
 	return verb{
 		use: "show GROUP", short: "Show a group", long: `"devices --group GROUP" lists its devices.`, complete: []completer{deviceGroupNames},
-		run: func(ctx context.Context, c *call, args []string) error {
-			g, err := c.Client.DeviceGroup(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
+		run: withNamed((*client.Client).DeviceGroup, func(_ context.Context, c *call, g client.DeviceGroup) error {
 			return c.describe(g, field{"Group", g.Name}, field{"Vhost", c.vhost()}, field{"Parent", g.Parent}, field{"Description", g.Description},
 				field{"Attributes", pairsText(g.Attributes)}, field{"Policies", g.Policies}, field{"Created", g.Created})
-		},
+		}),
 	}
 }
 

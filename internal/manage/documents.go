@@ -37,11 +37,7 @@ func listDocuments() verb {
 				}
 				return []any{name}
 			}}
-			if len(names) == 0 && c.format == formatTable {
-				c.remark("%s has no documents", c.named("device", args[0]))
-			}
-			_, err = table.print(c.printer, selection{}, eachOf(names))
-			return err
+			return table.show(c.printer, selection{}, eachOf(names), c.named("device", args[0])+" has no documents")
 		},
 	}
 }
@@ -58,7 +54,7 @@ func (f *documentFlags) addName(set *pflag.FlagSet) {
 
 func (f *documentFlags) addAll(set *pflag.FlagSet) {
 	f.addName(set)
-	set.Var(versionFlag{&f.version}, "if-version", "fail unless the document has version `N`; 0 if it must not exist")
+	set.Func("if-version", "fail unless the document has version `N`; 0 if it must not exist", parseInto(&f.version, parseVersion))
 }
 
 func (f *documentFlags) key(c *call, device string) client.DocumentKey {

@@ -32,11 +32,7 @@ func exchanges() verb {
 func showExchange() verb {
 	return verb{
 		use: "show EXCHANGE", short: "Show an exchange with the bindings from it", complete: []completer{exchangeNames},
-		run: func(ctx context.Context, c *call, args []string) error {
-			e, err := c.Client.Exchange(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
+		run: withNamed((*client.Client).Exchange, func(ctx context.Context, c *call, e client.Exchange) error {
 			from, err := c.Client.ListBindings(ctx, client.Query{VirtualHost: c.vhost(), Source: exchangeName(e.Name)})
 			if err != nil {
 				return err
@@ -45,7 +41,7 @@ func showExchange() verb {
 				field{"Name", exchangeName(e.Name)}, field{"Virtual host", e.VirtualHost}, field{"Type", e.Spec.Type}, field{"Features", exchangeFeatures(e)},
 				field{"Owner", e.Owner}, field{"Arguments", e.Spec.Arguments}, field{"Policy", e.Policy}, field{"Alternate exchange", e.Alternate},
 			), bindingTable.section(c.printer, "Bindings", from.Items))
-		},
+		}),
 	}
 }
 

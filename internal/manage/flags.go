@@ -40,27 +40,16 @@ func (c Choice[T]) Choices() (texts []string) {
 	return texts
 }
 
-// durationFlag is a duration that may begin with days of 24 hours.
-type durationFlag struct{ to *time.Duration }
-
-func (f durationFlag) String() string { return "" }
-func (f durationFlag) Type() string   { return "duration" }
-
-func (f durationFlag) Set(s string) (err error) {
-	*f.to, err = spec.ParseDuration(s)
-	return err
+// parseInto returns the function of a flag that stores its parsed value.
+func parseInto[T any](to *T, parse func(string) (T, error)) func(string) error {
+	return func(s string) (err error) {
+		*to, err = parse(s)
+		return err
+	}
 }
 
-// sizeFlag is a number of bytes, which may have a unit.
-type sizeFlag struct{ to *int64 }
-
-func (f sizeFlag) String() string { return "" }
-func (f sizeFlag) Type() string   { return "size" }
-
-func (f sizeFlag) Set(s string) (err error) {
-	*f.to, err = spec.Bytes.Parse(s)
-	return err
-}
+// durationFlag returns the function of a flag for a duration that may begin with days of 24 hours.
+func durationFlag(to *time.Duration) func(string) error { return parseInto(to, spec.ParseDuration) }
 
 // argumentsFlag is a repeatable flag that takes NAME=VALUE or a JSON object. A value is JSON if it is valid as such, and
 // otherwise text.

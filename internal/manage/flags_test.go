@@ -11,7 +11,7 @@ func TestDurationsHaveDays(t *testing.T) {
 		"d": 0, "-1d": 0, "1d-1h": 0, "1d2": 0, "1.5d": 0, "999999d": 0,
 	} {
 		var got time.Duration
-		if err := (durationFlag{&got}).Set(text); got != want || (err != nil) != (want == 0) {
+		if err := durationFlag(&got)(text); got != want || (err != nil) != (want == 0) {
 			t.Errorf("%s: got %v, want %v; error %v", text, got, want, err)
 		}
 	}

@@ -90,14 +90,7 @@ func (l *fleetList[T]) run(ctx context.Context, c *call, _ []string) error {
 	if l.limit < 0 {
 		return Usagef("--limit: want 0 or more")
 	}
-	if c.format == formatJSON && len(l.selection.columns) > 0 {
-		return Usagef("--columns is for tables and CSV: JSON has all fields")
-	}
-	n, err := l.print(c.printer, l.selection, l.from.each(ctx, c, l.query, l.limit))
-	if err == nil && n == 0 && c.format == formatTable {
-		c.remark("no %s found in vhost %q", l.noun, c.vhost())
-	}
-	return err
+	return l.show(c.printer, l.selection, l.from.each(ctx, c, l.query, l.limit), fmt.Sprintf("no %s found in vhost %q", l.noun, c.vhost()))
 }
 
 // A fleetOutcome is the result of a change in a fleet that returns no object.
@@ -145,37 +138,28 @@ func deleteFromFleet(v verb, noun string, remove func(ctx context.Context, c *ca
 	})
 }
 
-// pairsFlag is a repeatable flag that takes NAME=VALUE. The value is always text.
-type pairsFlag struct{ to *map[string]string }
-
-func (f pairsFlag) String() string { return "" }
-func (f pairsFlag) Type() string   { return "pairs" }
-
-func (f pairsFlag) Set(s string) error {
-	name, value, ok := strings.Cut(s, "=")
-	if !ok || name == "" {
-		return errors.New("want NAME=VALUE")
+// pairsFlag returns the function of a repeatable flag that takes NAME=VALUE. The value is always text.
+func pairsFlag(to *map[string]string) func(string) error {
+	return func(s string) error {
+		name, value, ok := strings.Cut(s, "=")
+		if !ok || name == "" {
+			return errors.New("want NAME=VALUE")
+		}
+		if *to == nil {
+			*to = make(map[string]string)
+		}
+		(*to)[name] = value
+		return nil
 	}
-	if *f.to == nil {
-		*f.to = make(map[string]string)
-	}
-	(*f.to)[name] = value
-	return nil
 }
 
-// versionFlag is the flag --if-version. Its variable stays nil unless it is given.
-type versionFlag struct{ to **uint64 }
-
-func (f versionFlag) String() string { return "" }
-func (f versionFlag) Type() string   { return "version" }
-
-func (f versionFlag) Set(s string) error {
+// parseVersion parses the value of --if-version, whose variable stays nil unless the flag is given.
+func parseVersion(s string) (*uint64, error) {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
-		return errors.New("want a whole number")
+		return nil, errors.New("want a whole number")
 	}
-	*f.to = &n
-	return nil
+	return &n, nil
 }
 
 func pairsText(pairs map[string]string) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
 var seriesTable = layout[client.Series]{
@@ -69,25 +70,21 @@ func showSeries() verb {
 	}
 }
 
-// timeFlag takes a time, or how long ago it was.
-type timeFlag struct{ to *time.Time }
-
-func (f timeFlag) String() string { return "" }
-func (f timeFlag) Type() string   { return "time" }
-
-func (f timeFlag) Set(s string) (err error) {
-	var ago time.Duration
-	if (durationFlag{&ago}).Set(s) == nil {
-		*f.to = time.Now().Add(-ago)
-	} else if *f.to, err = time.Parse(time.RFC3339, s); err != nil {
-		return errors.New("want a time such as 2030-01-31T12:00:00Z, or how long ago, such as 90m")
+// parseTime parses a time, or how long ago it was.
+func parseTime(s string) (time.Time, error) {
+	if ago, err := spec.ParseDuration(s); err == nil {
+		return time.Now().Add(-ago), nil
 	}
-	return nil
+	t, err := time.Parse(time.RFC3339, s)
+	if err != nil {
+		return t, errors.New("want a time such as 2030-01-31T12:00:00Z, or how long ago, such as 90m")
+	}
+	return t, nil
 }
 
 func addRangeFlags(set *pflag.FlagSet, r *client.TimeRange) {
-	set.Var(timeFlag{&r.From}, "from", "only points from `TIME` on; a duration means so long ago")
-	set.Var(timeFlag{&r.To}, "to", "only points before `TIME`; a duration means so long ago")
+	set.Func("from", "only points from `TIME` on; a duration means so long ago", parseInto(&r.From, parseTime))
+	set.Func("to", "only points before `TIME`; a duration means so long ago", parseInto(&r.To, parseTime))
 }
 
 func listPoints() verb {
@@ -117,7 +114,7 @@ func listIntervals() verb {
 		example: "  turnstone history intervals plant/1/temperature --from 24h --every 15m",
 		flags: func(set *pflag.FlagSet) {
 			addRangeFlags(set, &r)
-			set.Var(durationFlag{&every}, "every", "`DURATION` of an interval (default 1h)")
+			set.Func("every", "`DURATION` of an interval (default 1h)", durationFlag(&every))
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			if every < time.Second || every%time.Second != 0 {
@@ -127,11 +124,7 @@ func listIntervals() verb {
 			if err != nil {
 				return err
 			}
-			if len(all) == 0 && c.format == formatTable {
-				c.remark("no points found in %s", c.named("series", args[0]))
-			}
-			_, err = intervalTable.print(c.printer, selection{}, eachOf(all))
-			return err
+			return intervalTable.show(c.printer, selection{}, eachOf(all), "no points found in "+c.named("series", args[0]))
 		},
 	}
 }
@@ -141,8 +134,8 @@ func appendPoint() verb {
 	return verb{
 		use: "append SERIES VALUE", short: "Append a point to a series", long: "The series is created if it does not exist.", complete: []completer{seriesNames},
 		flags: func(set *pflag.FlagSet) {
-			set.Var(timeFlag{&p.Time}, "at", "`TIME` of the point; a duration means so long ago (default now)")
-			set.Var(pairsFlag{&p.Attributes}, "attribute", "`NAME=VALUE` that is kept with the point; repeatable")
+			set.Func("at", "`TIME` of the point; a duration means so long ago (default now)", parseInto(&p.Time, parseTime))
+			set.Func("attribute", "`NAME=VALUE` that is kept with the point; repeatable", pairsFlag(&p.Attributes))
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			p.Value = args[1]
@@ -163,9 +156,9 @@ func keepPoints() verb {
 		long:    "The series is created if it does not exist. Points beyond the new retention are deleted. Zero restores a default.",
 		example: "  turnstone history keep plant/1/temperature --max-age 90d",
 		flags: func(set *pflag.FlagSet) {
-			set.Var(durationFlag{&age}, "max-age", "keep points for `DURATION`; a new series has 30 days")
+			set.Func("max-age", "keep points for `DURATION`; a new series has 30 days", durationFlag(&age))
 			set.Int64Var(&points, "max-points", 0, "keep the newest `N` points; a new series has no limit")
-			set.Var(sizeFlag{&bytes}, "max-bytes", "keep the newest points up to `SIZE`; a new series has 64 MiB")
+			set.Func("max-bytes", "keep the newest points up to `SIZE`; a new series has 64 MiB", parseInto(&bytes, spec.Bytes.Parse))
 		},
 		run: func(ctx context.Context, c *call, args []string) error {
 			given := func(flag string, value int64) *int64 {

@@ -36,18 +36,14 @@ func jobs() verb {
 func showJob() verb {
 	return verb{
 		use: "show JOB", short: "Show a job with its document and the counts of its executions", complete: []completer{jobNames},
-		run: func(ctx context.Context, c *call, args []string) error {
-			j, err := c.Client.Job(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
+		run: withNamed((*client.Client).Job, func(_ context.Context, c *call, j client.Job) error {
 			var counts []string
 			for _, status := range client.ExecutionStatuses() {
 				if n := j.Counts[status]; n > 0 {
 					counts = append(counts, fmt.Sprintf("%d %s", n, status))
 				}
 			}
-			err = c.describe(j, field{"Job", j.Name}, field{"Vhost", c.vhost()}, field{"Status", j.Status}, field{"Description", j.Description},
+			err := c.describe(j, field{"Job", j.Name}, field{"Vhost", c.vhost()}, field{"Status", j.Status}, field{"Description", j.Description},
 				field{"Devices", j.Devices}, field{"Groups", j.Groups}, field{"Continuous", j.Continuous}, field{"Timeout in minutes", unlessZero(j.TimeoutMinutes)},
 				field{"Created", j.Created}, field{"Completed", unlessNever(j.Completed)}, field{"Reason", j.Reason}, field{"Comment", j.Comment},
 				field{"Executions", cmp.Or(strings.Join(counts, ", "), "none")})
@@ -55,7 +51,7 @@ func showJob() verb {
 				return err
 			}
 			return cmp.Or(c.lines("\nDocument:"), c.indented(j.Document))
-		},
+		}),
 	}
 }
 
@@ -70,7 +66,7 @@ func addJob() verb {
 			set.StringArrayVar(&spec.Devices, "device", nil, "for `DEVICE`; repeatable")
 			set.StringArrayVar(&spec.Groups, "group", nil, "for the devices of `GROUP` and of the groups below it; repeatable")
 			set.BoolVar(&spec.Continuous, "continuous", false, "also for devices that join the groups later")
-			set.Var(durationFlag{&limit}, "within", "an execution times out `DURATION` after its start (default never)")
+			set.Func("within", "an execution times out `DURATION` after its start (default never)", durationFlag(&limit))
 			set.StringVar(&spec.Description, "description", "", "`TEXT` for administrators")
 			set.StringVar(&file, "file", "", "`FILE` with the JSON; - is standard input")
 		},

@@ -85,6 +85,18 @@ func (l layout[T]) print(p printer, s selection, each func(yield func(T) error) 
 	return n, cmp.Or(err, flush())
 }
 
+// show prints a list. In place of an empty table, it prints the remark none.
+func (l layout[T]) show(p printer, s selection, each func(yield func(T) error) error, none string) error {
+	if p.format == formatJSON && len(s.columns) > 0 {
+		return Usagef("--columns is for tables and CSV: JSON has all fields")
+	}
+	n, err := l.print(p, s, each)
+	if err == nil && n == 0 && p.format == formatTable {
+		p.remark("%s", none)
+	}
+	return err
+}
+
 // pick returns the positions and titles of the named columns, or of all.
 func (l layout[T]) pick(names []string) (positions []int, header []string, err error) {
 	titles := l.titles()
@@ -206,15 +218,8 @@ func (l layout[T]) list(noun string, from source[T], filters func(*pflag.FlagSet
 			if q.PageSize < 0 {
 				return Usagef("--limit: want 0 or more")
 			}
-			if c.format == formatJSON && len(s.columns) > 0 {
-				return Usagef("--columns is for tables and CSV: JSON has all fields")
-			}
 			q.VirtualHost, q.Sort = c.VirtualHost, l.sortField(q.Sort)
-			n, err := l.print(c.printer, s, func(yield func(T) error) error { return from(ctx, c, q, yield) })
-			if err == nil && n == 0 && c.format == formatTable {
-				c.remark("no %s found", noun)
-			}
-			return err
+			return l.show(c.printer, s, func(yield func(T) error) error { return from(ctx, c, q, yield) }, "no "+noun+" found")
 		},
 	}
 }

@@ -252,6 +252,19 @@ func subject(name, short string, list verb, verbs ...verb) verb {
 	return s
 }
 
+// withNamed returns a verb's run function that gets the object which the first argument names, and passes it to use.
+func withNamed[T any](
+	get func(c *client.Client, ctx context.Context, vhost, name string) (T, error), use func(context.Context, *call, T) error,
+) func(context.Context, *call, []string) error {
+	return func(ctx context.Context, c *call, args []string) error {
+		o, err := get(c.Client, ctx, c.vhost(), args[0])
+		if err != nil {
+			return err
+		}
+		return use(ctx, c, o)
+	}
+}
+
 func noVerb(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil

@@ -39,11 +39,7 @@ func withSessions(set *pflag.FlagSet, q *client.Query) {
 func showQueue() verb {
 	return verb{
 		use: "show QUEUE", short: "Show a queue with its consumers and bindings", complete: []completer{queueNames},
-		run: func(ctx context.Context, c *call, args []string) error {
-			d, err := c.Client.Queue(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
+		run: withNamed((*client.Client).Queue, func(_ context.Context, c *call, d client.QueueDetails) error {
 			q, pending := d.Queue, ""
 			if q.DeadLetters > 0 {
 				pending = fmt.Sprint(q.DeadLetters, " pending")
@@ -77,7 +73,7 @@ func showQueue() verb {
 				c.remark("warning: %s", warning)
 			}
 			return cmp.Or(consumerTable.section(c.printer, "Consumers", d.Consumers), bindingTable.section(c.printer, "Bindings", d.Bindings))
-		},
+		}),
 	}
 }
 

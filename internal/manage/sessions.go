@@ -38,16 +38,12 @@ func sessions() verb {
 func showSession() verb {
 	return verb{
 		use: "show CLIENT", short: "Show a session with its subscriptions", complete: []completer{sessionNames},
-		run: func(ctx context.Context, c *call, args []string) error {
-			s, err := c.Client.Session(ctx, c.vhost(), args[0])
-			if err != nil {
-				return err
-			}
+		run: withNamed((*client.Client).Session, func(_ context.Context, c *call, s client.Session) error {
 			return cmp.Or(c.describe(s,
 				field{"Client", s.ClientID}, field{"Virtual host", s.VirtualHost}, field{"User", s.User}, field{"Connected", s.Connection != 0},
 				field{"Expiry", expiry(s)}, field{"Ready", s.Ready}, field{"Unacknowledged", s.Unacked}, field{"Bytes", size(s.Bytes)},
 			), subscriptionTable.section(c.printer, "Subscriptions", s.Subscriptions))
-		},
+		}),
 	}
 }
 

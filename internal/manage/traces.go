@@ -45,7 +45,7 @@ func startTrace() verb {
 			set.StringVar(&spec.User, "client-user", "", "the clients of the user `NAME`")
 			set.StringVar(&spec.Network, "network", "", "the clients at `ADDRESS[/BITS]`")
 			set.StringVar(&spec.Topic, "topic", "", "the messages of `FILTER`, which routing keys match too")
-			set.Var(durationFlag{&lasts}, "for", "record for `DURATION`, at most 24h")
+			set.Func("for", "record for `DURATION`, at most 24h", durationFlag(&lasts))
 			set.IntVar(&spec.PayloadBytes, "payload-bytes", 128, "record the first `N` bytes of each payload")
 			e.addFlags(set)
 		},

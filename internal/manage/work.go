@@ -171,7 +171,7 @@ func listGroups() verb {
 	return verb{
 		use: "groups QUEUE", short: "List the exclusive groups that have ready messages or a state", complete: []completer{queueNames}, formats: []format{formatName},
 		run: func(ctx context.Context, c *call, args []string) error {
-			n, err := groupTable.print(c.printer, selection{}, func(yield func(string) error) error {
+			return groupTable.show(c.printer, selection{}, func(yield func(string) error) error {
 				const pageSize = 1000
 				for skip := 0; ; {
 					page, err := c.Client.Groups(ctx, c.vhost(), args[0], skip, pageSize)
@@ -180,11 +180,7 @@ func listGroups() verb {
 					}
 					skip = page.Next
 				}
-			})
-			if n == 0 && err == nil && c.format == formatTable {
-				c.remark("no groups found")
-			}
-			return err
+			}, "no groups found")
 		},
 	}
 }
