@@ -93,10 +93,20 @@ func (s *scope) patchMetadata(ctx context.Context, o client.Object, owner client
 	if maps.Equal(before.GetLabels(), o.GetLabels()) && maps.Equal(before.GetAnnotations(), o.GetAnnotations()) {
 		return nil
 	}
-	if err := s.Client.Patch(ctx, o, client.MergeFrom(before), owner); err != nil {
-		return fmt.Errorf("annotate %s %s: %w", reflect.TypeOf(o).Elem().Name(), o.GetName(), err)
+	return s.patch(ctx, "annotate", o, client.MergeFrom(before), owner)
+}
+
+// patch writes a change of an object. Its error names the operation, such as "scale", and then the object.
+func (s *scope) patch(ctx context.Context, operation string, o client.Object, p client.Patch, owner client.FieldOwner) error {
+	if err := s.Client.Patch(ctx, o, p, owner); err != nil {
+		return fmt.Errorf("%s %s %s: %w", operation, reflect.TypeOf(o).Elem().Name(), o.GetName(), err)
 	}
 	return nil
+}
+
+// ifUnchanged returns a merge patch that fails if the object has changed since it was read as before.
+func ifUnchanged(before client.Object) client.Patch {
+	return client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})
 }
 
 // withAnnotation returns the change for patchMetadata that sets an annotation.

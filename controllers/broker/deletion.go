@@ -32,11 +32,7 @@ func guard(ctx context.Context, s *scope) (wait, error) {
 	}
 	before := s.broker.DeepCopy()
 	controllerutil.AddFinalizer(s.broker, finalizer)
-	err := s.Client.Patch(ctx, s.broker, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner)
-	if err != nil {
-		return wait{}, fmt.Errorf("add finalizer: %w", err)
-	}
-	return wait{}, nil
+	return wait{}, s.patch(ctx, "add the finalizer to", s.broker, ifUnchanged(before), Owner)
 }
 
 // guarded reports whether the MessageBroker waits for the operator when it is deleted.
@@ -61,11 +57,7 @@ func (s *scope) release(ctx context.Context) (ctrl.Result, error) {
 	}
 	before := s.broker.DeepCopy()
 	controllerutil.RemoveFinalizer(s.broker, finalizer)
-	err = s.Client.Patch(ctx, s.broker, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner)
-	if client.IgnoreNotFound(err) != nil {
-		return ctrl.Result{}, fmt.Errorf("remove finalizer: %w", err)
-	}
-	return ctrl.Result{}, nil
+	return ctrl.Result{}, client.IgnoreNotFound(s.patch(ctx, "remove the finalizer of", s.broker, ifUnchanged(before), Owner))
 }
 
 // orphans reports whether the MessageBroker is deleted without its objects (kubectl delete --cascade=orphan): its pod continues,
@@ -163,8 +155,5 @@ func (s *scope) changeOwners(ctx context.Context, o client.Object, name string, 
 	if len(o.GetOwnerReferences()) == len(before.GetOwnerReferences()) {
 		return nil
 	}
-	if err := s.Client.Patch(ctx, o, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner); err != nil {
-		return fmt.Errorf("change the owners of %T %s: %w", o, name, err)
-	}
-	return nil
+	return s.patch(ctx, "change the owners of", o, ifUnchanged(before), Owner)
 }

@@ -61,10 +61,7 @@ func (s *scope) fallBack(ctx context.Context) error {
 	delete(s.set.Annotations, annotationApplied) // it does not hold any more
 	delete(s.set.Annotations, resource.AnnotationImage)
 	metav1.SetMetaDataAnnotation(&s.set.ObjectMeta, annotationFailure, string(text))
-	if err := s.Client.Patch(ctx, s.set, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner); err != nil {
-		return fmt.Errorf("give StatefulSet %s its former template: %w", s.key(), err)
-	}
-	return nil
+	return s.patch(ctx, "restore the former template of", s.set, ifUnchanged(before), Owner)
 }
 
 // recordProven records that the current template works. Pods that fail with it later have another cause, such as a lost node.

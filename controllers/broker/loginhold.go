@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -35,8 +34,5 @@ func holdLogins(ctx context.Context, s *scope) (wait, error) {
 	if err != nil {
 		return wait{}, err
 	}
-	if err := s.Client.Patch(ctx, m, client.RawPatch(types.MergePatchType, patch), recordOwner); err != nil {
-		return wait{}, fmt.Errorf("patch ConfigMap %s: %w", m.Name, err)
-	}
-	return wait{}, nil
+	return wait{}, s.patch(ctx, "patch", m, client.RawPatch(types.MergePatchType, patch), recordOwner)
 }

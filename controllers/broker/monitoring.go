@@ -11,7 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
@@ -94,10 +93,7 @@ func (s *scope) mark(ctx context.Context, secret *corev1.Secret, annotation, val
 	}
 	before := secret.DeepCopy()
 	metav1.SetMetaDataAnnotation(&secret.ObjectMeta, annotation, value)
-	if err := s.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), Owner); err != nil {
-		return fmt.Errorf("annotate Secret %s: %w", secret.Name, err)
-	}
-	return nil
+	return s.patch(ctx, "annotate", secret, ifUnchanged(before), Owner)
 }
 
 // dropPodMonitor deletes the PodMonitor of an operator that was configured to make one. The Secret that records it

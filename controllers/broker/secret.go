@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/turnstone-mq/turnstone/controllers/resource"
 )
@@ -44,7 +43,7 @@ func (s *scope) keep(ctx context.Context, old, wanted *corev1.Secret) (now *core
 	if equality.Semantic.DeepEqual(old, next) {
 		return old, nil
 	}
-	if err := s.Client.Patch(ctx, next, client.MergeFromWithOptions(old, client.MergeFromWithOptimisticLock{}), Owner); err != nil {
+	if err := s.Client.Patch(ctx, next, ifUnchanged(old), Owner); err != nil {
 		return nil, fmt.Errorf("change %s: %w", describe(wanted), err)
 	}
 	return next, nil

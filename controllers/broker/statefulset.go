@@ -92,10 +92,7 @@ func scale(ctx context.Context, s *scope) (wait, error) {
 	}
 	before := set.DeepCopy()
 	set.Spec.Replicas = new(int32(wanted))
-	if err := s.Client.Patch(ctx, set, client.MergeFrom(before), Owner); err != nil {
-		return wait{}, fmt.Errorf("scale StatefulSet %s: %w", s.key(), err)
-	}
-	return wait{}, nil
+	return wait{}, s.patch(ctx, "scale", set, client.MergeFrom(before), Owner)
 }
 
 // stopRolling takes the restarts of pods from the controller of a StatefulSet that an older operator made. An apply cannot: it leaves
@@ -106,10 +103,7 @@ func (s *scope) stopRolling(ctx context.Context, running, wanted *appsv1.Statefu
 	}
 	next := running.DeepCopy()
 	next.Spec.UpdateStrategy = wanted.Spec.UpdateStrategy
-	if err := s.Client.Patch(ctx, next, client.MergeFrom(running), Owner); err != nil {
-		return fmt.Errorf("change the update strategy of StatefulSet %s: %w", s.key(), err)
-	}
-	return nil
+	return s.patch(ctx, "change the update strategy of", next, client.MergeFrom(running), Owner)
 }
 
 // noted returns the StatefulSet with the pods recorded in its claim, if any: one that was just made again does not

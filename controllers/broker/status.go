@@ -23,11 +23,8 @@ import (
 func (s *scope) report(ctx context.Context) (time.Duration, error) {
 	before := s.broker.DeepCopy()
 	s.status(&s.broker.Status)
-	if !equality.Semantic.DeepEqual(before.Status, s.broker.Status) {
-		if err := s.Client.Status().Patch(ctx, s.broker, client.MergeFrom(before), Owner); client.IgnoreNotFound(err) != nil {
-			return 0, fmt.Errorf("write status: %w", err)
-		}
-		s.event(before.Status.Conditions)
+	if err := s.writeStatus(ctx, before); err != nil {
+		return 0, err
 	}
 	after := s.soon
 	if left := s.renewal.Sub(s.now) + time.Second; !s.renewal.IsZero() && (after == 0 || left < after) {
@@ -161,11 +158,16 @@ func (s *scope) pause(ctx context.Context) error {
 	for _, kind := range []string{condition.Paused, condition.ClientsServed} {
 		meta.SetStatusCondition(&s.broker.Status.Conditions, *s.notes[kind])
 	}
-	s.broker.Status.Progress = nil // the deadline begins again after the pause
+	s.broker.Status.Progress = nil           // the deadline begins again after the pause
+	delete(s.notes, condition.ClientsServed) // the pause has one event
+	return s.writeStatus(ctx, before)
+}
+
+// writeStatus writes the status and emits its events, if it differs from the status before.
+func (s *scope) writeStatus(ctx context.Context, before *v1.MessageBroker) error {
 	if equality.Semantic.DeepEqual(before.Status, s.broker.Status) {
 		return nil
 	}
-	delete(s.notes, condition.ClientsServed) // the pause has one event
 	if err := s.Client.Status().Patch(ctx, s.broker, client.MergeFrom(before), Owner); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("write status: %w", err)
 	}

@@ -149,10 +149,7 @@ func (s *scope) notePods(ctx context.Context, claim *corev1.PersistentVolumeClai
 	if err := resource.NotePods(claim, set); err != nil {
 		return err
 	}
-	if err := s.Client.Patch(ctx, claim, client.MergeFrom(before), Owner); err != nil {
-		return fmt.Errorf("annotate PersistentVolumeClaim %s: %w", claim.Name, err)
-	}
-	return nil
+	return s.patch(ctx, "annotate", claim, client.MergeFrom(before), Owner)
 }
 
 // forgetPods removes the record of notePods, when the new StatefulSet is complete.
