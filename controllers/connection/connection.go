@@ -84,7 +84,7 @@ func (p *Pool) administrator(ctx context.Context, b *v1.MessageBroker, name type
 	}
 	version := fmt.Sprint(address, trusted.version(), credentials.UID, credentials.ResourceVersion)
 	return p.known(name, version, func() (admin.Options, error) {
-		t, err := trusted.tls(serverName(b))
+		t, err := trusted.tls(resource.Host(client.ObjectKeyFromObject(b)))
 		return admin.Options{URL: address, User: string(credentials.Data["username"]), Password: string(credentials.Data["password"]), TLS: t}, err
 	})
 }
@@ -95,7 +95,7 @@ func (p *Pool) As(ctx context.Context, b *v1.MessageBroker, user, password strin
 	if err != nil {
 		return nil, err
 	}
-	t, err := trusted.tls(serverName(b))
+	t, err := trusted.tls(resource.Host(client.ObjectKeyFromObject(b)))
 	if err != nil {
 		return nil, err
 	}
@@ -145,11 +145,7 @@ func (p *Pool) address(b *v1.MessageBroker) string {
 	if p.Address != nil {
 		return p.Address(b)
 	}
-	return fmt.Sprintf("https://%s:%d", serverName(b), resource.PortAdmin)
-}
-
-func serverName(b *v1.MessageBroker) string {
-	return fmt.Sprintf("%s.%s.svc", b.Name, b.Namespace)
+	return fmt.Sprintf("https://%s:%d", resource.Host(client.ObjectKeyFromObject(b)), resource.PortAdmin)
 }
 
 // Drop removes the clients of a deleted broker.

@@ -37,7 +37,7 @@ func (p *Pool) TLS(ctx context.Context, b *v1.MessageBroker) (*tls.Config, error
 	if err != nil {
 		return nil, err
 	}
-	return t.tls(serverName(b))
+	return t.tls(resource.Host(client.ObjectKeyFromObject(b)))
 }
 
 // version returns a hash of the content.

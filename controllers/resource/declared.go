@@ -3,6 +3,7 @@ package resource
 import (
 	"maps"
 	"reflect"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -58,12 +59,7 @@ func Covers(have, wanted any) bool {
 		if !ok || len(h) != len(w) {
 			return len(w) == 0 && have == nil
 		}
-		for i := range w {
-			if !Covers(h[i], w[i]) {
-				return false
-			}
-		}
-		return true
+		return slices.EqualFunc(h, w, Covers)
 	}
 	return reflect.DeepEqual(have, wanted)
 }

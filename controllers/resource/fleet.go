@@ -3,6 +3,7 @@ package resource
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -130,10 +131,7 @@ func DeviceService(b *v1.MessageBroker) *corev1.Service {
 	s := service(b, DeviceServiceName(b.Name))
 	s.Spec.Type, s.Spec.Ports = corev1.ServiceTypeClusterIP, nil
 	for _, number := range [...]int32{PortMQTTS, PortDevices, portHTTPS} {
-		p := corev1.ServicePort{
-			Name: devicePort.name + "-" + strconv.Itoa(int(number)), Port: number, TargetPort: intstr.FromString(devicePort.name),
-			Protocol: corev1.ProtocolTCP, AppProtocol: new(appProtocol(number)),
-		}
+		p := servicePort(fmt.Sprintf("%s-%d", devicePort.name, number), number, intstr.FromString(devicePort.name))
 		if number == PortDevices && slices.ContainsFunc(b.Spec.Routes, isDeviceRoute) {
 			p.AppProtocol = nil // as in ClientService
 		}
@@ -141,10 +139,7 @@ func DeviceService(b *v1.MessageBroker) *corev1.Service {
 	}
 	if hasPlainDevices(b) {
 		for _, number := range [...]int32{PortMQTT, portHTTP} {
-			s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{
-				Name: plainDevicePort.name + "-" + strconv.Itoa(int(number)), Port: number, TargetPort: intstr.FromString(plainDevicePort.name),
-				Protocol: corev1.ProtocolTCP, AppProtocol: new(appProtocol(number)),
-			})
+			s.Spec.Ports = append(s.Spec.Ports, servicePort(fmt.Sprintf("%s-%d", plainDevicePort.name, number), number, intstr.FromString(plainDevicePort.name)))
 		}
 	}
 	if c := b.Spec.DeviceService; c != nil {

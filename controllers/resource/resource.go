@@ -208,9 +208,7 @@ func HeadlessService(b *v1.MessageBroker) *corev1.Service {
 	s.Spec.ClusterIP = corev1.ClusterIPNone
 	s.Spec.PublishNotReadyAddresses = true
 	if isMember(b) {
-		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{
-			Name: "peer", Port: PortPeer, TargetPort: intstr.FromInt32(PortPeer), Protocol: corev1.ProtocolTCP, AppProtocol: new(appProtocol(PortPeer)),
-		})
+		s.Spec.Ports = append(s.Spec.Ports, servicePort("peer", PortPeer, intstr.FromInt32(PortPeer)))
 	}
 	return s
 }
@@ -220,11 +218,14 @@ func service(b *v1.MessageBroker, name string) *corev1.Service {
 	s.Spec.Selector = Selector(b.Name)
 	s.Spec.IPFamilies, s.Spec.IPFamilyPolicy = b.Spec.Service.IPFamilies, b.Spec.Service.IPFamilyPolicy
 	for _, p := range portsOf(b) {
-		port := corev1.ServicePort{Name: p.name, Port: p.number, Protocol: corev1.ProtocolTCP, AppProtocol: new(appProtocol(p.number))}
-		port.TargetPort.Type, port.TargetPort.StrVal = 1, p.name
-		s.Spec.Ports = append(s.Spec.Ports, port)
+		s.Spec.Ports = append(s.Spec.Ports, servicePort(p.name, p.number, intstr.FromString(p.name)))
 	}
 	return s
+}
+
+// servicePort returns a TCP port of a Service, with the application protocol of its number.
+func servicePort(name string, number int32, target intstr.IntOrString) corev1.ServicePort {
+	return corev1.ServicePort{Name: name, Port: number, TargetPort: target, Protocol: corev1.ProtocolTCP, AppProtocol: new(appProtocol(number))}
 }
 
 func typeMeta(apiVersion, kind string) metav1.TypeMeta {

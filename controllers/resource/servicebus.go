@@ -102,10 +102,7 @@ func addServiceBusPort(s *corev1.Service, b *v1.MessageBroker) {
 	if b.Spec.ServiceBus == nil || i < 0 {
 		return
 	}
-	s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{
-		Name: serviceBusPort, Port: PortServiceBus, TargetPort: s.Spec.Ports[i].TargetPort, Protocol: corev1.ProtocolTCP,
-		AppProtocol: new(appProtocol(PortServiceBus)),
-	})
+	s.Spec.Ports = append(s.Spec.Ports, servicePort(serviceBusPort, PortServiceBus, s.Spec.Ports[i].TargetPort))
 }
 
 // serviceBusAddress returns the address in a broker's connection strings, and whether its clients go without TLS.

@@ -71,10 +71,7 @@ func (r *Reconciler) ask(ctx context.Context, s *scope, planned []*entry) error 
 		}
 		e.proposed(response.Results[i])
 	}
-	if len(successors) > 0 {
-		return r.ask(ctx, s, successors)
-	}
-	return nil
+	return r.ask(ctx, s, successors)
 }
 
 // changesOf returns the changes to send for entries, and the entries that have a change.

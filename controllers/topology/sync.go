@@ -295,10 +295,7 @@ func (r *Reconciler) send(ctx context.Context, s *scope, batch []*entry) error {
 		}
 		e.result(response.Results[i])
 	}
-	if len(successors) > 0 {
-		return r.send(ctx, s, successors) // each of them once: see takesOverDeletion and beginsToDiscard
-	}
-	return nil
+	return r.send(ctx, s, successors) // each of them once: see takesOverDeletion and beginsToDiscard
 }
 
 // Deletion returns the condition of the deletion of an object's resource; deletes is false when its deletionPolicy retains it.
