@@ -24,6 +24,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -202,12 +203,8 @@ var wallClock = func() int64 { return time.Now().UnixMilli() }
 
 // newHub opens the journal, and returns a hub without objects and shards.
 func newHub(o Options) (*Hub, error) {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.Formats == nil {
-		o.Formats = PlainFormats{}
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	o.Formats = cmp.Or[Formats](o.Formats, PlainFormats{})
 	if o.Now == nil {
 		o.Now = wallClock
 	}

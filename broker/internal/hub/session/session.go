@@ -275,10 +275,7 @@ func (c *Client) DeliverNow(ds []queue.Delivery) {
 
 // Disconnect implements state.Subscriber.
 func (c *Client) Disconnect(why error) {
-	c.mu.Lock()
-	current := c.current
-	c.mu.Unlock()
-	if current != nil {
+	if current := c.connection(); current != nil {
 		current.sink.Disconnect(why)
 	}
 }

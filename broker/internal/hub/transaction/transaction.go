@@ -3,6 +3,7 @@
 package transaction
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -120,9 +121,7 @@ func (t Transaction) waitFor(send func(*client.Part) <-chan error) error {
 	}
 	var first error
 	for _, done := range waiting {
-		if err := <-done; err != nil && first == nil {
-			first = err
-		}
+		first = cmp.Or(first, <-done)
 	}
 	return first
 }
