@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"sigs.k8s.io/yaml"
+	"github.com/turnstone-mq/turnstone/hack/internal/manifests"
 )
 
 // state is an object as the operator leaves it, and the health that it has.
@@ -91,12 +91,12 @@ func (k kind) tests() map[string]string {
 	out := map[string]string{}
 	var health []any
 	for _, s := range k.states() {
-		out["testdata/"+s.name+".yaml"] = text(k.object(s))
+		out["testdata/"+s.name+".yaml"] = manifests.YAML(k.object(s))
 		health = append(health, map[string]any{
 			"healthStatus": map[string]any{"status": s.health, "message": s.message}, "inputPath": "testdata/" + s.name + ".yaml",
 		})
 	}
-	out["health_test.yaml"] = text(map[string]any{"tests": health})
+	out["health_test.yaml"] = manifests.YAML(map[string]any{"tests": health})
 	if len(k.actions) > 0 {
 		maps.Copy(out, k.actionTests())
 	}
@@ -122,7 +122,7 @@ func (k kind) actionTests() map[string]string {
 	var discovered, done []any
 	for _, t := range k.transitions() {
 		for _, name := range []string{t.from, t.to} {
-			out["actions/testdata/"+name+".yaml"] = text(k.object(states[name]))
+			out["actions/testdata/"+name+".yaml"] = manifests.YAML(k.object(states[name]))
 		}
 		done = append(done, map[string]any{
 			"action": t.action, "inputPath": "testdata/" + t.from + ".yaml", "expectedOutputPath": "testdata/" + t.to + ".yaml",
@@ -133,7 +133,7 @@ func (k kind) actionTests() map[string]string {
 			discovered = append(discovered, map[string]any{"inputPath": "testdata/" + name + ".yaml", "result": k.offered(states[name])})
 		}
 	}
-	out["actions/action_test.yaml"] = text(map[string]any{"discoveryTests": discovered, "actionTests": done})
+	out["actions/action_test.yaml"] = manifests.YAML(map[string]any{"discoveryTests": discovered, "actionTests": done})
 	return out
 }
 
@@ -148,12 +148,4 @@ func (k kind) offered(s state) []any {
 		out = append(out, map[string]any{"name": name, "disabled": disabled[name]})
 	}
 	return out
-}
-
-func text(v any) string {
-	b, err := yaml.Marshal(v)
-	if err != nil {
-		panic(err) // maps of plain values are always written
-	}
-	return string(b)
 }

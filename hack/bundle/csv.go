@@ -2,7 +2,10 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
+
+	"github.com/turnstone-mq/turnstone/hack/internal/manifests"
 )
 
 const description = `Turnstone is a message broker that speaks MQTT (3.1, 3.1.1, 5.0) and AMQP over one message model. This operator runs it:
@@ -18,11 +21,11 @@ func serviceVersion(root string, i images, owned []any) (map[string]any, error) 
 	if err != nil {
 		return nil, err
 	}
-	run, err := read(root, deployment)
+	run, err := manifests.Objects(filepath.Join(root, deployment))
 	if err != nil {
 		return nil, err
 	}
-	spec := run[0]["spec"].(map[string]any)
+	spec := run[0].Fields["spec"].(map[string]any)
 	if err := adjust(spec, &i); err != nil {
 		return nil, err
 	}
@@ -112,11 +115,11 @@ func adjust(spec map[string]any, i *images) error {
 func rulesOf(root string) ([]any, error) {
 	var out []any
 	for _, path := range []string{role, ownerRole, leader} {
-		objects, err := read(root, path)
+		objects, err := manifests.Objects(filepath.Join(root, path))
 		if err != nil {
 			return nil, err
 		}
-		rules, _ := objects[0]["rules"].([]any)
+		rules, _ := objects[0].Fields["rules"].([]any)
 		if len(rules) == 0 {
 			return nil, fmt.Errorf("%s has no rules", path)
 		}

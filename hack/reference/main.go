@@ -10,7 +10,8 @@ import (
 	"strings"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	"sigs.k8s.io/yaml"
+
+	"github.com/turnstone-mq/turnstone/hack/internal/manifests"
 )
 
 // sources are where the pages come from, relative to the root of the repository.
@@ -68,7 +69,7 @@ func render(from sources, root string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	samples, err := readSamples(filepath.Join(root, from.samples))
+	samples, err := manifests.Samples(filepath.Join(root, from.samples))
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +79,12 @@ func render(from sources, root string) (map[string]string, error) {
 	}
 	pages := map[string]string{"conditions.md": conditionsPage(reasons), "README.md": listPage(kinds)}
 	for _, k := range kinds {
-		examples := samples[k.Spec.Names.Kind]
+		var examples []string
+		for _, o := range samples {
+			if o.Kind == k.Spec.Names.Kind {
+				examples = append(examples, o.Text)
+			}
+		}
 		if len(examples) == 0 {
 			return nil, fmt.Errorf("%s has no sample in %s: write one", k.Spec.Names.Kind, from.samples)
 		}
@@ -108,50 +114,10 @@ func (k kind) version() apiextensionsv1.CustomResourceDefinitionVersion {
 
 func (k kind) schema() apiextensionsv1.JSONSchemaProps { return *k.version().Schema.OpenAPIV3Schema }
 
-func readKinds(dir string) ([]kind, error) {
-	files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
-	if err != nil {
-		return nil, err
+func readKinds(dir string) (kinds []kind, _ error) {
+	definitions, err := manifests.Definitions(dir)
+	for _, d := range definitions {
+		kinds = append(kinds, kind{d.CustomResourceDefinition})
 	}
-	if len(files) == 0 {
-		return nil, fmt.Errorf("no CustomResourceDefinition in %s", dir)
-	}
-	var out []kind
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return nil, err
-		}
-		var k kind
-		if err := yaml.UnmarshalStrict(text, &k.CustomResourceDefinition); err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-		out = append(out, k)
-	}
-	return out, nil
-}
-
-// readSamples returns the documents of the samples by kind, as they are written, comments included.
-func readSamples(dir string) (map[string][]string, error) {
-	files, err := filepath.Glob(filepath.Join(dir, "*.yaml"))
-	if err != nil {
-		return nil, err
-	}
-	out := map[string][]string{}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return nil, err
-		}
-		for document := range strings.SplitSeq(string(text), "\n---\n") {
-			var o struct{ Kind string }
-			if err := yaml.Unmarshal([]byte(document), &o); err != nil {
-				return nil, fmt.Errorf("%s: %w", file, err)
-			}
-			if o.Kind != "" {
-				out[o.Kind] = append(out[o.Kind], strings.TrimSpace(document)+"\n")
-			}
-		}
-	}
-	return out, nil
+	return kinds, err
 }
