@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -100,8 +99,7 @@ func (s *scope) image(ctx context.Context) (string, error) {
 
 // isUpgrading reports whether the status of a broker has an upgrade under way.
 func isUpgrading(b *v1.MessageBroker) bool {
-	c := meta.FindStatusCondition(b.Status.Conditions, condition.UpgradeAvailable)
-	return c != nil && c.Reason == condition.Upgrading
+	return reasonOf(b.Status.Conditions, condition.UpgradeAvailable) == condition.Upgrading
 }
 
 // interrupted returns the broker whose upgrade another run of the operator began and did not finish; it is this one

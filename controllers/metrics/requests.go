@@ -51,10 +51,7 @@ func Admin(next http.RoundTripper) http.RoundTripper {
 // pathOf returns /v1/WHAT without the rest, such as names, so that the number of paths is small.
 func pathOf(path string) string {
 	parts := strings.SplitN(path, "/", 4)
-	if len(parts) > 3 {
-		parts = parts[:3]
-	}
-	return strings.Join(parts, "/")
+	return strings.Join(parts[:min(len(parts), 3)], "/")
 }
 
 // resourceOf returns RESOURCE or RESOURCE/SUBRESOURCE of a path of the Kubernetes API, and other for paths without a resource.

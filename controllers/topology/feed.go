@@ -233,13 +233,9 @@ func (o *reflector) follow(ctx context.Context) {
 		switch {
 		case err == nil: // watches end after some time
 		case apierrors.IsResourceExpired(err), apierrors.IsGone(err), apierrors.IsNotFound(err):
-			if !o.listed(ctx) {
-				return
-			}
+			o.listed(ctx)
 		default:
-			if !o.pause(ctx, err) {
-				return
-			}
+			o.pause(ctx, err)
 		}
 	}
 }

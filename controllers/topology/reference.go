@@ -77,8 +77,7 @@ func (r *Reconciler) deleteByLast(ctx context.Context, s *scope, err error) {
 // server, so a server is quoted only after it has answered as a broker does.
 func (s *scope) unreachedText(err error) string {
 	key := s.brokerState.key
-	var bad *connection.SecretError
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*connection.SecretError](err); ok {
 		return bad.Text
 	}
 	why := reasonOf(err)

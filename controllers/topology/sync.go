@@ -145,8 +145,7 @@ func (r *Reconciler) abandonBlockedDeletions(ctx context.Context, s *scope) {
 
 // reasonOf shortens an error to the part that does not change between reconciles, so that a status is written once.
 func reasonOf(err error) string {
-	var api *admin.Error
-	if errors.As(err, &api) {
+	if api, ok := errors.AsType[*admin.Error](err); ok {
 		return api.Message
 	}
 	for inner := errors.Unwrap(err); inner != nil; inner = errors.Unwrap(err) {

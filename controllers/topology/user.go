@@ -259,8 +259,7 @@ func (r *Reconciler) waysIn(ctx context.Context, s *scope) (*corev1.Secret, erro
 
 // newBroker makes an entry wait for a broker that is so new that it has no Secrets yet, or whose connection Secret is gone.
 func (r *Reconciler) newBroker(e *entry, err error) error {
-	var gone *connection.SecretError
-	if errors.As(err, &gone) {
+	if gone, ok := errors.AsType[*connection.SecretError](err); ok {
 		e.unreached = true
 		e.decide(condition.Waiting(refusal(err), gone.Text))
 		return nil

@@ -7,6 +7,7 @@
 package quota
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -100,11 +101,7 @@ func (t *Tracker) askForAll() {
 func (t *Tracker) updatePeers(members []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for member := range t.peers {
-		if !slices.Contains(members, member) {
-			delete(t.peers, member)
-		}
-	}
+	maps.DeleteFunc(t.peers, func(member uint64, _ *peer) bool { return !slices.Contains(members, member) })
 	for _, member := range members {
 		if t.peers[member] == nil {
 			t.peers[member] = &peer{restarts: true}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -343,11 +344,7 @@ func (o *opener) findCarried(t tail) error {
 
 // splitReleased returns the segments that were released, whose files a crash left.
 func (o *opener) splitReleased(oldest uint64) (old []*segment) {
-	for n := range o.j.writer.gaps {
-		if n < oldest {
-			delete(o.j.writer.gaps, n)
-		}
-	}
+	maps.DeleteFunc(o.j.writer.gaps, func(n uint64, _ bool) bool { return n < oldest })
 	for n, s := range o.j.segments {
 		if n < oldest || o.j.writer.gaps[n] {
 			delete(o.j.segments, n)
