@@ -115,21 +115,22 @@ func (p *policy) apply(to, own object.Arguments) {
 		before, said := to[name]
 		switch _, owned := own[name]; {
 		case said && limit:
-			to[name] = lower(before, v)
+			to[name] = lower(key, before, v)
 		case !owned:
 			to[name] = v
 		}
 	}
 }
 
-// lower returns the lower of two limits; a negative one is none.
-func lower(a, b any) any {
+// lower returns the lower of two values of a limit. A negative value means no limit, and so does a consumer timeout of zero.
+func lower(key string, a, b any) any {
+	isNone := func(n int64) bool { return n < 0 || n == 0 && key == "consumer-timeout" }
 	x, isX := a.(int64)
 	y, isY := b.(int64)
 	switch {
-	case !isY, isX && y < 0:
+	case !isY, isX && isNone(y):
 		return a
-	case !isX, x < 0:
+	case !isX, isNone(x):
 		return b
 	}
 	return min(x, y)
@@ -180,7 +181,7 @@ func (s *Set) Definition(a Applied) object.Arguments {
 	maps.Copy(merged, definitionOf(r.users, a.Policy))
 	for key, value := range definitionOf(r.operators, a.Operator) {
 		if _, limit := object.PolicyArgument(key); limit {
-			value = lower(merged[key], value)
+			value = lower(key, merged[key], value)
 		}
 		merged[key] = value
 	}

@@ -128,3 +128,13 @@ func TestSetAgainstList(t *testing.T) {
 		}
 	}
 }
+
+func TestNoTimeoutIsNotTheLowestTimeout(t *testing.T) {
+	for _, c := range []struct{ own, operators, want int64 }{{0, 60, 60}, {30, 0, 30}, {30, 60, 30}, {0, 0, 0}} {
+		var s Set
+		put(t, &s, object.KindOperatorPolicy, "cap", object.PolicySpec{Definition: object.Arguments{"consumer-timeout": c.operators}})
+		if got := s.Queue("q", object.Arguments{"x-consumer-timeout": c.own}, nil).Arguments["x-consumer-timeout"]; got != c.want {
+			t.Errorf("a queue with %d under an operator policy with %d has the timeout %v, want %d", c.own, c.operators, got, c.want)
+		}
+	}
+}
