@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -71,9 +70,14 @@ func newMigrateCommand(stdout io.Writer, open func(migration.Address) (migration
 }
 
 func (f *migrateFlags) check() error {
-	chosen := slices.DeleteFunc([]bool{f.dryRun, f.detach, f.finish, f.undo}, func(isSet bool) bool { return !isSet })
+	chosen := 0
+	for _, set := range []bool{f.dryRun, f.detach, f.finish, f.undo} {
+		if set {
+			chosen++
+		}
+	}
 	switch {
-	case len(chosen) > 1:
+	case chosen > 1:
 		return errors.New("give only one of --dry-run, --detach, --finish and --undo")
 	case f.Force && !f.finish && !f.undo:
 		return errors.New("--force needs --finish or --undo")

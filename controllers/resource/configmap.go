@@ -154,13 +154,20 @@ func choose(c *config.Config, u *v1.Configuration) error {
 		c.ProxyProtocol.TrustedNetworks = u.ProxyProtocol.TrustedNetworks
 	}
 	c.Storage.SyncIntervalMillis = ptr.Deref(u.SyncIntervalMillis, c.Storage.SyncIntervalMillis)
-	for _, section := range []struct {
-		name     string
-		to, from any
-	}{{"mqtt", &c.MQTT, u.MQTT}, {"amqp", &c.AMQP, u.AMQP}, {"limits", &c.Limits, u.Limits}, {"audit", &c.Audit, u.Audit}, {"flapping", &c.Auth.Flapping, u.Flapping}} {
-		if err := Overlay(section.to, section.from); err != nil {
-			return fmt.Errorf("configuration.%s: %w", section.name, err)
-		}
+	if err := Overlay(&c.MQTT, u.MQTT); err != nil {
+		return fmt.Errorf("configuration.mqtt: %w", err)
+	}
+	if err := Overlay(&c.AMQP, u.AMQP); err != nil {
+		return fmt.Errorf("configuration.amqp: %w", err)
+	}
+	if err := Overlay(&c.Limits, u.Limits); err != nil {
+		return fmt.Errorf("configuration.limits: %w", err)
+	}
+	if err := Overlay(&c.Audit, u.Audit); err != nil {
+		return fmt.Errorf("configuration.audit: %w", err)
+	}
+	if err := Overlay(&c.Auth.Flapping, u.Flapping); err != nil {
+		return fmt.Errorf("configuration.flapping: %w", err)
 	}
 	if u.Links != nil {
 		c.Links.AllowedNetworks = u.Links.AllowedNetworks
@@ -170,7 +177,7 @@ func choose(c *config.Config, u *v1.Configuration) error {
 	return files.checkNames()
 }
 
-// Overlay sets the fields of to that are set in from; the two have the same JSON names, which a test compares.
+// Overlay sets the fields of to that are set in from, by their JSON names. It leaves out the fields that to lacks.
 func Overlay(to, from any) error {
 	b, err := json.Marshal(from)
 	if err != nil {

@@ -233,9 +233,13 @@ func (o *reflector) follow(ctx context.Context) {
 		switch {
 		case err == nil: // watches end after some time
 		case apierrors.IsResourceExpired(err), apierrors.IsGone(err), apierrors.IsNotFound(err):
-			o.listed(ctx)
+			if !o.listed(ctx) {
+				return
+			}
 		default:
-			o.pause(ctx, err)
+			if !o.pause(ctx, err) {
+				return
+			}
 		}
 	}
 }

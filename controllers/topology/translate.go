@@ -18,8 +18,8 @@ import (
 	"github.com/turnstone-mq/turnstone/internal/spec"
 )
 
-// overlay returns a resource whose spec S has each field of the given spec that has the same JSON name. The function finish, which may be
-// nil, completes the spec.
+// overlay returns the broker's object whose spec S has each field of the given spec that has the same JSON name. The function finish, which
+// may be nil, completes the spec.
 func overlay[S any](kind object.Kind, vhost, name string, given any, finish func(*S)) (object.Object, error) {
 	var spec S
 	if err := resource.Overlay(&spec, given); err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"errors"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -55,10 +56,11 @@ func overlay[T, S any](o object.Object, spec S) (v1.Topology, error) {
 	if vhost := specField(out, "VHost"); vhost.IsValid() {
 		vhost.SetString(o.VirtualHost)
 	}
-	if err := resource.Overlay(out, map[string]S{"spec": spec}); err != nil {
-		return out, fmt.Errorf("a Kubernetes object cannot express all of it: %w", err)
+	err := resource.Overlay(out, map[string]S{"spec": spec})
+	if unfit, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = fmt.Errorf("a Kubernetes object cannot express all of it: %s has no room for the %s", unfit.Field, unfit.Value)
 	}
-	return out, nil
+	return out, err
 }
 
 func virtualHost(o object.Object, s object.VirtualHostSpec) (v1.Topology, error) {
@@ -81,7 +83,10 @@ func user(_ object.Object, s object.UserSpec) (v1.Topology, error) {
 	if s.Limits.MaxConnections > math.MaxInt32 {
 		return nil, fmt.Errorf("limits.maxConnections is over %d", math.MaxInt32)
 	}
-	return out, cmp.Or(checkRate("limits.client.", s.Limits.Client), checkRate("limits.user.", s.Limits.User), resource.Overlay(&out.Spec.Limits, s.Limits))
+	if err := cmp.Or(checkRate("limits.client.", s.Limits.Client), checkRate("limits.user.", s.Limits.User)); err != nil {
+		return nil, err
+	}
+	return out, resource.Overlay(&out.Spec.Limits, s.Limits)
 }
 
 // checkRate returns an error if a Kubernetes object cannot hold a rate, whose fields begin with prefix.

@@ -47,7 +47,7 @@ var handlers = map[string]map[string]func(*call) (any, error){
 		"GetPendingJobExecutions": serveExecution(devicepolicy.ListJobs), "StartNextPendingJobExecution": serveExecution(devicepolicy.StartJob),
 		"DescribeJobExecution": serveExecution(devicepolicy.GetJob), "UpdateJobExecution": serveExecution(devicepolicy.UpdateJob),
 	},
-	controlAPI: {
+	controlAPI: withRules(operations{
 		"DescribeEndpoint": describeEndpoint, "CreateThing": deviceapi.WithBody(createThing), "DescribeThing": withThing(describeThing),
 		"UpdateThing": deviceapi.WithBody(updateThing), "DeleteThing": deletion((*registry.Registry).DeleteDevice), "ListThings": listThings,
 		"CreateThingType": deviceapi.WithBody(createType), "DescribeThingType": withType(describeType),
@@ -62,8 +62,8 @@ var handlers = map[string]map[string]func(*call) (any, error){
 		"RegisterCertificate": deviceapi.WithBody(registerCertificate), "RegisterCertificateWithoutCA": deviceapi.WithBody(registerCertificate),
 		"DescribeCertificate": describeCertificate, "UpdateCertificate": updateCertificate, "DeleteCertificate": deleteCertificate,
 		"ListCertificates": listCertificates, "AttachThingPrincipal": compat.With((*call).principal, attachPrincipal), "DetachThingPrincipal": compat.With((*call).principal, detachPrincipal),
-		"ListThingPrincipals": listPrincipals("principals", ""), "ListThingPrincipalsV2": listPrincipals("thingPrincipalObjects", "principal"),
-		"ListPrincipalThings": listThingsOfPrincipal("things", ""), "ListPrincipalThingsV2": listThingsOfPrincipal("principalThingObjects", "thingName"),
+		"ListThingPrincipals": listPrincipals("principals", onlyNames), "ListThingPrincipalsV2": listPrincipals("thingPrincipalObjects", "principal"),
+		"ListPrincipalThings": listThingsOfPrincipal("things", onlyNames), "ListPrincipalThingsV2": listThingsOfPrincipal("principalThingObjects", "thingName"),
 
 		"CreatePolicy": compat.With((*call).decodePolicy, createPolicy), "GetPolicy": withPolicy(getPolicy), "DeletePolicy": deletePolicy, "ListPolicies": listPolicies,
 		"CreatePolicyVersion": compat.With((*call).decodePolicy, createRevision), "GetPolicyVersion": withPolicy(getPolicy), "DeletePolicyVersion": deleteRevision,
@@ -84,11 +84,16 @@ var handlers = map[string]map[string]func(*call) (any, error){
 		"DescribeProvisioningTemplateVersion": withTemplate(describeTemplateVersion), "DeleteProvisioningTemplateVersion": deleteTemplateVersion,
 		"ListProvisioningTemplateVersions": withTemplate(listTemplateVersions), "RegisterThing": deviceapi.WithBody(registerThing),
 
-		"CreateTopicRule": createRule, "ReplaceTopicRule": replaceRule, "GetTopicRule": getRule, "DeleteTopicRule": deleteRule, "ListTopicRules": listRules,
-		"EnableTopicRule": switchRule(false), "DisableTopicRule": switchRule(true),
-
 		"ListTagsForResource": listTags, "TagResource": deviceapi.WithBody(changeTags), "UntagResource": deviceapi.WithBody(changeTags),
-	},
+	}),
+}
+
+type operations = map[string]func(*call) (any, error)
+
+// withRules adds the operations on rules, which have a table of their own because they need more rights.
+func withRules(all operations) operations {
+	maps.Copy(all, ruleOperations)
+	return all
 }
 
 // operationList has all operations, so that those without a handler are refused by name.

@@ -178,10 +178,12 @@ func detachPrincipal(r *call, id string) (any, error) {
 	return nil, r.registry.Detach(r.ctx, r.args[0], id)
 }
 
-// attachment returns what a list shows of an attachment. The first versions of the lists have no field, and show only the name. The
-// second versions show an object, if the request asks for the attachment's type.
+// onlyNames is the field of attachment for the first versions of the lists, which have names in place of objects.
+const onlyNames = ""
+
+// attachment returns what a list shows of an attachment: an object with the name in a field, if the request asks for the attachment's type.
 func (r *call) attachment(c *registry.Credential, field, name string) any {
-	if field == "" {
+	if field == onlyNames {
 		return name
 	}
 	kind := nonExclusiveThing
@@ -191,7 +193,7 @@ func (r *call) attachment(c *registry.Credential, field, name string) any {
 	return only(cmp.Or(r.query.Get("thingPrincipalType"), kind) == kind, fields{field: name, "thingPrincipalType": kind})
 }
 
-// listPrincipals returns an operation that lists the certificates of the request's thing. Field is for attachment.
+// listPrincipals returns an operation that lists the certificates of the request's thing.
 func listPrincipals(list, field string) func(*call) (any, error) {
 	return withThing(func(r *call, d *registry.Device) (any, error) {
 		shown := make(map[string]any)
@@ -206,7 +208,7 @@ func listPrincipals(list, field string) func(*call) (any, error) {
 	})
 }
 
-// listThingsOfPrincipal returns an operation that lists the things of the request's certificate. Field is for attachment.
+// listThingsOfPrincipal returns an operation that lists the things of the request's certificate.
 func listThingsOfPrincipal(list, field string) func(*call) (any, error) {
 	return compat.With((*call).principal, func(r *call, id string) (any, error) {
 		c, err := r.certificate(id)

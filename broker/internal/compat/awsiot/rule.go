@@ -25,6 +25,11 @@ import (
 
 // A topic rule is a rule of the catalogue with the grammar object.GrammarPayload. Its annotations have what only this API shows.
 
+var ruleOperations = operations{
+	"CreateTopicRule": createRule, "ReplaceTopicRule": replaceRule, "GetTopicRule": getRule, "DeleteTopicRule": deleteRule, "ListTopicRules": listRules,
+	"EnableTopicRule": switchRule(false), "DisableTopicRule": switchRule(true),
+}
+
 const (
 	// ingestPrefix and the name of a rule begin the topics of basic ingest.
 	ingestPrefix = reservedPrefix + "rules/"
@@ -39,7 +44,7 @@ var ruleName = regexp.MustCompile(`^[a-zA-Z0-9_]{1,128}$`)
 // maySeeRules returns an error if an operation is about rules, and a user lacks the tags with which the admin API shows them.
 func maySeeRules(access *auth.Access, operation string) error {
 	tags := []management.Tag{management.Administrator, management.Policymaker, management.Monitoring}
-	if !strings.Contains(operation, "TopicRule") || slices.ContainsFunc(tags, func(t management.Tag) bool { return slices.Contains(access.Tags(), string(t)) }) {
+	if ruleOperations[operation] == nil || slices.ContainsFunc(tags, func(t management.Tag) bool { return slices.Contains(access.Tags(), string(t)) }) {
 		return nil
 	}
 	return errcode.Errorf(errcode.Refused, "user %q needs one of the tags %v for rules", access.User(), tags)

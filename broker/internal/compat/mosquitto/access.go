@@ -31,7 +31,10 @@ const exchange = `^amq\.topic$`
 
 // access creates the users with their rights.
 func (i *importer) access() error {
-	if err := cmp.Or(i.readFiles(i.passwordFiles, i.passwords), i.readFiles(i.accessFiles, i.rules)); err != nil {
+	if err := i.readFiles(i.passwordFiles, i.passwords); err != nil {
+		return err
+	}
+	if err := i.readFiles(i.accessFiles, i.rules); err != nil {
 		return err
 	}
 	i.admitAnonymous()

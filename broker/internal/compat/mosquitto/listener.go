@@ -115,10 +115,13 @@ func (i *importer) tlsVersion(d directive) {
 
 // admitsAnonymous reports whether Mosquitto admits clients without a name on the listener, given the value of allow_anonymous.
 func (l *listener) admitsAnonymous(allowed, perListener bool) bool {
-	if perListener {
-		allowed = l.anonymous
+	if l.ownAnonymous != nil {
+		return *l.ownAnonymous
 	}
-	return *cmp.Or(l.ownAnonymous, &allowed)
+	if perListener {
+		return l.anonymous
+	}
+	return allowed
 }
 
 func (l *listener) scheme() string {

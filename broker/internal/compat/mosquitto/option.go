@@ -11,27 +11,41 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
-// consequences has the consequence of each option without a counterpart.
-var consequences = map[string]string{
-	"mount_point":                   "there are no prefixes of topics for a listener: give its clients a virtual host, which they name as VHOST:USER, or a topicPolicy that rewrites",
-	"capath":                        "the authorities of clients are one file: join them, and name it as tls.clientCAFile",
-	"tls_engine":                    "keys are files in PEM form",
-	"tls_keyform":                   "keys are files in PEM form",
-	"psk_file":                      "there is no TLS with pre-shared keys: clients need a password or a certificate",
-	"http_dir":                      "listeners of WebSocket serve no files",
-	"socket_domain":                 "a listener without an address is on those of IPv4 and IPv6: write an address to choose",
-	"use_subject_as_username":       "one name in the certificate is the user, not the whole subject: see auth.certificateName",
-	"max_inflight_bytes":            "in-flight messages are limited by count, not by size",
-	"memory_limit":                  "publishers wait when messages take more than limits.memoryBytes; no client is disconnected for it",
-	"auto_id_prefix":                "generated client ids have a different prefix",
-	"enable_proxy_protocol":         "clients would have the address of the proxy: see proxyProtocol in the configuration",
-	"proxy_protocol_v2_require_tls": "the broker does not ask a proxy whether its client used TLS",
+// without has the consequence of an option without counterpart, by its name or how that begins. An empty text is for
+// options that always apply here, or have no effect.
+var without = []struct{ name, consequence string }{
+	{"plugin_opt_", ""}, // reported with the plug-in
+	{"auth_opt_", ""},
+	{"auth_plugin_deny_special_chars", ""},
+	{"mount_point", "there are no prefixes of topics for a listener: give its clients a virtual host, which they name as VHOST:USER, or a topicPolicy that rewrites"},
+	{"capath", "the authorities of clients are one file: join them, and name it as tls.clientCAFile"},
+	{"dhparamfile", ""},
+	{"tls_engine", "keys are files in PEM form"},
+	{"tls_keyform", "keys are files in PEM form"},
+	{"psk_file", "there is no TLS with pre-shared keys: clients need a password or a certificate"},
+	{"http_dir", "listeners of WebSocket serve no files"},
+	{"socket_domain", "a listener without an address is on those of IPv4 and IPv6: write an address to choose"},
+	{"use_subject_as_username", "one name in the certificate is the user, not the whole subject: see auth.certificateName"},
+	{"max_inflight_bytes", "in-flight messages are limited by count, not by size"},
+	{"memory_limit", "publishers wait when messages take more than limits.memoryBytes; no client is disconnected for it"},
+	{"auto_id_prefix", "generated client ids have a different prefix"},
+	{"enable_proxy_protocol", "clients would have the address of the proxy: see proxyProtocol in the configuration"},
+	{"proxy_protocol_v2_require_tls", "the broker does not ask a proxy whether its client used TLS"},
+	{"websockets_", ""},
+	{"persistence", ""}, // and its kin
+	{"retained_persistence", ""},
+	{"autosave_", ""},
+	{"store_clean_interval", ""},
+	{"retry_interval", ""},
+	{"allow_duplicate_messages", ""},
+	{"check_retain_source", ""},
+	{"set_tcp_nodelay", ""},
+	{"connection_messages", ""},
+	{"log_timestamp", ""},
+	{"log_facility", ""},
+	{"pid_file", ""},
+	{"user", ""},
 }
-
-// unreported matches the options that always apply here or have no effect, and their kin. A plug-in's options are reported with the plug-in.
-var unreported = regexp.MustCompile(`^(plugin_opt|auth_opt|websockets|autosave)_|` +
-	`^(auth_plugin_deny_special_chars|dhparamfile|persistence|retained_persistence|store_clean_interval|retry_interval|` +
-	`allow_duplicate_messages|check_retain_source|set_tcp_nodelay|connection_messages|log_timestamp|log_facility|pid_file|user)(_|$)`)
 
 // directive reads one line.
 func (i *importer) directive(d directive) {
@@ -44,15 +58,19 @@ func (i *importer) directive(d directive) {
 	if d.name == "use_subject_as_username" && i.truth(d) || d.name == "enable_proxy_protocol" || d.name == "proxy_protocol_v2_require_tls" && i.truth(d) {
 		i.lostRestriction = d.name
 	}
-	switch {
-	case consequences[d.name] != "":
-		i.out.Skip(d.String(), "%s", consequences[d.name])
-	case unreported.MatchString(d.name):
-	case restricting.MatchString(d.name):
-		i.refuse(d, "the option is not known, and may restrict access: correct its name, or remove it")
-	default:
-		i.out.Skip(d.String(), "the option is not known")
+	for _, w := range without {
+		if d.name == w.name || strings.HasSuffix(w.name, "_") && strings.HasPrefix(d.name, w.name) || w.consequence == "" && strings.HasPrefix(d.name, w.name+"_") {
+			if w.consequence != "" {
+				i.out.Skip(d.String(), "%s", w.consequence)
+			}
+			return
+		}
 	}
+	if restricting.MatchString(d.name) {
+		i.refuse(d, "the option is not known, and may restrict access: correct its name, or remove it")
+		return
+	}
+	i.out.Skip(d.String(), "the option is not known")
 }
 
 // restricting matches the names of options that may decide who is admitted.

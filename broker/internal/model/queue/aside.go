@@ -28,6 +28,8 @@ type aside struct {
 	unordered bool // positions in the log may not rise with the IDs; see span
 }
 
+func newAside() aside { return aside{items: ordered.NewMap[uint64, asideItem]()} }
+
 type asideItem struct {
 	Item
 	due int64 // of a retrying item; zero for others

@@ -30,6 +30,8 @@ type groupTable struct {
 	stateBytes int64
 }
 
+func newGroupTable() groupTable { return groupTable{byKey: ordered.NewMap[uint64, groupEntry]()} }
+
 type groupEntry struct {
 	first uint64      // ID of its first ready item; zero for none
 	state *GroupState // nil for none

@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/fate"
+	"github.com/turnstone-mq/turnstone/broker/internal/platform/ordered"
 )
 
 // Queue is the state machine. Make it with New. It has its parts by value, and they do not point back to it, so that an idle queue
@@ -79,9 +80,9 @@ func (q *Queue) Emptied() *Queue {
 func (q *Queue) Abandon() *Queue {
 	q.levels, q.ready, q.bytes, q.OnHold = nil, 0, 0, true
 	if w := q.work; w != nil {
-		w.aside, w.groups = aside{}, groupTable{}
+		w.aside, w.groups = newAside(), newGroupTable()
 		if x := w.exclusive; x != nil {
-			*x = exclusive{tenures: x.tenures, bySecret: x.bySecret, ends: x.ends}
+			*x = exclusive{free: ordered.NewMap[uint64, uint64](), tenures: x.tenures, bySecret: x.bySecret, ends: x.ends}
 		}
 	}
 	return q.Emptied()

@@ -43,11 +43,7 @@ type work struct {
 // working returns the state of a work queue, which it makes at the first call.
 func (q *Queue) working() *work {
 	if q.work == nil {
-		q.work = &work{
-			aside:  aside{items: ordered.NewMap[uint64, asideItem]()},
-			locks:  locks{byID: ordered.NewMap[uint64, *lock]()},
-			groups: groupTable{byKey: ordered.NewMap[uint64, groupEntry]()},
-		}
+		q.work = &work{aside: newAside(), locks: locks{byID: ordered.NewMap[uint64, *lock]()}, groups: newGroupTable()}
 	}
 	return q.work
 }

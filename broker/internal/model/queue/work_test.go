@@ -445,3 +445,19 @@ func TestWorkSnapshotOutlastsChanges(t *testing.T) {
 		t.Errorf("the snapshot has the states %v and the retries %v", states, s.Retries())
 	}
 }
+
+func TestConsumerOutlastsItsAbandonedQueue(t *testing.T) {
+	w := newWorkshop(t, rand.New(rand.NewPCG(1, 1)), true)
+	q := w.queue
+	c := q.AddConsumer(ConsumerOptions{})
+	w.publish()
+	q.Pump(1)
+	if q.Unacked() != 1 {
+		t.Fatalf("the consumer holds %d items, want 1", q.Unacked())
+	}
+	q.Abandon()
+	c.Remove(Release)
+	if q.Unacked() != 0 {
+		t.Errorf("%d items are unacknowledged without a consumer", q.Unacked())
+	}
+}

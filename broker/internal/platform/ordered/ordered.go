@@ -1,7 +1,7 @@
 // Package ordered has maps and sets that keep their order, in B-trees. They have no locks.
 //
 // They are interfaces for the sake of the compiler. It compiles all methods of a generic type again in each package that reaches the
-// type through any field, and the trees' methods took half of the time of each package above the queues. A function that is passed to
+// type through any field, and the trees' methods would take half of the time of each package above the queues. A function that is passed to
 // a method escapes to the heap, so code that runs for each message uses Floor and Ceiling.
 package ordered
 

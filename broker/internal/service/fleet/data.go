@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -14,19 +13,27 @@ import (
 // that outlast deleted things. A collection that it does not know counts as documents, so that new data is safe by default.
 func counterOf(d *object.Data, collection string) *int {
 	name, _, _ := strings.Cut(collection, "/")
-	counters := map[string]*int{
-		"device":     &d.Devices,
-		"credential": &d.Credentials,
-		"policy":     &d.DevicePolicies,
-		"group":      &d.DeviceGroups,
-		"type":       &d.DeviceTypes,
-		"template":   &d.Templates,
-		"job":        &d.Jobs,
-		"execution":  &d.Executions,
-		"series":     &d.Series,
-		"last-value": &d.LastValues,
-	}
 	switch name {
+	case "device":
+		return &d.Devices
+	case "credential":
+		return &d.Credentials
+	case "policy":
+		return &d.DevicePolicies
+	case "group":
+		return &d.DeviceGroups
+	case "type":
+		return &d.DeviceTypes
+	case "template":
+		return &d.Templates
+	case "job":
+		return &d.Jobs
+	case "execution":
+		return &d.Executions
+	case "series":
+		return &d.Series
+	case "last-value":
+		return &d.LastValues
 	case "member", "typed", "behind", "subgroup", "holder", "with-policy", "deleted", "points", "series owner",
 		"active-job", "status", "deadline", "forgotten", "job-of", "pending":
 		return nil
@@ -34,7 +41,7 @@ func counterOf(d *object.Data, collection string) *int {
 	if strings.HasPrefix(name, "series groups of ") {
 		return nil
 	}
-	return cmp.Or(counters[name], &d.Documents)
+	return &d.Documents
 }
 
 // Count implements hub.Fleets.

@@ -34,10 +34,11 @@ func (r *run) planner() func(context.Context) error {
 	case r.spec.Mode == object.LinkFederate:
 		return (&federation{run: r}).follow
 	}
-	return func(ctx context.Context) (err error) {
-		if !started {
-			err = start(ctx)
+	return func(ctx context.Context) error {
+		if started {
+			return nil
 		}
+		err := start(ctx)
 		started = err == nil
 		return err
 	}

@@ -100,7 +100,7 @@ func (p linkParameters) restartShovel(r *request) error {
 	return r.done(nil)
 }
 
-// federationStates has RabbitMQ's words for the states of a link that does not run.
+// federationStates has RabbitMQ's words for the states of a link. Its word for the other states is "running".
 var federationStates = map[client.LinkState]string{client.LinkStarting: "starting", client.LinkRetrying: "error", client.LinkPaused: "shutdown"}
 
 // federationLinks returns an item for each federated exchange or queue of each upstream.

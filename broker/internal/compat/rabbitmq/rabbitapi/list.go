@@ -82,7 +82,9 @@ func wholeList[S, T any](r *request, list source[S], q management.Query, convert
 
 // listOf returns a handler that responds with the items that fetch returns.
 func listOf[S, T any](fetch func(*request) ([]S, error), convert func(S) T) handler {
-	return with(fetch, func(r *request, items []S) error { return serveList(r, management.Map(slices.Values(items), convert)) })
+	return with(fetch, func(r *request, items []S) error {
+		return serveList(r, management.Map(slices.Values(items), convert))
+	})
 }
 
 // itemOf is listOf for one item.

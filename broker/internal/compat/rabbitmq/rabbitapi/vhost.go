@@ -85,7 +85,9 @@ func (c *catalogue) putHost(r *request) error {
 		if !exists {
 			spec.TopicMapping = object.MappingRabbitMQ // bindings that were written for RabbitMQ rely on it
 		}
-		spec.Description = *cmp.Or(body.Description, &spec.Description)
+		if body.Description != nil {
+			spec.Description = *body.Description
+		}
 		if t := cmp.Or(body.DefaultQueueType, body.FormerQueueType); t != "" && t != noQueueType {
 			spec.DefaultQueueType = t
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/bits"
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
@@ -273,7 +272,12 @@ func (t *target) prepare(m *message.Message, qos uint8, payloadBytes int) error 
 }
 
 // lengthBytes returns the size of a variable byte integer. [MQTT 5 §1.5.5]
-func lengthBytes(n int) int { return (bits.Len(uint(n)|1) + 6) / 7 }
+func lengthBytes(n int) (size int) {
+	for size = 1; n >= 1<<7; n >>= 7 {
+		size++
+	}
+	return size
+}
 
 // lockWhen waits for a condition on the acknowledgements, and returns with the lock held unless it fails.
 func (t *target) lockWhen(ctx context.Context, holds func() bool) error {
