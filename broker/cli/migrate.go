@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/compat/migration"
 	"github.com/turnstone-mq/turnstone/internal/manage"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 const migrateSteps = "Without a flag, the command imports the definitions, links the brokers, and shows the progress while you move the clients.\n" +
@@ -99,7 +100,7 @@ func (f *migrateFlags) address(url string, stdin io.Reader) (a migration.Address
 		if err != nil {
 			return a, fmt.Errorf("--old-ca: %w", err)
 		}
-		a.CA = string(authorities)
+		a.CA = string(textfile.PEM(authorities))
 	}
 	return a, nil
 }

@@ -58,7 +58,7 @@ func TestLoadExplainsErrors(t *testing.T) {
 		"rate":              {"limits: {rates: {user: {bytesPerSecond: -5}}}", "limits.rates.user.bytesPerSecond: -5 is neither a rate nor -1"},
 		"excess":            {"limits: {rates: {onExcess: wait}}", `limits.rates.onExcess: "wait" is not one of [slow-down drop disconnect]`},
 		"admin excepted":    {"tls: {adminWithoutCert: true}", "tls.adminWithoutCert: needs tls.requireClientCert"},
-		"certificate name":  {"auth: {certificateName: serial}", `auth.certificateName: "serial" is not one of [ common-name dns-name email uri none]`},
+		"certificate name":  {"auth: {certificateName: serial}", `auth.certificateName: "serial" is not one of [common-name dns-name email uri none]`},
 		"password":          {"auth: {bootstrapUsers: [{name: a}]}", "must name the file that holds the password"},
 	} {
 		t.Run(name, func(t *testing.T) {

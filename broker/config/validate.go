@@ -159,7 +159,7 @@ func (p *problems) addIf(broken bool, format string, args ...any) {
 }
 
 func (p *problems) oneOf(key, value string, allowed ...string) {
-	p.addIf(!slices.Contains(allowed, value), "%s: %q is not one of %v", key, value, allowed)
+	p.addIf(!slices.Contains(allowed, value), "%s: %q is not one of [%s]", key, value, strings.TrimSpace(strings.Join(allowed, " ")))
 }
 
 // check adds an error behind the key that it concerns, unless it is nil.

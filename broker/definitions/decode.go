@@ -42,10 +42,14 @@ func (u unknownField) skipped() client.Skipped {
 }
 
 // yamlSection matches a line with which a section begins in YAML.
-var yamlSection = regexp.MustCompile(`(?m)^\x{feff}?(users|vhosts|\w*permissions|\w*parameters|policies|turnstone_\w+|queues|exchanges|bindings):`)
+var yamlSection = regexp.MustCompile(`(?m)^(users|vhosts|\w*permissions|\w*parameters|policies|turnstone_\w+|queues|exchanges|bindings):`)
 
 // read reads a file.
 func read(file []byte) (*reader, error) {
+	file, err := textfile.Decode(file)
+	if err != nil {
+		return nil, fmt.Errorf("definitions: %w", err)
+	}
 	text, err := textfile.JSON(file)
 	r := &reader{text: text, document: document{Own: make(map[string][]ownObject)}}
 	switch {

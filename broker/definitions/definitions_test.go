@@ -202,6 +202,7 @@ func TestFilesAsTheyAreSaved(t *testing.T) {
 	for name, file := range map[string]string{
 		"byte-order mark": "\ufeff{\"vhosts\":[{\"name\":\"Köln\"}]}",
 		"UTF-16":          "\xff\xfe{\x00\"\x00v\x00h\x00o\x00s\x00t\x00s\x00\"\x00:\x00[\x00{\x00\"\x00n\x00a\x00m\x00e\x00\"\x00:\x00\"\x00K\x00\xf6\x00l\x00n\x00\"\x00}\x00]\x00}\x00",
+		"YAML in UTF-16":  "\xff\xfe" + strings.Join(strings.Split("vhosts: [{name: \"K\\xf6ln\"}]", ""), "\x00") + "\x00",
 		"comments":        "// all of them\n{\"vhosts\": [{\"name\": \"Köln\"}, /* more */ ],}",
 	} {
 		i, err := Import([]byte(file), "")

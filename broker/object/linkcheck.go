@@ -316,8 +316,12 @@ func (e *LinkEnd) checkFields() error {
 }
 
 func (t *LinkTLS) check() error {
+	remedy := ""
+	if strings.Contains(t.CA+t.Certificate+t.Key, "\ufeff") {
+		remedy = "; remove the byte-order mark"
+	}
 	if t.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(t.CA)) {
-		return errors.New("tls.ca must be the text of certificates in PEM form, and not the name of a file")
+		return errors.New("tls.ca must be the text of certificates in PEM form, and not the name of a file" + remedy)
 	}
 	if hasPrivateKey(t.CA) {
 		return errors.New("tls.ca has a private key: leave only the certificates in it")
@@ -326,7 +330,7 @@ func (t *LinkTLS) check() error {
 		return nil
 	}
 	if _, err := tls.X509KeyPair([]byte(t.Certificate), []byte(t.Key)); err != nil {
-		return fmt.Errorf("tls.certificate and tls.key must be a pair in PEM form: %w", err)
+		return fmt.Errorf("tls.certificate and tls.key must be a pair in PEM form: %w%s", err, remedy)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/certificate"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // certificateState is what the step certificates leaves in the scope.
@@ -189,7 +190,7 @@ func (s *scope) usable(secret *corev1.Secret, whose, remedy string) (resource.Sh
 			return resource.Shown{}, &trouble{condition.SecretNotFound, fmt.Sprintf("%s has no key %q, or it is empty: %s", whose, key, remedy), true, pollInterval}
 		}
 	}
-	next := resource.Shown{Pair: resource.Pair(secret), CA: secret.Data[resource.KeyCA]}
+	next := resource.Shown{Pair: resource.Pair(secret), CA: textfile.PEM(secret.Data[resource.KeyCA])}
 	if err := next.Usable(s.now); err != nil {
 		return next, &trouble{condition.CertificateUnusable, fmt.Sprintf("%s: %v: %s", whose, err, remedy), true, pollInterval}
 	}
@@ -309,7 +310,7 @@ func (p clientPart) read(ctx context.Context, s *scope) (*trouble, error) {
 	if no != nil || err != nil {
 		return no, err
 	}
-	content := secret.Data[p.key]
+	content := textfile.PEM(secret.Data[p.key])
 	if len(content) == 0 {
 		return &trouble{condition.SecretNotFound, fmt.Sprintf("Secret %q has no key %q, or it is empty: spec.tls.clientAuthentication reads it", p.secret, p.key), true, pollInterval}, nil
 	}

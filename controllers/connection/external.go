@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // A broker without a MessageBroker is identified by its connection Secret: by the name External(secret), which no
@@ -125,7 +126,7 @@ func connectionOptions(s *corev1.Secret) (admin.Options, error) {
 
 // credentials reads the user and the trusted authorities.
 func credentials(s *corev1.Secret, o *admin.Options, secure bool) error {
-	certificate, key := s.Data[corev1.TLSCertKey], s.Data[corev1.TLSPrivateKeyKey]
+	certificate, key := textfile.PEM(s.Data[corev1.TLSCertKey]), textfile.PEM(s.Data[corev1.TLSPrivateKeyKey])
 	byPassword, byToken, byCertificate := o.User != "" || o.Password != "", o.Token != "", len(certificate) > 0 || len(key) > 0
 	ways := 0
 	for _, has := range []bool{byPassword, byToken, byCertificate} {
@@ -147,7 +148,7 @@ func credentials(s *corev1.Secret, o *admin.Options, secure bool) error {
 	o.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
 	if ca := s.Data[KeyCA]; len(ca) > 0 {
 		o.TLS.RootCAs = x509.NewCertPool()
-		if !o.TLS.RootCAs.AppendCertsFromPEM(ca) {
+		if !o.TLS.RootCAs.AppendCertsFromPEM(textfile.PEM(ca)) {
 			return fmt.Errorf("key %s holds no certificate in PEM", KeyCA)
 		}
 	}

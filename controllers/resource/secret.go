@@ -251,5 +251,5 @@ func tlsSecret(b *v1.MessageBroker, name string, pair certificate.Pair, bundle [
 
 // Pair reads a Secret written by tlsSecret.
 func Pair(s *corev1.Secret) certificate.Pair {
-	return certificate.Pair{Certificate: s.Data[corev1.TLSCertKey], Key: s.Data[corev1.TLSPrivateKeyKey]}
+	return certificate.Pair{Certificate: textfile.PEM(s.Data[corev1.TLSCertKey]), Key: textfile.PEM(s.Data[corev1.TLSPrivateKeyKey])}
 }

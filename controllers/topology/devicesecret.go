@@ -22,6 +22,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // The Secret of a device is written before the broker is called, so that the broker never has a token that is lost. The broker gets only
@@ -55,7 +56,7 @@ func tokenCredential(text string) deviceCredential {
 
 // certificateCredential returns the first certificate in a text, if there is one.
 func certificateCredential(text string) deviceCredential {
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.PEM([]byte(text))); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			return deviceCredential{certificate: string(pem.EncodeToMemory(block)), id: fingerprintOf(block.Bytes)}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // DefaultURL is the admin API of a broker that was started without flags.
@@ -174,7 +175,7 @@ func trust(file string) (*tls.Config, error) {
 		return nil, fmt.Errorf("--ca: %w", err)
 	}
 	c := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	if !c.RootCAs.AppendCertsFromPEM(authorities) {
+	if !c.RootCAs.AppendCertsFromPEM(textfile.PEM(authorities)) {
 		return nil, fmt.Errorf("--ca: %s has no certificate in PEM form", file)
 	}
 	return c, nil

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // A list is a revocation list with the times of its revocations, by serial number.
@@ -38,12 +40,12 @@ func parseLists(file []byte) (all []*list, err error) {
 
 // decodePEM returns the lists of a file in DER form, one after the other.
 func decodePEM(file []byte) (encoded []byte, _ error) {
-	if !bytes.Contains(file, []byte("-----BEGIN")) {
+	if file = textfile.PEM(file); !bytes.Contains(file, []byte("-----BEGIN")) {
 		return file, nil
 	}
 	const blockType = "X509 CRL"
 	unread := max(bytes.Count(file, []byte("BEGIN "+blockType)), bytes.Count(file, []byte("END "+blockType)))
-	for block, rest := pem.Decode(bytes.TrimPrefix(file, []byte("\ufeff"))); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(file); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == blockType && len(block.Bytes) > 0 {
 			encoded = append(encoded, block.Bytes...)
 			unread--

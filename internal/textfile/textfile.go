@@ -31,6 +31,13 @@ func Decode(file []byte) ([]byte, error) {
 	return text, check(text)
 }
 
+// PEM returns a file of certificates or keys in UTF-8, without the byte-order marks that would hide its blocks from package pem.
+// It leaves the text between the blocks unchecked, and a file in DER unchanged.
+func PEM(file []byte) []byte {
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), file) // the decoders replace what is invalid
+	return bytes.ReplaceAll(text, []byte(byteOrderMark+"-----BEGIN"), []byte("-----BEGIN"))
+}
+
 // Secret returns the bytes of a file with a secret. A text in UTF-8 loses the byte-order mark and the final line ends that editors add.
 // Nothing is converted, since any bytes can be a key.
 func Secret(file []byte) ([]byte, error) {

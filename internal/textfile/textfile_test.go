@@ -137,3 +137,14 @@ func TestSecretsAreNotConverted(t *testing.T) {
 		}
 	}
 }
+
+func TestPEM(t *testing.T) {
+	const block, der = "-----BEGIN A-----\nQQ==\n-----END A-----\n", "0\x82\x00\ufeff\xff"
+	for file, want := range map[string]string{
+		"\ufeff" + block + "\ufeff" + block: block + block, in16("\ufeff"+block, binary.LittleEndian): block, "J\xf6rg\n" + block: "J\xf6rg\n" + block, der: der,
+	} {
+		if got := string(PEM([]byte(file))); got != want {
+			t.Errorf("%q gives %q, want %q", file, got, want)
+		}
+	}
+}

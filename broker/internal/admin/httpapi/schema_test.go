@@ -61,8 +61,9 @@ func newSchemas(t *testing.T) *schemas {
 	s.of(reflect.TypeFor[object.Object]())
 	s.of(reflect.TypeFor[object.Change]())
 	s.of(reflect.TypeFor[client.LinkProgress]()) // the page names this part of a link and of a flow
-	s.named["Object"].Properties.Value("spec").OneOf = specs
-	s.named["Change"].Properties.Value("spec").OneOf = specs
+	s.named["Object"].Properties.Value("spec").AnyOf = specs
+	s.named["Change"].Properties.Value("spec").AnyOf = specs
+	s.named["Change"].Required = []string{"kind"} // a deletion needs no spec, and a binding needs no name
 	return s
 }
 

@@ -27,6 +27,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/backup"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/roots"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // Scheme is the scheme of an address in a bucket: s3://BUCKET/PREFIX.
@@ -145,7 +146,7 @@ func transport(secure bool, authorities string) (*http.Transport, error) {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 	}
 	t.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
-	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(textfile.PEM(pem)) {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate in PEM form", authorities)
 	}
 	return t, nil

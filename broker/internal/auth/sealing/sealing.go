@@ -80,7 +80,7 @@ func (s *Sealer) Seal(owner, secret string) (string, error) {
 }
 
 var errOtherKey = errors.New("it was copied from elsewhere, or sealed with an encryption key that this node lacks: " +
-	"name that key's file in auth.encryptionKeyFile, or copy it into the data directory as encryption-old.key, or write the secret again")
+	"name that key's file, in its original encoding, in auth.encryptionKeyFile, or copy it into the data directory as encryption-old.key, or write the secret again")
 
 // Open is the reverse of Seal. If no known key fits, it reads the keys again.
 func (s *Sealer) Open(owner, sealed string) (string, error) {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // The files in the directory of certificates.
@@ -56,7 +58,7 @@ func readPEMFiles(dir string) (f pemFiles, err error) {
 		if err == nil {
 			data, err = os.ReadFile(filepath.Join(dir, name))
 		}
-		return string(data)
+		return string(textfile.PEM(data))
 	}
 	f = pemFiles{read(authorityFile), read(certificateFile), read(keyFile)}
 	return f, err

@@ -19,6 +19,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/dial"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/privatenet"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // bridgeOptions are those that only bridges have, beside those that begin as bridgePrefixes do.
@@ -306,7 +307,7 @@ func (i *importer) readPEM(named string) (text string, err error) {
 		if err != nil {
 			return "", err
 		}
-		text += strings.TrimSpace(string(file)) + "\n"
+		text += strings.TrimSpace(string(textfile.PEM(file))) + "\n"
 	}
 	if !strings.Contains(text, "-----BEGIN ") {
 		return "", fmt.Errorf("%s has nothing in PEM form", path)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/internal/revocation"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // Certificates are the certificates in the TLS files. New handshakes use the certificates that were loaded last; a file that
@@ -140,7 +141,7 @@ func (c *Certificates) read() (contents [][]byte, err error) {
 				return nil, fmt.Errorf("TLS: %w", err)
 			}
 		}
-		contents = append(contents, b)
+		contents = append(contents, textfile.PEM(b))
 	}
 	return contents, nil
 }

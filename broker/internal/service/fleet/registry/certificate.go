@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // The registry admits a certificate by its fingerprint, so nothing depends on who has signed it. Each certificate that the broker issues
@@ -46,8 +48,7 @@ func decodePEM(text string, kinds ...string) ([]byte, error) {
 	if len(text) > maxCertificateBytes {
 		return nil, Invalid("the text in PEM form has %d bytes, and the limit is %d", len(text), maxCertificateBytes)
 	}
-	const byteOrderMark = "\ufeff"
-	for block, rest := pem.Decode([]byte(strings.TrimPrefix(text, byteOrderMark))); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.PEM([]byte(text))); block != nil; block, rest = pem.Decode(rest) {
 		if slices.Contains(kinds, block.Type) {
 			return block.Bytes, nil
 		}

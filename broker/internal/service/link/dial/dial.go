@@ -23,6 +23,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/roots"
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/internal/crash"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 const (
@@ -76,10 +77,10 @@ func New(e *object.LinkEnd, guard *Guard) (*Dialer, error) {
 	}
 	if e.TLS.CA != "" {
 		d.tls.RootCAs = x509.NewCertPool()
-		d.tls.RootCAs.AppendCertsFromPEM([]byte(e.TLS.CA)) // the catalogue has checked it
+		d.tls.RootCAs.AppendCertsFromPEM(textfile.PEM([]byte(e.TLS.CA))) // the catalogue has checked it
 	}
 	if e.TLS.Certificate != "" {
-		certificate, err := tls.X509KeyPair([]byte(e.TLS.Certificate), []byte(e.TLS.Key))
+		certificate, err := tls.X509KeyPair(textfile.PEM([]byte(e.TLS.Certificate)), []byte(e.TLS.Key))
 		if err != nil {
 			return nil, fmt.Errorf("load the client certificate: %w", err)
 		}
