@@ -10,7 +10,7 @@ tools=${TURNSTONE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/turnstone}/bin
 
 # Tiers
 
-tier_quick() { ## before each commit; no root
+tier_quick() { ## before each commit; needs only Go
   run unit layers
 }
 
@@ -24,6 +24,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   beside lint
   beside operator kubernetes
   beside topology manifests lint-new types api web-page docs
+  beside brokers
   run unit layers injected-bugs race
   await
   beside cluster-clients kills everything awsiot dialects activemq   # these and the clients mostly wait, and need about one core each
@@ -52,7 +53,7 @@ tier_long-clients() { ## real clients of MQTT and AMQP, the health checks and th
   with_new_seed clients-long cluster-clients-long health image
 }
 tier_long-dialects() { ## the clients of Service Bus, ActiveMQ and the platforms for devices
-  with_new_seed servicebus awsiot dialects activemq-long
+  with_new_seed servicebus awsiot-long dialects activemq-long
 }
 tier_long-load() { ## kills, all features at once, and greedy clients
   with_new_seed kills-long everything-long soak-long exhaustion
@@ -120,7 +121,7 @@ client_libraries() {
   PATH=$tools/rabbitmqadmin-3:$PATH
 }
 aws_clients() {
-  packages /usr/bin/aws=awscli openssl=openssl
+  packages openssl=openssl
   node_modules test/conformance/awsiot/js --ignore-scripts
 }
 dialect_clients() { node_modules test/conformance/watsoniot/js --ignore-scripts; }
@@ -196,13 +197,20 @@ step_docs() { ## the links of the manual and to it, and the build of its site
 
 # The broker in one process
 
-step_unit() { ## unit tests and scenarios, with few random rounds and without the slowest tests of whole clusters
-  # The slowest packages come first. With one thread each, the packages spend less time on waking threads.
+# With one thread each, the packages spend less time on waking threads.
+step_unit() { ## unit tests and the scenarios of the protocols, with few random rounds
+  local others
+  mapfile -t others < <(go list ./broker/... ./internal/... . ./cmd/... ./hack/... | grep -vE '/(broker/(internal/hub|cli)|hack/links)$')
+  in_product -short -p 4 -cpu 1 -parallel 4 -skip 'InjectedBugs$' "${others[@]}"
+}
+step_brokers() { ## whole brokers and clusters in the tests of the hub and the command line, without the slowest tests
   local slow='LostMajority|EmptiedFounderDoesNotServeAlone|ForceARunningSurvivor|OnlyTheFounder(Founds|Restores)|PasswordFileOfAMember'
   slow+='|DefinitionsWaitForAQuorum|OldCopyJoinsAgain|CloseConnectionsOfAllNodes|StopSpreadsDisconnects|PowerLossWhileShardsAreAdded'
-  in_product -short -timeout 30m -p 4 -cpu 1 -parallel 4 -skip "InjectedBugs\$|^Test($slow)\$" ./broker/{internal/hub,cli} ./broker/... ./internal/... . ./cmd/... ./hack/...
+  slow+='|SharedMessagesDoNotWaitForAnAbsentMember|DelaysInTransactionsOutlivePowerLoss|MemberWithABadDiskJoinsAgain|ThreeNodesOverTLS'
+  slow+='|AddedShardsKeepEverything|PolicyForManyQueuesDelaysNoOtherChange'
+  in_product -short -timeout 30m -cpu 1 -parallel 4 -skip "InjectedBugs\$|^Test($slow)\$" ./broker/{internal/hub,cli}
 }
-step_unit-long() { ## the same with all tests and rounds, and without the tag faults; the tests of the benchmark
+step_unit-long() { ## both with all tests and rounds, and without the tag faults; the tests of the benchmark
   go test -tags invariants -vet=off -timeout 30m ./broker/... ./internal/... . ./cmd/... ./hack/...
   in_product ./broker/internal/cluster/inject
   in_product ./broker/internal/hub -run FoundAtOnce
@@ -246,7 +254,7 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
   hack/tool -path versitygw
   local suites
   mapfile -t suites < <(go list -C test ./conformance/... | grep -vE '/(openwire|stomp)$')   # those are the step activemq-long
-  in_test -skip '^Test(Go|JavaScript)SDK' "${suites[@]}"   # those are the steps servicebus, awsiot and dialects
+  in_test -skip '^Test(Go|JavaScript)SDK' "${suites[@]}"   # those are the steps servicebus, awsiot-long and dialects
 }
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
@@ -262,7 +270,12 @@ step_servicebus() { ## the live tests of the Go SDK for Service Bus and scenario
   in_test -p 1 -timeout 1h ./conformance/servicebus/...
   in_test -p 1 -timeout 1h ./conformance/servicebus/... -args -conformance.cluster
 }
-step_awsiot() { ## the SDKs of AWS IoT Core on one node and on three, and the AWS CLI
+step_awsiot() { ## the SDKs of AWS IoT Core on three nodes
+  aws_clients
+  in_test -run ThreeNodes ./conformance/awsiot
+}
+step_awsiot-long() { ## the same also on one node, and the AWS CLI
+  packages /usr/bin/aws=awscli
   aws_clients
   in_test -parallel 3 ./conformance/awsiot
 }

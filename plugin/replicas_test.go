@@ -228,7 +228,7 @@ func refused(code int, why string) OmegaMatcher {
 }
 
 var _ = Describe("with three replicas", func() {
-	It("the commands cover all pods", func(ctx SpecContext) {
+	It("the commands cover all pods", Label("long"), func(ctx SpecContext) {
 		r := newReplicated(ctx)
 		for _, p := range r.pods {
 			r.subscribe(ctx, p)

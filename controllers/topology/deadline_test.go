@@ -21,7 +21,7 @@ func isStalled(ctx context.Context, o v1.Topology) func(Gomega) bool {
 }
 
 var _ = Describe("An object that waits", func() {
-	It("is Stalled after its broker's deadline, and still becomes Ready", func(ctx SpecContext) {
+	It("is Stalled after its broker's deadline, and still becomes Ready", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		patch(ctx, b.messageBroker(), `{"spec":{"progressDeadline":"2s"}}`)
 		startOperator(nil)

@@ -26,7 +26,7 @@ var (
 )
 
 var _ = Describe("Deletion in random order", func() {
-	It("ends, and deletes or retains each resource by its policy", func(ctx SpecContext) {
+	It("ends, and deletes or retains each resource by its policy", Label("long"), func(ctx SpecContext) {
 		startOperator(nil)
 		const atOnce = 16
 		next := make(chan uint64)

@@ -157,7 +157,7 @@ var _ = Describe("Drift", func() {
 		Eventually(b.state, waitTimeout).Should(Equal(wanted))
 	})
 
-	It("is reported and left when the policy is Report, at no cost", func(ctx SpecContext) {
+	It("is reported and left when the policy is Report, at no cost", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		o := startOperator(nil)
 		all := withPolicy(b.namespace, v1.DriftReport)

@@ -151,7 +151,7 @@ var _ = Describe("An object under plan", func() {
 		Expect(b.objects(object.KindQueue)).To(ConsistOf("q"))
 	})
 
-	It("does not hold up the end of its broker or of its namespace", func(ctx SpecContext) {
+	It("does not hold up the end of its broker or of its namespace", Label("long"), func(ctx SpecContext) {
 		b := newBroker(ctx)
 		startOperator(nil)
 		mb := &v1.MessageBroker{ObjectMeta: in(b.namespace, b.name)}

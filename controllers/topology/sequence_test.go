@@ -70,7 +70,7 @@ var _ = Describe("Random edits, deletions, hibernations and restores", func() {
 		Expect(slices.Collect(maps.Keys(editable))).To(ConsistOf(kinds))
 	})
 
-	It("leave the broker with what is declared or retained", func(ctx SpecContext) {
+	It("leave the broker with what is declared or retained", Label("long"), func(ctx SpecContext) {
 		const atOnce = 4
 		next := make(chan uint64)
 		var workers sync.WaitGroup

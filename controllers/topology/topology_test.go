@@ -236,7 +236,7 @@ var _ = Describe("A topology object in a broker", func() {
 		Expect(b.objects(object.KindVirtualHost)).To(ConsistOf("/"))
 	})
 
-	It("does not hold up a namespace that is deleted, and keeps its messages", func(ctx SpecContext) {
+	It("does not hold up a namespace that is deleted, and keeps its messages", Label("long"), func(ctx SpecContext) {
 		for _, namespaced := range []bool{false, true} {
 			b := newBroker(ctx)
 			o := serving{releaseAfter: 2 * time.Second}

@@ -138,7 +138,7 @@ func touch(ctx context.Context, u *unstructured.Unstructured) *unstructured.Unst
 }
 
 var _ = Describe("Argo CD and Flux", func() {
-	It("see each kind as it is, at every step of its life", func(ctx SpecContext) {
+	It("see each kind as it is, at every step of its life", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		scripts, all, seen := argocdConfig(), allSamples(n), map[string]bool{}
 		expect := func(u *unstructured.Unstructured, argo, message string, flux status.Status) {
@@ -195,7 +195,7 @@ var _ = Describe("Argo CD and Flux", func() {
 		}
 	}, NodeTimeout(2*time.Minute))
 
-	It("see the operator's own report of an object that cannot work", func(ctx SpecContext) {
+	It("see the operator's own report of an object that cannot work", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		scripts := argocdConfig()
 		seen := func(o client.Object, kind string) func() string {

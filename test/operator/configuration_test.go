@@ -580,7 +580,7 @@ func hibernate(ctx context.Context, o *v1.MessageBroker, p *pod) {
 }
 
 var _ = Describe("A MessageBroker that hibernates", func() {
-	It("reports it, keeps its resources, and releases deleted objects", func(ctx SpecContext) {
+	It("reports it, keeps its resources, and releases deleted objects", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		op := startOperator(n, &pods{}, time.Hour)
 		o, p := op.serving(ctx, n)

@@ -19,7 +19,7 @@ import (
 )
 
 var _ = Describe("The NetworkPolicy of links", func() {
-	It("opens their ports in the allowed networks and closes them again, and no pod restarts", func(ctx SpecContext) {
+	It("opens their ports in the allowed networks and closes them again, and no pod restarts", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		b, _ := startOperator(n, &pods{}, time.Minute).serving(ctx, n)
 		set := &appsv1.StatefulSet{}
@@ -49,7 +49,7 @@ var _ = Describe("The NetworkPolicy of links", func() {
 		Expect(reread(ctx, set).Spec.Template).To(Equal(set.Spec.Template))
 	})
 
-	It("lets a tenant's link reach a broker of its namespace, but no other Service", func(ctx SpecContext) {
+	It("lets a tenant's link reach a broker of its namespace, but no other Service", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		b, _ := startOperator(n, &pods{}, time.Minute).serving(ctx, n)
 		service := reread(ctx, &corev1.Service{Namespace: n, Name: b.Name})

@@ -54,7 +54,7 @@ func (b backlog) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 var _ = Describe("An operator with many brokers", func() {
-	It("changes a running broker while it creates 100 others", func(ctx SpecContext) {
+	It("changes a running broker while it creates 100 others", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		op := startOperatorWith(n, &pods{}, time.Minute, nil)
 		running, _ := op.serving(ctx, n)

@@ -215,7 +215,7 @@ func queriesOf(file string) []string {
 }
 
 var _ = Describe("Monitoring", func() {
-	It("asks only for metrics that are there, and every metric of the operator is covered", func(ctx SpecContext) {
+	It("asks only for metrics that are there, and every metric of the operator is covered", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		o := startOperator(n, &pods{}, time.Minute)
 		tree := kustomized(filepath.Join(gitopsTree, "overlays/production"))

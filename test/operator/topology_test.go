@@ -268,7 +268,7 @@ var _ = Describe("The operator", func() {
 			"only the new queue is written to, and how many there are")
 	}, NodeTimeout(2*time.Minute))
 
-	It("lets the older of two objects keep a name, and hands it on", func(ctx SpecContext) {
+	It("lets the older of two objects keep a name, and hands it on", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		o := startOperator(n, &pods{}, time.Minute)
 		o.serving(ctx, n)
@@ -288,7 +288,7 @@ var _ = Describe("The operator", func() {
 		Eventually(func() metav1.Condition { return queueCondition(ctx, younger) }).Should(HaveField("Status", metav1.ConditionTrue))
 	}, NodeTimeout(time.Minute))
 
-	It("does not delete a virtual host, with the queues in it, before they are gone", func(ctx SpecContext) {
+	It("does not delete a virtual host, with the queues in it, before they are gone", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		o := startOperator(n, &pods{}, time.Minute)
 		b, _ := o.serving(ctx, n)

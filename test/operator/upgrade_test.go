@@ -73,7 +73,7 @@ var _ = AfterEach(func(ctx SpecContext) {
 })
 
 var _ = Describe("An operator with another image for brokers", func() {
-	It("restarts none that does not follow it, and the others one after the other", func(ctx SpecContext) {
+	It("restarts none that does not follow it, and the others one after the other", Label("long"), func(ctx SpecContext) {
 		b := newBench(api)
 		start := func(edit func(*v1.MessageBrokerSpec)) *v1.MessageBroker {
 			GinkgoHelper()

@@ -94,7 +94,7 @@ func bindingPassword(ctx context.Context, u *v1.User) func() string {
 }
 
 var _ = Describe("The password of a User", func() {
-	It("comes from a Secret, and is replaced without a gap", func(ctx SpecContext) {
+	It("comes from a Secret, and is replaced without a gap", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		op := startOperator(n, &pods{}, time.Minute)
 		_, p := op.serving(ctx, n)
@@ -182,7 +182,7 @@ var _ = Describe("The password of a User", func() {
 		Expect(again.writes.calls()).NotTo(ContainElement(Or(ContainSubstring("Secret"), ContainSubstring("User"))))
 	}, NodeTimeout(time.Minute))
 
-	It("can be a hash", func(ctx SpecContext) {
+	It("can be a hash", Label("long"), func(ctx SpecContext) {
 		n := newNamespace(ctx)
 		op := startOperator(n, &pods{}, time.Minute)
 		_, p := op.serving(ctx, n)
