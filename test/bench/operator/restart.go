@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"slices"
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
@@ -82,6 +83,14 @@ func (b *bench) copies(ctx context.Context, p *broker, ns string, n int) error {
 			}
 		}
 	}
+	first, err := p.client.Objects(ctx, "turnstone-operator", "")
+	if err != nil {
+		return err
+	}
+	refOf := func(kind object.Kind, n int) string { // with another ref, the operator would apply each copy again
+		i := slices.IndexFunc(first.Objects, func(o object.Object) bool { return o.Kind == kind })
+		return strings.Replace(first.Objects[i].Ref, "000000", fmt.Sprintf("%06d", n), 1)
+	}
 	for from := 1; from < n; from += 5000 {
 		r := admin.ApplyRequest{Owner: "turnstone-operator"}
 		for i := from; i < min(n, from+5000); i++ {
@@ -95,7 +104,7 @@ func (b *bench) copies(ctx context.Context, p *broker, ns string, n int) error {
 			if err != nil {
 				return err
 			}
-			q.Ref, bind.Ref = ns+"/"+name, fmt.Sprintf("%s/binding-%06d", ns, i)
+			q.Ref, bind.Ref = refOf(object.KindQueue, i), refOf(object.KindBinding, i)
 			r.Changes = append(r.Changes, object.Change{Object: q}, object.Change{Object: bind})
 		}
 		done, err := p.client.Apply(ctx, r)
