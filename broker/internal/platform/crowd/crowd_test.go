@@ -4,7 +4,6 @@ import (
 	"os"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,12 +55,12 @@ func TestReaderRunsBetweenTheStepsOfACrowd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var read atomic.Int64
+	read := make(chan struct{}, 1)
 	var reader sync.WaitGroup
 	reader.Go(func() { // ends with the pipe
 		buffer := make([]byte, 1)
 		for n, _ := r.Read(buffer); n > 0; n, _ = r.Read(buffer) {
-			read.Add(1)
+			read <- struct{}{}
 		}
 	})
 	defer r.Close() //nolint:errcheck // a pipe
@@ -69,15 +68,14 @@ func TestReaderRunsBetweenTheStepsOfACrowd(t *testing.T) {
 	defer w.Close() //nolint:errcheck // the reader's end shows it
 	const steps = 1000
 	line, served := NewLine(), 0
-	for step := range int64(steps) {
+	for range steps {
 		if _, err := w.Write([]byte{0}); err != nil {
 			t.Fatal(err)
 		}
 		line.await()
 		line.await()
-		if read.Load() > step {
-			served++
-		}
+		served += len(read)
+		<-read // a reader whose thread the kernel has paused misses only this step
 	}
 	// The runtime may take the processor from the reader within its system call, so a step can come too early. No clock decides the count.
 	if served < steps/2 {
