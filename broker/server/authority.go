@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // authorityLifetime is long, because devices that have got the authority are hard to change.
@@ -47,8 +49,7 @@ func ensureIssued(dir string, addresses []netip.AddrPort, names []string) error 
 
 // ensureAuthority returns the authority in a directory. It makes one if there is none, but never replaces one that devices may trust.
 func ensureAuthority(dir string) (tls.Certificate, error) {
-	certificate, key := filepath.Join(dir, authorityFile), filepath.Join(dir, authorityKeyFile)
-	if _, err := os.Stat(certificate); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, authorityFile)); errors.Is(err, fs.ErrNotExist) {
 		template := &x509.Certificate{
 			Subject:   pkix.Name{CommonName: "Turnstone authority for devices"},
 			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(authorityLifetime),
@@ -58,9 +59,9 @@ func ensureAuthority(dir string) (tls.Certificate, error) {
 			return tls.Certificate{}, err
 		}
 	}
-	pair, err := tls.LoadX509KeyPair(certificate, key)
+	pair, err := textfile.KeyPair(os.DirFS(dir), authorityFile, authorityKeyFile)
 	if err != nil {
-		return pair, fmt.Errorf("%w: restore %s and %s, or delete both and give the devices the new authority", err, authorityFile, authorityKeyFile)
+		return pair, fmt.Errorf("%w: restore %s and %s in %s, or delete both and give the devices the new authority", err, authorityFile, authorityKeyFile, dir)
 	}
 	return pair, nil
 }

@@ -136,10 +136,10 @@ func TestLoginFilesAreChecked(t *testing.T) {
 		good, bad []string
 	}{
 		"authorities": {checkAuthorities, []string{public, "\ufeff" + public}, []string{private, ""}},
-		"pair":        {checkPair, []string{public + private}, []string{public}},
+		"pair":        {checkPair, []string{public + private, public + "\ufeff" + private}, []string{public}},
 		"line":        {checkLine, []string{"a b\r\n"}, []string{"a\nb", "\n"}},
 		"shared":      {checkSharedSecret, []string{strings.Repeat("\xff", 32)}, []string{strings.Repeat("a", 31) + "\n", public}},
-		"public":      {checkPublicKeys, []string{public, webKey(342), `{"keys": [{}, ` + webKey(342) + "]}"}, []string{public + private, webKey(171), "{}", "text"}},
+		"public":      {checkPublicKeys, []string{public, webKey(342), `{"keys": [{}, ` + webKey(342) + "]}"}, []string{public + "\ufeff" + private, public + private, webKey(171), "{}", "text"}},
 	} {
 		f := LoginFile{Secret: "s", keys: []string{"k"}, check: c.check}
 		for n, content := range append(c.good, c.bad...) {

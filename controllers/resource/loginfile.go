@@ -156,13 +156,14 @@ func (l *loginFiles) checkNames() error {
 }
 
 func checkAuthorities(content []byte) error {
-	if !x509.NewCertPool().AppendCertsFromPEM(content) {
+	if !x509.NewCertPool().AppendCertsFromPEM(textfile.PEM(content)) {
 		return errors.New("must have certificates in PEM form")
 	}
 	return nil
 }
 
 func checkPair(both []byte) error {
+	both = textfile.PEM(both)
 	if _, err := tls.X509KeyPair(both, both); err != nil {
 		return errors.New("must have a certificate in PEM form, and tls.key its private key")
 	}
@@ -191,7 +192,7 @@ func checkPublicKeys(content []byte) error {
 	if json.Unmarshal(content, &set) == nil && slices.ContainsFunc(append(set.Keys, content), isPublicWebKey) {
 		return nil
 	}
-	block, rest := pem.Decode(content)
+	block, rest := pem.Decode(textfile.PEM(content))
 	if block == nil {
 		return wrong
 	}

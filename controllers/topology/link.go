@@ -18,6 +18,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 	"github.com/turnstone-mq/turnstone/controllers/resource"
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 // A Rule is handled like a Link, whose ends are its webhooks.
@@ -108,9 +109,14 @@ func secretFieldsOf(given v1.LinkEnd, e *object.LinkEnd) (fields []secretField) 
 			fields = append(fields, secretField{*ref, func(value string) { *to = value }})
 		}
 	}
+	addPEM := func(ref *v1.SecretKeyReference, to *string) {
+		if ref != nil {
+			fields = append(fields, secretField{*ref, func(value string) { *to = string(textfile.PEM([]byte(value))) }})
+		}
+	}
 	if ref := given.UserRef; ref != nil {
 		if given.TLS == nil || given.TLS.CASecretRef == nil {
-			add(&v1.SecretKeyReference{Name: secretOfUser + ref.Name, Key: resource.KeyCA}, &e.TLS.CA)
+			addPEM(&v1.SecretKeyReference{Name: secretOfUser + ref.Name, Key: resource.KeyCA}, &e.TLS.CA)
 		}
 		given.URLSecretRef = &v1.SecretKeyReference{Name: secretOfUser + ref.Name, Key: schemeOf(given.Protocol)}
 	}
@@ -119,9 +125,9 @@ func secretFieldsOf(given v1.LinkEnd, e *object.LinkEnd) (fields []secretField) 
 	}
 	add(given.PasswordSecretRef, &e.Password)
 	if t := given.TLS; t != nil {
-		add(t.CASecretRef, &e.TLS.CA)
-		add(t.CertificateSecretRef, &e.TLS.Certificate)
-		add(t.KeySecretRef, &e.TLS.Key)
+		addPEM(t.CASecretRef, &e.TLS.CA)
+		addPEM(t.CertificateSecretRef, &e.TLS.Certificate)
+		addPEM(t.KeySecretRef, &e.TLS.Key)
 	}
 	if h := given.HTTP; h != nil {
 		add(h.SigningKeySecretRef, &e.HTTP.SigningKey)

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/turnstone-mq/turnstone/api/v1"
 	admin "github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/broker/object"
 	"github.com/turnstone-mq/turnstone/controllers/condition"
 )
 
@@ -34,5 +35,17 @@ func TestReadyFollowsOnlyLastingRetries(t *testing.T) {
 		if got := fmt.Sprintf("%s %s %d", readyOf(l).Reason, running.Reason, *l.Status.Lag); got != step.want {
 			t.Errorf("step %d: %s, wanted %s", i, got, step.want)
 		}
+	}
+}
+
+func TestOnlyPEMSecretsOfALinkLoseTheirByteOrderMark(t *testing.T) {
+	const block = "-----BEGIN"
+	ref := new(v1.SecretKeyReference)
+	var e object.LinkEnd
+	for _, f := range secretFieldsOf(v1.LinkEnd{PasswordSecretRef: ref, TLS: &v1.LinkTLS{CASecretRef: ref, CertificateSecretRef: ref, KeySecretRef: ref}}, &e) {
+		f.set("\ufeff" + block)
+	}
+	if e.TLS.CA != block || e.TLS.Certificate != block || e.TLS.Key != block || e.Password == block {
+		t.Errorf("authority %q, certificate %q, key %q, password %q", e.TLS.CA, e.TLS.Certificate, e.TLS.Key, e.Password)
 	}
 }

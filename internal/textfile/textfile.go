@@ -1,11 +1,13 @@
 // Package textfile decodes hand-edited text files: with a byte-order mark, in UTF-16 as PowerShell's ">" writes it, cut off, or
-// with comments in JSON. The result is that of a clean file, or an error that names the line and the remedy. It opens no files.
+// with comments in JSON. The result is that of a clean file, or an error that names the line and the remedy.
 package textfile
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"regexp"
 	"unicode/utf8"
 
@@ -36,6 +38,19 @@ func Decode(file []byte) ([]byte, error) {
 func PEM(file []byte) []byte {
 	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), file) // the decoders replace what is invalid
 	return bytes.ReplaceAll(text, []byte(byteOrderMark+"-----BEGIN"), []byte("-----BEGIN"))
+}
+
+// KeyPair reads a certificate and its private key from two files in PEM form.
+func KeyPair(dir fs.FS, certificateFile, keyFile string) (tls.Certificate, error) {
+	certificate, err := fs.ReadFile(dir, certificateFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := fs.ReadFile(dir, keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(PEM(certificate), PEM(key))
 }
 
 // Secret returns the bytes of a file with a secret. A text in UTF-8 loses the byte-order mark and the final line ends that editors add.

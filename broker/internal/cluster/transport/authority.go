@@ -14,6 +14,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/textfile"
 )
 
 const (
@@ -51,7 +53,7 @@ func exists(dir, name string) bool {
 }
 
 func loadAuthority(dir string) (*tls.Certificate, error) {
-	a, err := tls.LoadX509KeyPair(filepath.Join(dir, authorityFile), filepath.Join(dir, authorityKeyFile))
+	a, err := textfile.KeyPair(os.DirFS(dir), authorityFile, authorityKeyFile)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("a new certificate needs both %s and %s of the authority in %s: %w", authorityFile, authorityKeyFile, dir, err)

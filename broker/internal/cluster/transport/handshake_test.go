@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func copyFiles(t *testing.T, from, to string, names ...string) {
@@ -187,7 +188,7 @@ func TestCreateCertificates(t *testing.T) {
 	if _, err := New(Options{Address: "127.0.0.1:1", Certificates: second}); err == nil || !strings.Contains(err.Error(), certificateFile) {
 		t.Errorf("start without a certificate: %v", err)
 	}
-	copyFiles(t, first, second, authorityKeyFile)
+	testfile.Write(t, filepath.Join(second, authorityKeyFile), "\ufeff"+string(testfile.Read(t, filepath.Join(first, authorityKeyFile))))
 	check(t, CreateCertificates(second))
 	connect(t, start(t, Options{Certificates: first}), start(t, Options{Certificates: second}))
 }
