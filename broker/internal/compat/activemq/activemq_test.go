@@ -85,6 +85,7 @@ func TestEncodings(t *testing.T) {
 		"byte-order mark": convert(func(s string) string { return "\ufeff" + s }, ""),
 		"CRLF":            convert(func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") }, ""),
 		"CR":              convert(func(s string) string { return strings.ReplaceAll(s, "\n", "\r") }, ""),
+		"ASCII":           importOf(t, `<?xml version="1.0" encoding="US-ASCII"?>`+xml, "login.config", login, "users.properties", "jörg=", "groups.properties", "a=jörg"),
 		"Latin-1":         importOf(t, latin1(declared+xml), "login.config", login, "users.properties", "j\\u00f6rg=", "groups.properties", "a=jörg"),
 		"UTF-16": convert(func(s string) string {
 			b, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+s)))

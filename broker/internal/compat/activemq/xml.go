@@ -138,6 +138,9 @@ func (e *element) readAll() {
 // declaration matches the declaration of XML in a file without a byte-order mark. Its group is the encoding.
 var declaration = regexp.MustCompile(`^<\?xml[^>]*encoding\s*=\s*["']([^"']+)`)
 
+// unconverted matches the encodings that package textfile reads. ASCII is a part of UTF-8, but package charset takes it for Windows-1252.
+var unconverted = regexp.MustCompile(`(?i)^(utf|(us-)?ascii$)`)
+
 // readText returns a file in UTF-8, with line feeds. Only a byte-order mark or a declaration of XML can name another encoding.
 func readText(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil {
@@ -149,7 +152,7 @@ func readText(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if m := declaration.FindSubmatch(file); m != nil && !bytes.HasPrefix(bytes.ToUpper(m[1]), []byte("UTF")) {
+	if m := declaration.FindSubmatch(file); m != nil && !unconverted.Match(m[1]) {
 		decoded, err := charset.NewReaderLabel(string(m[1]), bytes.NewReader(file))
 		if err == nil {
 			file, err = io.ReadAll(decoded)

@@ -245,6 +245,7 @@ func TestBadRequests(t *testing.T) {
 		{"PUT /q", strings.Repeat("<a>", 100), "deep"},
 		{"PUT /q", "<a>" + strings.Repeat("<b/>", maxNodes), "elements"},
 		{"PUT /q", "", "one element"},
+		{"PUT /q", `<?xml version="1.0" encoding="utf-16"?>` + body("Queue"), "send UTF-8"},
 		{"PUT /q", "<entry/>", "Atom entry"},
 		{"PUT /q", body("Subscription"), "cannot have"},
 		{"PUT /q", body("Queue", "LockDuration", "&lt;b>"), "&lt;b&gt;"},

@@ -64,7 +64,9 @@ func decodeXML(r io.Reader) (*node, error) {
 	if err != nil {
 		return nil, errcode.Wrapf(errcode.Invalid, err, "cannot read a body of at most %d bytes: %v", maxBodyBytes, err)
 	}
-	root, err := parseXML(xml.NewDecoder(bytes.NewReader(body)))
+	d := xml.NewDecoder(bytes.NewReader(body))
+	d.CharsetReader = func(string, io.Reader) (io.Reader, error) { return nil, errors.New("send UTF-8, and declare that") }
+	root, err := parseXML(d)
 	if err != nil {
 		return nil, invalid("the body is invalid: %.200v", err)
 	}
