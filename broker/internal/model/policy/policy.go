@@ -63,8 +63,8 @@ type Applied struct {
 }
 
 // Queue returns the policies that apply to a queue with arguments of its own, and with defaults. Of a number that limits,
-// the lowest of the queue's own, its policy's and its operator policy's counts; of everything else the queue's own, or else
-// its operator policy's, or else its policy's. A default is for arguments that neither the queue nor its policy sets.
+// the lowest of the queue's own, its policy's and its operator policy's counts (see lower); of everything else the queue's own, or
+// else its operator policy's, or else its policy's. A default is for arguments that neither the queue nor its policy sets.
 func (s *Set) Queue(name string, own, defaults object.Arguments) Applied {
 	return s.Match(name, own, defaults).Apply(own)
 }
