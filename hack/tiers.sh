@@ -92,6 +92,12 @@ with_more_memory() { GOGC=400 GODEBUG=madvdontneed=0 "$@"; }
 in_product() { with_more_memory go test -tags faults -vet=off -timeout 20m "$@"; }
 # These tests build and start programs, which Go's cache of test results does not see.
 in_test() { go test -C test -tags faults -vet=off -timeout 20m -count=1 "$@"; }
+# list_without PATTERN ARGUMENT...: set the array "listed" to the packages of "go list" that the pattern does not match.
+list_without() {
+  local names
+  names=$(go list "${@:2}" | grep -vE "$1")
+  mapfile -t listed <<<"$names"
+}
 with_race() { # with_race FLAG PACKAGE...
   packages gcc=gcc /usr/include/stdio.h=libc6-dev
   CGO_ENABLED=1 with_more_memory go test -race -short -tags invariants -vet=off -timeout 30m "$@"
@@ -114,7 +120,6 @@ client_libraries() {
   node_modules test/conformance/amqp091/amqplib
   node_modules test/conformance/amqp10/rhea
   node_modules test/conformance/mqtt/mqttjs
-  node_modules test/conformance/mqtt/apps --ignore-scripts --omit=optional
   node_modules test/conformance/management/page/browser
   mkdir -p "$tools/rabbitmqadmin-3"
   [ -x "$tools/rabbitmqadmin-3/rabbitmqadmin" ] || hack/prebuilt rabbitmqadmin "$tools/rabbitmqadmin-3/rabbitmqadmin"
@@ -199,9 +204,8 @@ step_docs() { ## the links of the manual and to it, and the build of its site
 
 # With one thread each, the packages spend less time on waking threads.
 step_unit() { ## unit tests and the scenarios of the protocols, with few random rounds
-  local others
-  mapfile -t others < <(go list ./broker/... ./internal/... . ./cmd/... ./hack/... | grep -vE '/(broker/(internal/hub|cli)|hack/links)$')
-  in_product -short -p 4 -cpu 1 -parallel 4 -skip 'InjectedBugs$' "${others[@]}"
+  list_without '/(broker/(internal/hub|cli)|hack/links)$' ./broker/... ./internal/... . ./cmd/... ./hack/...
+  in_product -short -p 4 -cpu 1 -parallel 4 -skip 'InjectedBugs$' "${listed[@]}"
 }
 step_brokers() { ## whole brokers and clusters in the tests of the hub and the command line, without the slowest tests
   local slow='LostMajority|EmptiedFounderDoesNotServeAlone|ForceARunningSurvivor|OnlyTheFounder(Founds|Restores)|PasswordFileOfAMember'
@@ -229,9 +233,9 @@ step_race() { ## the race detector on storage and replication, without their slo
 }
 step_race-long() { ## the race detector on all packages with goroutines
   # State machines, codecs and generators have none. The race detector would only slow their random tests down.
-  local sequential='internal/(model/(queue|catalog|topic)|platform/schedule|cluster/sim)|mqtt/packet|amqp091/frame|amqp10/frame' concurrent
-  mapfile -t concurrent < <(go list ./broker/... ./internal/... | grep -vE "^$product/broker/($sequential)$")
-  with_race -run=. -timeout 1h "${concurrent[@]}"
+  local sequential='internal/(model/(queue|catalog|topic)|platform/schedule|cluster/sim)|mqtt/packet|amqp091/frame|amqp10/frame'
+  list_without "^$product/broker/($sequential)$" ./broker/... ./internal/...
+  with_race -run=. -timeout 1h "${listed[@]}"
 }
 step_simulator() { ## simulated clusters, for two minutes
   in_product ./broker/internal/cluster/sim -run Invariants -sim.time=2m
@@ -252,9 +256,9 @@ step_clients-long() { ## all of them, KEDA, S3, RabbitMQ's definitions and API, 
   [ ! -x /usr/sbin/policy-rc.d ] || packages /usr/lib/rabbitmq/bin/rabbitmq-server=rabbitmq-server
   hack/rabbitmq
   hack/tool -path versitygw
-  local suites
-  mapfile -t suites < <(go list -C test ./conformance/... | grep -vE '/(openwire|stomp)$')   # those are the step activemq-long
-  in_test -skip '^Test(Go|JavaScript)SDK' "${suites[@]}"   # those are the steps servicebus, awsiot-long and dialects
+  node_modules test/conformance/mqtt/apps --ignore-scripts --omit=optional
+  list_without '/(openwire|stomp)$' -C test ./conformance/...   # those are the step activemq-long
+  in_test -skip '^Test(Go|JavaScript)SDK' "${listed[@]}"   # those are the steps servicebus, awsiot-long and dialects
 }
 step_cluster-clients() { ## some of the clients' tests on three nodes
   client_libraries
