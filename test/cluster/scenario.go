@@ -317,6 +317,7 @@ func (r *round) forceNewCluster() error {
 				return fmt.Errorf("%v is ready without a majority", last)
 			}
 			r.note("force-new-cluster", "%v", last)
+			r.clients.ExpectRaise()
 			last.Terminate()
 			return last.AwaitExit()
 		},

@@ -47,6 +47,13 @@ func (w *Workload) StartFleet(ctx context.Context) error {
 	return nil
 }
 
+// ExpectRaise tells the fleet's ledger that force-new-cluster will raise the versions of documents.
+func (w *Workload) ExpectRaise() {
+	if w.fleet != nil {
+		w.fleet.ExpectRaise()
+	}
+}
+
 func (s *session) fleet() fleet.Broker {
 	return fleet.Broker{Dial: func() (net.Conn, error) { return s.dial(brokers.FleetPort) }, Track: s.track, OnFailure: s.fail}
 }

@@ -46,6 +46,7 @@ type shadow struct {
 	reads    []document       // that are not compared yet
 	skipped  map[int]bool     // versions that the observer has missed; false once they have come
 	received int              // messages of the observer, with repetitions
+	raised   bool             // the observer has yet to pass the versions that force-new-cluster leaves out
 }
 
 func newShadow() shadow {
@@ -213,6 +214,7 @@ func (l *Ledger) observe(payload []byte) error {
 	for client, number := range d.State.Reported {
 		l.noteLocked(update{client, number}, d.Version)
 	}
+	s.passRaise(d.Version)
 	if d.Version > len(s.states) {
 		l.fault("the persistent session gets version %d of the shadow after version %d", d.Version, len(s.states)-1)
 	}
@@ -232,6 +234,24 @@ func (l *Ledger) observe(payload []byte) error {
 		l.counts[observed]++
 	}
 	return nil
+}
+
+// ExpectRaise allows the shadow one gap of a million versions or more, which force-new-cluster makes.
+func (l *Ledger) ExpectRaise() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.shadow.raised = true
+}
+
+// passRaise fills an expected gap before a version with the last state. It stops at a version that has an update, which the observer has missed.
+func (s *shadow) passRaise(version int) {
+	if !s.raised || version-len(s.states) < 1_000_000 {
+		return
+	}
+	s.raised = false
+	for len(s.states) < version && s.updates[len(s.states)] == (update{}) {
+		s.states = append(s.states, s.states[len(s.states)-1])
+	}
 }
 
 // inspectShadow makes one more update, which the observer must get after all others. Then it compares the reads with the states.
