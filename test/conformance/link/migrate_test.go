@@ -11,7 +11,9 @@ import (
 )
 
 func TestMigrationFromMosquitto(t *testing.T) {
-	t.Parallel()
+	if !process.Clustered() { // with a cluster, start does it
+		t.Parallel()
+	}
 	const oldUser, oldPassword = "pump", "the-secret-of-pump"
 	b, _ := start(t)
 	m := b.newMosquitto()

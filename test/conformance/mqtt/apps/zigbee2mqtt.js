@@ -24,7 +24,9 @@ run(async () => {
   await bridge.publish("Küche 1.2", '{"state":"ON"}');
   await home.seen("zigbee2mqtt/Küche 1.2", '{"state":"ON"}');
 
-  const subscribed = new Promise((done) => bridge.client.on("packetreceive", (packet) => packet.cmd === "suback" && done()));
+  // After it has announced itself, the bridge subscribes again. A disconnection before that would end the program.
+  const subscribe = bridge.subscribe.bind(bridge);
+  const subscribed = new Promise((done) => (bridge.subscribe = (topic) => subscribe(topic).then(done)));
   bridge.client.stream.destroy(); // the will is published, and the bridge reconnects
   assert.equal((await state("offline")).qos, 1);
   await state("online");
