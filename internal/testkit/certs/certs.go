@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // SelfSigned returns a certificate for some host names and IP addresses. It can serve as a server, as a client and as an authority.
@@ -37,7 +39,7 @@ func SelfSigned(name string, hosts ...string) tls.Certificate {
 
 // Issue returns a certificate with a new key on the curve P-256. The certificate signs itself if the issuer is nil.
 func Issue(issuer *tls.Certificate, template *x509.Certificate) tls.Certificate {
-	return IssueForKey(issuer, template, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)))
+	return IssueForKey(issuer, template, must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)))
 }
 
 // IssueForKey returns a certificate for a key. The certificate signs itself if the issuer is nil. Unless the template has an expiry,
@@ -49,8 +51,8 @@ func IssueForKey(issuer *tls.Certificate, template *x509.Certificate, key crypto
 	if issuer == nil {
 		issuer = &tls.Certificate{Leaf: template, PrivateKey: key}
 	}
-	der := must(x509.CreateCertificate(rand.Reader, template, issuer.Leaf, key.Public(), issuer.PrivateKey))
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: must(x509.ParseCertificate(der))}
+	der := must.Get(x509.CreateCertificate(rand.Reader, template, issuer.Leaf, key.Public(), issuer.PrivateKey))
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: must.Get(x509.ParseCertificate(der))}
 }
 
 // PEM returns the text of a certificate.
@@ -60,7 +62,7 @@ func PEM(c tls.Certificate) []byte {
 
 // KeyPEM returns the text of a certificate's private key, in the format PKCS #8.
 func KeyPEM(c tls.Certificate) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(c.PrivateKey))})
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must.Get(x509.MarshalPKCS8PrivateKey(c.PrivateKey))})
 }
 
 // Write writes a certificate and its key to the files NAME.crt and NAME.key of a directory, and returns their paths.
@@ -80,11 +82,4 @@ func Pool(trusted ...tls.Certificate) *x509.CertPool {
 		pool.AddCert(c.Leaf)
 	}
 	return pool
-}
-
-func must[V any](v V, err error) V {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

@@ -12,36 +12,30 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // The scenario cli/testdata/manage/work.txt has scheduled messages, sub-queues and groups.
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func TestLocksAreSettledByToken(t *testing.T) {
 	a := newAPI(t)
 	a.want(t, object.KindPermission, "/", "root", object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"})
 	a.want(t, object.KindQueue, "/", "q", object.QueueSpec{Durable: true, Arguments: object.Arguments{object.LockDuration: int64(60_000), object.DeadLetterQueue: true}})
 	ctx, c := t.Context(), a.client(t, "root")
-	access := must(must(a.hub.Authority().Authenticate(ctx, auth.Credentials{User: "root", Password: "pw"})).In("/"))
-	consumer := must(must(a.hub.VirtualHost("/")).Queues.Consume(access, "q", hub.ConsumerOptions{Passive: true}))
+	access := must.Get(must.Get(a.hub.Authority().Authenticate(ctx, auth.Credentials{User: "root", Password: "pw"})).In("/"))
+	consumer := must.Get(must.Get(a.hub.VirtualHost("/")).Queues.Consume(access, "q", hub.ConsumerOptions{Passive: true}))
 	defer consumer.Close()
 	settle := func(o client.Outcome, token string) client.Settled {
-		return must(c.Settle(ctx, client.SettleRequest{Queue: "q", Tokens: []string{token}, Outcome: o}))
+		return must.Get(c.Settle(ctx, client.SettleRequest{Queue: "q", Tokens: []string{token}, Outcome: o}))
 	}
 	outcomes := []client.Outcome{client.OutcomeComplete, client.OutcomeAbandon, client.OutcomeRelease, client.OutcomeDefer, client.OutcomeDeadLetter}
 	var tokens []string
 	for _, o := range outcomes {
-		must(c.Publish(ctx, client.PublishRequest{RoutingKey: "q", Payload: string(o)}))
+		must.Get(c.Publish(ctx, client.PublishRequest{RoutingKey: "q", Payload: string(o)}))
 		d, _, _ := consumer.Get()
 		tokens = append(tokens, mapping.TokenText(queue.Token{ID: d.ID, Secret: d.Lock.Secret}))
 	}
-	if held := must(c.Peek(ctx, client.PeekRequest{Queue: "q", Count: 1})); held.Messages[0].State != client.StateDelivered || held.Messages[0].Lock != nil || held.Next == 0 {
+	if held := must.Get(c.Peek(ctx, client.PeekRequest{Queue: "q", Count: 1})); held.Messages[0].State != client.StateDelivered || held.Messages[0].Lock != nil || held.Next == 0 {
 		t.Errorf("the list of locked messages is %+v", held)
 	}
 	for i, o := range outcomes {
@@ -49,7 +43,7 @@ func TestLocksAreSettledByToken(t *testing.T) {
 			t.Errorf("%s: %+v", o, got)
 		}
 	}
-	left := must(c.Peek(ctx, client.PeekRequest{Queue: "q"})).Messages
+	left := must.Get(c.Peek(ctx, client.PeekRequest{Queue: "q"})).Messages
 	var got []string
 	for _, m := range left {
 		got = append(got, m.Payload+" "+string(m.State))
@@ -57,12 +51,12 @@ func TestLocksAreSettledByToken(t *testing.T) {
 	if want := []string{"abandon ready", "release ready", "defer deferred"}; !slices.Equal(got, want) || left[0].DeliveryCount != 1 || left[1].DeliveryCount != 0 {
 		t.Fatalf("the queue has %+v, want %v", left, want)
 	}
-	if q := must(c.Queues(ctx, "/"))[0]; q.Deferred != 1 || q.SubQueueMessages != 1 {
+	if q := must.Get(c.Queues(ctx, "/"))[0]; q.Deferred != 1 || q.SubQueueMessages != 1 {
 		t.Errorf("the counts are %+v", q)
 	}
 
-	lock := must(c.TakeDeferred(ctx, client.DeferredRequest{Queue: "q", Sequences: []uint64{left[2].Sequence}}))[0].Lock
-	renewed := must(c.Renew(ctx, client.RenewRequest{Queue: "q", Tokens: []string{tokens[0], strings.ToUpper(lock.Token)}}))
+	lock := must.Get(c.TakeDeferred(ctx, client.DeferredRequest{Queue: "q", Sequences: []uint64{left[2].Sequence}}))[0].Lock
+	renewed := must.Get(c.Renew(ctx, client.RenewRequest{Queue: "q", Tokens: []string{tokens[0], strings.ToUpper(lock.Token)}}))
 	if len(renewed.Locks) != 1 || renewed.Locks[0].Until.Before(lock.Until) || !slices.Equal(renewed.Lost, tokens[:1]) {
 		t.Errorf("renewed %+v", renewed)
 	}

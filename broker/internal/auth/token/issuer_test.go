@@ -19,6 +19,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // A provider answers the requests of a source in memory, after a tenth of a second.
@@ -31,7 +32,7 @@ type provider struct {
 func newProvider(keys ...jose.JSONWebKey) (*provider, *Source) {
 	p := new(provider)
 	p.publish(keys...)
-	s := must(New(config.LoginSource{Token: &config.TokenSource{Issuer: issuerURL, Audiences: []string{"broker"}}}, nil, nil, new(auth.Processors)))
+	s := must.Get(New(config.LoginSource{Token: &config.TokenSource{Issuer: issuerURL, Audiences: []string{"broker"}}}, nil, nil, new(auth.Processors)))
 	s.issuer.client.Transport = p
 	return p, s
 }
@@ -41,7 +42,7 @@ func (p *provider) publish(keys ...jose.JSONWebKey) {
 	for _, k := range keys {
 		set = append(set, k.Public())
 	}
-	p.keys.Store(new(must(json.Marshal(fields{"keys": set}))))
+	p.keys.Store(new(must.Get(json.Marshal(fields{"keys": set}))))
 }
 
 func (p *provider) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -177,6 +178,6 @@ func TestEndpointsOfAnotherIssuer(t *testing.T) {
 			t.Errorf("the error is %v", err)
 		}
 		s.issuer.config.DiscoveryURL = issuerURL + "/metadata"
-		must(s.Discover(t.Context()))
+		must.Get(s.Discover(t.Context()))
 	})
 }

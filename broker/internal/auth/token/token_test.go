@@ -25,6 +25,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/auth"
 	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 const (
@@ -32,21 +33,14 @@ const (
 	secret    = "a secret of more than thirty-two bytes"
 )
 
-func must[V any](v V, err error) V {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
-var rsaKey = sync.OnceValue(func() *rsa.PrivateKey { return must(rsa.GenerateKey(rand.Reader, 2048)) })
+var rsaKey = sync.OnceValue(func() *rsa.PrivateKey { return must.Get(rsa.GenerateKey(rand.Reader, 2048)) })
 
 func newKey(id string) jose.JSONWebKey {
-	return jose.JSONWebKey{Key: must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), KeyID: id, Algorithm: "ES256"}
+	return jose.JSONWebKey{Key: must.Get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), KeyID: id, Algorithm: "ES256"}
 }
 
 func inPEM(public any) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: must(x509.MarshalPKIXPublicKey(public))})
+	return pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: must.Get(x509.MarshalPKIXPublicKey(public))})
 }
 
 type fields = map[string]any
@@ -56,14 +50,14 @@ func sign(key jose.JSONWebKey, more fields) string {
 	claims := fields{"iss": issuerURL, "aud": "broker", "sub": "ann"}
 	maps.Copy(claims, more)
 	maps.DeleteFunc(claims, func(_ string, v any) bool { return v == nil })
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(key.Algorithm), Key: key}, nil))
-	return must(must(signer.Sign(must(json.Marshal(claims)))).CompactSerialize())
+	signer := must.Get(jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(key.Algorithm), Key: key}, nil))
+	return must.Get(must.Get(signer.Sign(must.Get(json.Marshal(claims)))).CompactSerialize())
 }
 
 // withKey returns a source that has one key in a file.
 func withKey(key jose.JSONWebKey, c config.TokenSource) *Source {
 	c.Issuer, c.Audiences, c.Keys = issuerURL, []string{"broker", "second"}, []config.TokenKey{{File: "key"}}
-	return must(New(config.LoginSource{Token: &c}, map[string][]byte{"key": inPEM(key.Public().Key)}, nil, new(auth.Processors)))
+	return must.Get(New(config.LoginSource{Token: &c}, map[string][]byte{"key": inPEM(key.Public().Key)}, nil, new(auth.Processors)))
 }
 
 func ask(s *Source, token string) (auth.Claims, error) {
@@ -98,7 +92,7 @@ func TestBadTokens(t *testing.T) {
 	key := jose.JSONWebKey{Key: rsaKey(), Algorithm: "RS256"}
 	s, encode := withKey(key, config.TokenSource{}), func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	good, other := strings.Split(sign(key, nil), "."), strings.Split(sign(key, fields{"sub": "root"}), ".")
-	embedding := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: newKey("")}, &jose.SignerOptions{EmbedJWK: true}))
+	embedding := must.Get(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: newKey("")}, &jose.SignerOptions{EmbedJWK: true}))
 	now := time.Now().Unix()
 	for what, c := range map[string]struct{ token, want string }{
 		"a good token":               {sign(key, fields{"exp": 1e30, "nbf": float64(now) + 0.5, "aud": []any{1, "x", "second"}}), "yes: ann"},
@@ -109,7 +103,7 @@ func TestBadTokens(t *testing.T) {
 		"the algorithm none":         {encode(`{"alg":"none"}`) + "." + good[1] + ".", `unknown: "none" is not allowed`},
 		"another payload":            {good[0] + "." + other[1] + "." + good[2], "no: no key verifies"},
 		"another issuer's key":       {sign(newKey(""), nil), "no: no key verifies"},
-		"a key in the header":        {must(must(embedding.Sign(must(base64.RawURLEncoding.DecodeString(good[1])))).CompactSerialize()), "no: no key verifies"},
+		"a key in the header":        {must.Get(must.Get(embedding.Sign(must.Get(base64.RawURLEncoding.DecodeString(good[1])))).CompactSerialize()), "no: no key verifies"},
 		"the public key as a secret": {sign(jose.JSONWebKey{Key: inPEM(&rsaKey().PublicKey), Algorithm: "HS256"}, nil), "no: no key verifies"},
 		"100 KB":                     {sign(key, fields{"x": strings.Repeat("x", 75_000)}), "no: more than 32768"},
 		"another issuer":             {sign(key, fields{"iss": issuerURL + "/"}), "unknown: issuer is"},
@@ -150,16 +144,16 @@ func TestKeyFiles(t *testing.T) {
 	}{
 		"Ed25519":              {public, inPEM(edwards.Public()), jose.JSONWebKey{Key: edwards, Algorithm: "EdDSA"}, "yes"},
 		"a certificate":        {public, fromWindows, asRSA, "yes"},
-		"a JSON Web Key":       {public, must(json.Marshal(elliptical.Public())), elliptical, "yes"},
+		"a JSON Web Key":       {public, must.Get(json.Marshal(elliptical.Public())), elliptical, "yes"},
 		"another id":           {config.TokenKey{File: "f", ID: "other"}, inPEM(elliptical.Public().Key), elliptical, "unknown: no key"},
 		"a secret":             {private, []byte(secret + "\r\n"), shared, "yes"},
 		"a secret with a zero": {private, []byte("\x00" + secret), jose.JSONWebKey{Key: []byte("\x00" + secret), Algorithm: "HS256"}, "yes"},
 		"a short secret":       {private, []byte("secret"), shared, "f: the secret has 6 bytes"},
 		"a key as a secret":    {private, certificate, shared, "f: it has a key"},
 		"a secret as a key":    {public, []byte(secret), shared, "f: it has neither"},
-		"a secret in a set":    {public, must(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{shared}})), shared, "f: it has no public key"},
+		"a secret in a set":    {public, must.Get(json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{shared}})), shared, "f: it has no public key"},
 		"a private key":        {public, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY"}), asRSA, "f: it has a PRIVATE KEY"},
-		"a key that is broken": {public, inPEM(&must(rsa.GenerateKey(rand.Reader, 1024)).PublicKey), asRSA, "f: an RSA key has 1024 bits"},
+		"a key that is broken": {public, inPEM(&must.Get(rsa.GenerateKey(rand.Reader, 1024)).PublicKey), asRSA, "f: an RSA key has 1024 bits"},
 	} {
 		s, err := New(config.LoginSource{Token: &config.TokenSource{AnyAudience: true, Keys: []config.TokenKey{c.named}}}, map[string][]byte{"f": c.file}, nil, new(auth.Processors))
 		if err == nil {
@@ -176,7 +170,7 @@ func TestUsersAndAttributes(t *testing.T) {
 	expect(t, "a nested claim", s, sign(key, fields{"kubernetes.io": fields{"pod": fields{"name": "p"}}, "name": "n"}), "yes: p")
 	expect(t, "the next claim", s, sign(key, fields{"name": "n"}), "yes: n")
 	expect(t, "the client's name", s, sign(key, fields{"name": ""}), "yes: sent")
-	claims := must(ask(s, sign(key, fields{"a": []any{fields{"b": []any{"x y", 7}}, fields{"b": true}, "c"}})))
+	claims := must.Get(ask(s, sign(key, fields{"a": []any{fields{"b": []any{"x y", 7}}, fields{"b": true}, "c"}})))
 	if got := fmt.Sprintf("%q", claims.Attribute("a.b")); got != `["x y" "7" "true"]` {
 		t.Errorf("the attribute is %s", got)
 	}
@@ -208,7 +202,7 @@ func TestScopes(t *testing.T) {
 		{config.TokenSource{ScopePrefix: new("broker."), ScopeClaims: []string{"p"}}, fields{"p": fields{"broker": "tag:management"}}, `[] [management]`},
 		{extra, fields{"authorization": fields{"permissions": []fields{{"scopes": []string{"broker.tag:policymaker"}}}}}, `[] [policymaker]`},
 	} {
-		claims := must(ask(withKey(key, c.config), sign(key, c.claims)))
+		claims := must.Get(ask(withKey(key, c.config), sign(key, c.claims)))
 		var scopes []string
 		for _, s := range claims.Scopes {
 			scopes = append(scopes, fmt.Sprintf("{%s %q %q %q}", s.Action, s.VirtualHost, s.Name, s.Key))
@@ -242,8 +236,8 @@ func TestACL(t *testing.T) {
 		`{"all":["a/#/b"]}`: `all: topic "a/#/b"`,
 		`{"sub":[7]}`:       `sub: topic ""`,
 	} {
-		rules, err := ReadACL(must(decodeClaims([]byte(`{"acl":` + acl + `}`)))["acl"])
-		got := string(must(json.Marshal(rules)))
+		rules, err := ReadACL(must.Get(decodeClaims([]byte(`{"acl":` + acl + `}`)))["acl"])
+		got := string(must.Get(json.Marshal(rules)))
 		if err != nil {
 			got = err.Error()
 		}
@@ -256,7 +250,7 @@ func TestACL(t *testing.T) {
 func TestIgnoredACL(t *testing.T) {
 	key := newKey("")
 	var c config.TokenSource
-	must(0, json.Unmarshal([]byte(`{"ignoreACL": true}`), &c))
+	must.Get(0, json.Unmarshal([]byte(`{"ignoreACL": true}`), &c))
 	for _, acl := range []any{fields{"all": []string{"#"}}, fields{"doors": 1}, "staff"} {
 		if claims, err := ask(withKey(key, c), sign(key, fields{"acl": acl})); err != nil || claims.Topics != nil {
 			t.Errorf("%v gives %v and the error %v", acl, claims.Topics, err)
@@ -290,11 +284,11 @@ func TestShortSecretIsNamed(t *testing.T) {
 		t.Errorf("the source loads with %v", err)
 	}
 	token := sign(jose.JSONWebKey{Key: []byte(secret + secret), Algorithm: "HS384"}, nil)
-	expect(t, "HS384", must(withSecret()), token, "no: HS384 needs at least 48")
+	expect(t, "HS384", must.Get(withSecret()), token, "no: HS384 needs at least 48")
 }
 
 func TestGroupsThatAreLeftOutAdmitNoUser(t *testing.T) {
-	s, key := must(withSecret()), jose.JSONWebKey{Key: []byte(secret), Algorithm: "HS256"}
+	s, key := must.Get(withSecret()), jose.JSONWebKey{Key: []byte(secret), Algorithm: "HS256"}
 	expect(t, "groups elsewhere", s, sign(key, fields{"_claim_names": fields{"groups": "src1"}}), "no: left the claim groups out")
 	expect(t, "hasgroups", s, sign(key, fields{"hasgroups": true}), "no: left the claim groups out")
 	expect(t, "another claim elsewhere", s, sign(key, fields{"_claim_names": fields{"address": "src1"}}), "yes: ann")

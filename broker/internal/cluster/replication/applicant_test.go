@@ -8,6 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 func TestJoiningNodeTakesOnlyItsInvitation(t *testing.T) {
@@ -34,15 +35,15 @@ func TestJoiningNodeTakesOnlyItsInvitation(t *testing.T) {
 func TestJoinSetsOldDataAside(t *testing.T) {
 	disk := vfstest.NewCrash()
 	old, id := replication.Identity{Cluster: "c", Member: 2, Groups: 3}, replication.Identity{Cluster: "c", Member: 4, Groups: 3}
-	j := must(replication.Join(journalOptions(disk), old))
+	j := must.Get(replication.Join(journalOptions(disk), old))
 	if err := j.AppendNow(journal.Record{Type: journal.HardState, Term: 5}); err != nil {
 		t.Fatal(err)
 	}
-	must(replication.Join(journalOptions(disk), id))
+	must.Get(replication.Join(journalOptions(disk), id))
 	for dir, want := range map[string]replication.Identity{"log": id, "log-before-member-4": old} {
 		o := journalOptions(disk.Durable())
 		o.Dir = dir
-		j := must(journal.Open(o))
+		j := must.Get(journal.Open(o))
 		got, _, err := replication.ReadIdentity(j)
 		if _, hasVote := j.State(journal.HardState, 0); err != nil || !reflect.DeepEqual(got, want) || hasVote != (want.Member == old.Member) {
 			t.Errorf("%s: %+v, %v; has the old vote: %t", dir, got, err, hasVote)

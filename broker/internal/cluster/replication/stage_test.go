@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 const (
@@ -116,25 +117,18 @@ func journalOptions(disk vfs.FS) journal.Options {
 	return journal.Options{FS: disk, Dir: "log", SegmentBytes: 1 << 16, Manual: true}
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // start replaces the node's process by one on a disk.
 func (n *node) start(disk *vfstest.Crash) {
 	n.s.processes++
 	n.process, n.disk, n.groups, n.inbox = n.s.processes, disk, nil, nil
-	n.journal = must(journal.Open(journalOptions(disk)))
+	n.journal = must.Get(journal.Open(journalOptions(disk)))
 	id, _, err := replication.ReadIdentity(n.journal)
 	if err != nil {
 		n.s.Fatal(err)
 	}
 	id.Cluster, id.Member = n.cluster, n.member
 	n.budget = budget.New(func() int64 { return budgetBytes })
-	store := must(raftgroup.Open(raftgroup.Options{FS: disk, Dir: "log", Journal: n.journal, Seed: n.process, Budget: n.budget}))
+	store := must.Get(raftgroup.Open(raftgroup.Options{FS: disk, Dir: "log", Journal: n.journal, Seed: n.process, Budget: n.budget}))
 	send := func(address string, m replication.Message) {
 		if n.s.cut != [2]string{n.address, address} && n.s.cut != [2]string{address, n.address} {
 			n.s.queue = append(n.s.queue, letter{address, m})
@@ -154,7 +148,7 @@ func (n *node) start(disk *vfstest.Crash) {
 func (n *node) startGroup(store *raftgroup.Store) replication.Owner {
 	var g *raftgroup.Group
 	owner := func(f func(*raftgroup.Group)) { n.inbox = append(n.inbox, func() { f(g); g.Advance() }) }
-	g = must(store.Group(raftgroup.GroupOptions{
+	g = must.Get(store.Group(raftgroup.GroupOptions{
 		ID: uint32(len(n.groups)), Machine: stateless{}, Replica: n.member, Voters: []uint64{1, 2, 3}, Send: n.Send,
 		Notify: func(w *raftgroup.Write) { owner(func(g *raftgroup.Group) { g.HandleWritten(w) }) },
 	}))

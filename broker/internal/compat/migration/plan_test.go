@@ -10,17 +10,11 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func decoded[T any](text string) (v T) {
-	must(0, json.Unmarshal([]byte(text), &v))
+	must.Get(0, json.Unmarshal([]byte(text), &v))
 	return v
 }
 
@@ -36,7 +30,7 @@ var root = mustNew(object.Key{Kind: object.KindUser, Name: "root"}, "", object.U
 
 func planShop(s rabbitSurvey, present inventory) *plan {
 	s.definitions = []byte(shop)
-	return must(planRabbitMQ(s, object.LinkEnd{URLs: []string{"amqp://old"}, Username: "root", Password: "hunter2"}, object.LinkEnd{URLs: []string{"http://old/api/"}}, present))
+	return must.Get(planRabbitMQ(s, object.LinkEnd{URLs: []string{"amqp://old"}, Username: "root", Password: "hunter2"}, object.LinkEnd{URLs: []string{"http://old/api/"}}, present))
 }
 
 // after returns an inventory after changes of the migration.
@@ -50,12 +44,12 @@ func after(present inventory, changes []object.Change) inventory {
 		}
 	}
 	slices.SortFunc(objects, func(a, b object.Object) int { return a.Compare(b.Key) })
-	return must(newInventory(objects))
+	return must.Get(newInventory(objects))
 }
 
 // linkedShop returns the plan, and Turnstone's objects after it.
 func linkedShop() (*plan, inventory) {
-	present := must(newInventory([]object.Object{root}))
+	present := must.Get(newInventory([]object.Object{root}))
 	p := planShop(rabbitSurvey{}, present)
 	imports, _ := p.imports(present)
 	return p, after(present, append(imports, p.links(phaseLinked, present, nil, rewrite)...))
@@ -92,7 +86,7 @@ func TestLinksFollowThePhase(t *testing.T) {
 	for in, want := range map[phase]string{
 		phaseLinked: "follow-consumers [amqp://old/a%2Fb] []", phaseFinishing: "move [amqp://old/a%2Fb] []", phaseUndoing: "move [] [amqp://old/a%2Fb]",
 	} {
-		s := must(object.Decode[object.LinkSpec](p.links(in, present, nil, rewrite)[0].Object))
+		s := must.Get(object.Decode[object.LinkSpec](p.links(in, present, nil, rewrite)[0].Object))
 		if got := fmt.Sprint(s.Mode, " ", s.Source.URLs, s.Target.URLs); got != want || s.Check() != nil {
 			t.Errorf("%s: got %s instead of %s, %v", in, got, want, s.Check())
 		}
@@ -105,7 +99,7 @@ func TestLinksFollowThePhase(t *testing.T) {
 func TestUndoSparesWhatAQueueWithMessagesNeeds(t *testing.T) {
 	for spared, want := range map[string]string{"": "", "orders": "a/b x orders x|queue|orders|"} {
 		_, present := linkedShop()
-		present = must(newInventory(slices.DeleteFunc(present.objects, func(o object.Object) bool { return o.Ref == refTemporary })))
+		present = must.Get(newInventory(slices.DeleteFunc(present.objects, func(o object.Object) bool { return o.Ref == refTemporary })))
 		for _, kind := range removalOrder {
 			present = after(present, slices.DeleteFunc(removals(present, kind), func(c object.Change) bool { return c.Name == spared && c.Delete == object.DeleteIfEmpty }))
 		}

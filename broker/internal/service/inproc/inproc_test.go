@@ -17,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/errcode"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // connect returns a client on a hub in memory with the queue "q", which holds two messages at most. Its user has a permission.
@@ -27,14 +28,7 @@ func connect(t *testing.T, p object.PermissionSpec) *Client {
 	hubtest.Put(t, h, object.KindQueue, "/", "q", bounded)
 	hubtest.Put(t, h, object.KindUser, "", "ann", object.UserSpec{Password: "pw"})
 	hubtest.Put(t, h, object.KindPermission, "/", "ann", p)
-	return must(Connect(h, must(h.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "pw", VirtualHost: "/"}))))
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
+	return must.Get(Connect(h, must.Get(h.Authority().Authenticate(t.Context(), auth.Credentials{User: "ann", Password: "pw", VirtualHost: "/"}))))
 }
 
 var everything = object.PermissionSpec{Configure: ".*", Write: ".*", Read: ".*"}
@@ -46,22 +40,22 @@ func toQueue(payload string) *Outgoing {
 func TestBatchesAreConfirmedAndSettled(t *testing.T) {
 	c := connect(t, everything)
 	batch := c.NewBatch(t.Context(), message.AMQP091)
-	must(batch.Add(toQueue("a")))
+	must.Get(batch.Add(toQueue("a")))
 	if results := batch.Publish(); !slices.Equal(results, []error{nil}) {
 		t.Fatalf("first batch: %v", results)
 	}
-	must(batch.Add(toQueue("b")))
-	must(batch.Add(toQueue("c")))
+	must.Get(batch.Add(toQueue("b")))
+	must.Get(batch.Add(toQueue("c")))
 	if results := batch.Publish(); len(results) != 2 || results[0] != nil || results[1] == nil {
 		t.Fatalf("the queue has room for the first message of the second batch alone: %v", results)
 	}
 
 	takeAll := func() (payloads string) { // and accepts the first
-		consumer := must(c.Consume("q"))
+		consumer := must.Get(c.Consume("q"))
 		defer consumer.Close()
 		var tags []uint64
 		for d, err := range consumer.Get(t.Context()) {
-			payloads, tags = payloads+string(must(d, err).Message.Payload), append(tags, d.Tag)
+			payloads, tags = payloads+string(must.Get(d, err).Message.Payload), append(tags, d.Tag)
 		}
 		if err := consumer.Settle(t.Context(), queue.Accept, tags[:min(len(tags), 1)]...); err != nil {
 			t.Error(err)
@@ -75,15 +69,15 @@ func TestBatchesAreConfirmedAndSettled(t *testing.T) {
 
 func TestGetEndsWithItsContext(t *testing.T) {
 	c := connect(t, everything)
-	must(c.Publish(t.Context(), toQueue("a")))
-	consumer := must(c.Consume("q"))
+	must.Get(c.Publish(t.Context(), toQueue("a")))
+	consumer := must.Get(c.Consume("q"))
 	defer consumer.Close()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	var last error
 	for _, last = range consumer.Get(ended) {
 	}
-	if ready := must(consumer.Ready()); !errors.Is(last, context.Canceled) || ready != 1 {
+	if ready := must.Get(consumer.Ready()); !errors.Is(last, context.Canceled) || ready != 1 {
 		t.Errorf("the error is %v, and %d messages are ready", last, ready)
 	}
 }
@@ -109,13 +103,13 @@ func (c *counted) Release(bytes int64)                 { c.Add(-bytes) }
 func TestSubscriptionDropsAndEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, memory := connect(t, everything), new(counted)
-		s := must(must(c.Filter("a/+")).Subscribe(t.Context(), SubscribeOptions{MaxBytes: 1, Memory: memory}))
+		s := must.Get(must.Get(c.Filter("a/+")).Subscribe(t.Context(), SubscribeOptions{MaxBytes: 1, Memory: memory}))
 		defer s.Close()
 		for _, topic := range []string{"a/1", "a/2"} {
-			must(c.Publish(t.Context(), &Outgoing{Message: message.Message{Exchange: "amq.topic", Key: topic, Encoding: message.MQTT}}))
+			must.Get(c.Publish(t.Context(), &Outgoing{Message: message.Message{Exchange: "amq.topic", Key: topic, Encoding: message.MQTT}}))
 		}
 		synctest.Wait()
-		if m := must(s.Next(t.Context())); m == nil || m.Key != "a/1" || s.Dropped() != 1 || memory.Load() != 0 {
+		if m := must.Get(s.Next(t.Context())); m == nil || m.Key != "a/1" || s.Dropped() != 1 || memory.Load() != 0 {
 			t.Errorf("got %+v, with %d dropped and %d bytes counted", m, s.Dropped(), memory.Load())
 		}
 		hubtest.Put(t, c.hub, object.KindPermission, "/", "ann", object.PermissionSpec{})
@@ -127,16 +121,16 @@ func TestSubscriptionDropsAndEnds(t *testing.T) {
 
 func TestSubscriptionKeepsABurst(t *testing.T) {
 	c := connect(t, everything)
-	s := must(must(c.Filter("a")).Subscribe(t.Context(), SubscribeOptions{MaxBytes: 4 << 20, Memory: new(counted)}))
+	s := must.Get(must.Get(c.Filter("a")).Subscribe(t.Context(), SubscribeOptions{MaxBytes: 4 << 20, Memory: new(counted)}))
 	defer s.Close()
 	const n = 5000
 	b := c.NewBatch(t.Context(), message.MQTT)
 	for range n {
-		must(b.Add(&Outgoing{Message: message.Message{Exchange: "amq.topic", Key: "a", Encoding: message.MQTT}}))
+		must.Get(b.Add(&Outgoing{Message: message.Message{Exchange: "amq.topic", Key: "a", Encoding: message.MQTT}}))
 	}
 	b.Publish()
 	for got := 0; got < n; {
-		if must(s.Next(t.Context())) != nil {
+		if must.Get(s.Next(t.Context())) != nil {
 			got++
 		} else if s.Dropped() > 0 {
 			t.Fatalf("got %d messages, and %d were dropped", got, s.Dropped())

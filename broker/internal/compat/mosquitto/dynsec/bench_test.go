@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/auth/audit"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // fill imports a number of roles, and of clients with one role each.
@@ -16,7 +17,7 @@ func (b *broker) fill(n int) {
 		clients = append(clients, fmt.Sprintf(`{"username": "c%d", "roles": [{"rolename": "r%[1]d"}]}`, i))
 	}
 	text := `{"roles": [` + strings.Join(roles, ",") + `], "clients": [` + strings.Join(clients, ",") + `]}`
-	must(Import(b.t.Context(), b.hub, audit.Actor{}, must(parse([]byte(text)))))
+	must.Get(Import(b.t.Context(), b.hub, audit.Actor{}, must.Get(parse([]byte(text)))))
 }
 
 func BenchmarkCommands(bench *testing.B) {

@@ -21,17 +21,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // test/conformance/mqtt compares the commands and the rights with Mosquitto. These tests are about what Mosquitto does not have.
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // A broker is a Service under test. Its user "manager" may send commands and has no tag.
 type broker struct {
@@ -45,19 +39,19 @@ func start(t testing.TB) *broker {
 	panics.Watch(t)
 	c := config.Default()
 	c.MQTT.DynamicSecurity, c.Auth.Anonymous = true, "always"
-	h := must(hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)}))
-	t.Cleanup(func() { must(0, h.Close(context.Background())) })
+	h := must.Get(hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: slog.New(slog.DiscardHandler)}))
+	t.Cleanup(func() { must.Get(0, h.Close(context.Background())) })
 	b := &broker{Service: New(h, func(context.Context, audit.Actor, string, string) error { return nil }), t: t}
 	b.put("test", userKey("manager"), `{"password": "pw"}`)
 	b.put("test", roleKey("managers"), `{"users": ["manager"], "priority": 1, "topics": [{"filter": "$CONTROL/#", "publish": true}]}`)
-	b.manager = must(h.Authority().Authenticate(t.Context(), auth.Credentials{User: "manager", Password: "pw", VirtualHost: "/"}))
+	b.manager = must.Get(h.Authority().Authenticate(t.Context(), auth.Credentials{User: "manager", Password: "pw", VirtualHost: "/"}))
 	return b
 }
 
 func (b *broker) put(owner string, k object.Key, spec string) {
 	b.t.Helper()
 	change := object.Change{Object: object.Object{Key: k, Spec: []byte(spec)}}
-	if r := must(b.hub.Apply(b.t.Context(), owner, []object.Change{change}, hub.ApplyOptions{}))[0]; r.Reason != "" {
+	if r := must.Get(b.hub.Apply(b.t.Context(), owner, []object.Change{change}, hub.ApplyOptions{}))[0]; r.Reason != "" {
 		b.t.Fatal(r.Message)
 	}
 }
@@ -106,7 +100,7 @@ func TestSlowCommandsOfOneUserDelayNoOtherUser(t *testing.T) {
 		b.put("", userKey("root"), `{"password": "pw", "tags": ["administrator"]}`)
 		b.put("", permissionKey("root"), `{"configure": ".*", "write": ".*", "read": ".*"}`)
 		other := *b
-		other.manager = must(b.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "root", Password: "pw", VirtualHost: "/"}))
+		other.manager = must.Get(b.hub.Authority().Authenticate(t.Context(), auth.Credentials{User: "root", Password: "pw", VirtualHost: "/"}))
 		const connections = 8
 		for i := range connections {
 			b.expect("createClient", fmt.Sprintf(`"username": "c%d"`, i), "")
@@ -129,7 +123,7 @@ func TestSlowCommandsOfOneUserDelayNoOtherUser(t *testing.T) {
 func TestLackOfTheTagIsRecorded(t *testing.T) {
 	b, out := start(t), new(strings.Builder)
 	c := config.Audit{Stdout: true, Categories: []string{config.AuditRefusals}}
-	b.actor.Log = must(audit.Open(audit.Options{Config: c, Stdout: out, Logger: slog.New(slog.DiscardHandler)}))
+	b.actor.Log = must.Get(audit.Open(audit.Options{Config: c, Stdout: out, Logger: slog.New(slog.DiscardHandler)}))
 	b.put("", userKey("root"), `{"tags": ["administrator"]}`)
 	b.expect("setClientPassword", `"username": "root", "password": "x"`, "needs the tag")
 	b.expect("getRole", `"rolename": "tills"`, "Role not found")
@@ -159,7 +153,7 @@ func TestRulesOfTheAdminAPIAreNotWeakened(t *testing.T) {
 // race runs a command, and calls a function between its reads and its changes, as another node could.
 func (b *broker) race(first command, fields string, meanwhile func()) error {
 	var a arguments
-	must(0, json.Unmarshal([]byte("{"+fields+"}"), &a))
+	must.Get(0, json.Unmarshal([]byte("{"+fields+"}"), &a))
 	account := b.hub.Budget().Open(budget.Objects, "test")
 	defer account.Close()
 	meanwhile = sync.OnceFunc(meanwhile)
@@ -177,7 +171,7 @@ func TestDeletedRoleKeepsNoHolder(t *testing.T) {
 		{"addClientRole", "deleteRole"}, {"deleteRole", "addClientRole"}, {"addGroupRole", "deleteRole"}, {"deleteRole", "addGroupRole"},
 	} {
 		b.expect("createRole", fields, "")
-		must(0, b.race(commands[order[0]], fields, func() { b.expect(order[1], fields, "") }))
+		must.Get(0, b.race(commands[order[0]], fields, func() { b.expect(order[1], fields, "") }))
 		if got, _ := b.ask(`{"command": "getClient", ` + fields + `}, {"command": "getGroup", ` + fields + `}`); strings.Contains(got, "rolename") {
 			t.Fatalf("%s: %s", order, got)
 		}
@@ -188,7 +182,7 @@ func TestLastUserStays(t *testing.T) {
 	b := start(t)
 	b.expect("createClient", `"username": "ann"`, "")
 	other := object.Change{Object: object.Object{Key: userKey("manager")}, Delete: object.DeleteAlways}
-	err := b.race(deleteClient, `"username": "ann"`, func() { must(b.hub.Apply(t.Context(), "test", []object.Change{other}, hub.ApplyOptions{})) })
+	err := b.race(deleteClient, `"username": "ann"`, func() { must.Get(b.hub.Apply(t.Context(), "test", []object.Change{other}, hub.ApplyOptions{})) })
 	if users, _ := b.hub.Catalog().Users(); users != 1 || err == nil {
 		t.Errorf("%d users are left: %v", users, err)
 	}
@@ -246,16 +240,16 @@ func TestImportContinuesAndEnds(t *testing.T) {
 	for i := range n {
 		text += fmt.Sprintf(`, {"username": "%d", "roles": [{"rolename": "r"}]}`, i)
 	}
-	b, objects := start(t), must(parse([]byte(text+"]}")))
+	b, objects := start(t), must.Get(parse([]byte(text+"]}")))
 	for _, o := range objects[:4] { // an interrupted import has made them
 		b.put("", o.Key, string(o.Spec))
 	}
-	if kept := must(Import(t.Context(), b.hub, audit.Actor{}, objects)); !slices.Equal(kept, []string{"manager"}) {
+	if kept := must.Get(Import(t.Context(), b.hub, audit.Actor{}, objects)); !slices.Equal(kept, []string{"manager"}) {
 		t.Errorf("the import has left out %q", kept)
 	}
 	b.expect("deleteRole", `"rolename": "r"`, "")
 	b.expect("deleteClient", `"username": "0"`, "")
-	must(Import(t.Context(), b.hub, audit.Actor{}, objects))
+	must.Get(Import(t.Context(), b.hub, audit.Actor{}, objects))
 	b.expect("listClients", `"count": 0`, fmt.Sprintf(`"totalCount":%d}`, n))
 	b.expect("getClient", `"username": "99"`, `"roles":[]`)
 }
@@ -266,20 +260,20 @@ const sampleFile = `{"clients": [{"username": "ann", "encoded_password": "$7$100
 "roles": [{"rolename": "r", "allowwildcardsubs": false, "acls": [{"acltype": "subscribePattern", "topic": "a", "priority": 1e1}]}]}`
 
 func TestFile(t *testing.T) {
-	clean := must(parse([]byte(sampleFile)))
+	clean := must.Get(parse([]byte(sampleFile)))
 	for _, part := range []string{`"$mosquitto$7$1000$c2FsdA==$` + sampleSum, `"priority":10}],"noWildcards":true`, `[{"name":"r","priority":-1},{"name":"defaults:"}]`} {
 		if text := string(encode(clean)); !strings.Contains(text, part) {
 			t.Errorf("%s lacks %s", text, part)
 		}
 	}
-	if saved := must(parse([]byte("\ufeff" + strings.ReplaceAll(sampleFile, "\n", " // edited\r\n")))); !reflect.DeepEqual(saved, clean) {
+	if saved := must.Get(parse([]byte("\ufeff" + strings.ReplaceAll(sampleFile, "\n", " // edited\r\n")))); !reflect.DeepEqual(saved, clean) {
 		t.Errorf("an edited file gives %s", encode(saved))
 	}
 	wide := []byte("\xff\xfe")
 	for _, c := range []byte(sampleFile) {
 		wide = append(wide, c, 0)
 	}
-	if saved := must(parse(wide)); !reflect.DeepEqual(saved, clean) {
+	if saved := must.Get(parse(wide)); !reflect.DeepEqual(saved, clean) {
 		t.Errorf("a file in UTF-16 gives %s", encode(saved))
 	}
 	for _, test := range [][3]string{
@@ -297,7 +291,7 @@ func TestFile(t *testing.T) {
 
 func TestDamagedPasswordsNameTheirClient(t *testing.T) {
 	const whole, damaged = true, false
-	argon2id := must(auth.Hash("pw"))
+	argon2id := must.Get(auth.Hash("pw"))
 	for fields, want := range map[string]bool{
 		`"disabled": true`: whole,
 		`"password": "SUM", "salt": "c2FsdA==", "iterations": 101`:     whole,

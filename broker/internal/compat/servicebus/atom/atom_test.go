@@ -21,17 +21,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
 // test/conformance/servicebus runs the SDKs. These tests are about what the SDKs cannot see or send.
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 // A broker is a Handler under test, as one user sees it.
 type broker struct {
@@ -49,10 +43,10 @@ func start(t *testing.T) broker {
 	c := config.Default()
 	c.Storage.Shards, c.AMQP.StrictArguments = 1, true
 	logger := slog.New(slog.DiscardHandler)
-	h := must(hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: logger}))
-	t.Cleanup(func() { must(0, h.Close(context.Background())) })
+	h := must.Get(hub.Open(hub.Options{Config: c, FS: vfs.NewMemory(), Dir: "journal", Logger: logger}))
+	t.Cleanup(func() { must.Get(0, h.Close(context.Background())) })
 	handler := New(Options{Hub: h, Logger: logger, Origin: func(*http.Request) (none auth.Credentials) { return none }, Requests: new(Requests)})
-	b := broker{Handler: handler, t: t, ns: namespace.Own(h, must(h.VirtualHost("/")), nil)}
+	b := broker{Handler: handler, t: t, ns: namespace.Own(h, must.Get(h.VirtualHost("/")), nil)}
 	return b.withUser("root", ".*", ".*", ".*")
 }
 
@@ -69,7 +63,7 @@ func (b broker) declare(owner string, kind object.Kind, name, spec string) {
 	if kind.InVirtualHost() {
 		o.VirtualHost = "/"
 	}
-	if r := must(b.ns.Hub.Apply(b.t.Context(), owner, []object.Change{{Object: o}}, hub.ApplyOptions{}))[0]; r.Reason != "" {
+	if r := must.Get(b.ns.Hub.Apply(b.t.Context(), owner, []object.Change{{Object: o}}, hub.ApplyOptions{}))[0]; r.Reason != "" {
 		b.t.Fatal(r.Message)
 	}
 }
@@ -158,7 +152,7 @@ func TestSettingsBecomeArguments(t *testing.T) {
 	b.expect("GET /$Resources/Queues/", "", 200, ">Q<", ">source<", "!Inbox", "!Subscriptions")
 	b.expect("GET /T/$Inbox", "", 200, "Publicly Listed Services")
 
-	topic := must(b.ns.Find(t.Context(), "t"))
+	topic := must.Get(b.ns.Find(t.Context(), "t"))
 	b.expect("DELETE /t", "", 200)
 	if _, err := b.ns.Inbox(t.Context(), topic); err == nil {
 		t.Error("a deleted topic has got an inbox")
@@ -183,12 +177,12 @@ func TestObjectsOfOtherProtocols(t *testing.T) {
 	b.expect("UPDATE /owned", body("Topic", "UserMetadata", "x"), 403, "belongs to")
 	b.expect("DELETE /owned", "", 403, "belongs to")
 	b.expect("PUT /owned/Subscriptions/s", body("Subscription"), 201)
-	must(b.ns.Inbox(t.Context(), must(b.ns.Find(t.Context(), "owned"))))
+	must.Get(b.ns.Inbox(t.Context(), must.Get(b.ns.Find(t.Context(), "owned"))))
 	b.declare("operator", object.KindBinding, "", `{"source": "owned", "destinationType": "queue", "destination": "owned/Subscriptions/s", "arguments": {"x-rule-name": "r"}}`)
 	b.expect("DELETE /owned/Subscriptions/s/Rules/R", "", 403, "belongs to")
 
-	access := must(b.ns.Hub.SharedAccess().VerifyKey(t.Context(), auth.Credentials{}, "root", testKey)).Access
-	must(b.ns.Host.Queues.Declare(t.Context(), access, hub.QueueDeclaration{Name: "transient"}))
+	access := must.Get(b.ns.Hub.SharedAccess().VerifyKey(t.Context(), auth.Credentials{}, "root", testKey)).Access
+	must.Get(b.ns.Host.Queues.Declare(t.Context(), access, hub.QueueDeclaration{Name: "transient"}))
 	b.expect("GET /transient", "", 200, "<MessageCount>0<")
 	b.expect("PUT /transient", body("Topic"), 409)
 	b.expect("DELETE /transient", "", 400, "transient queue")
@@ -226,11 +220,11 @@ func TestPermissions(t *testing.T) {
 	own.expect("UPDATE /MY-1", forwards, 401, "ServiceBusSupplementaryAuthorization")
 	own.contains("with a second token", own.call("UPDATE /MY-1", forwards, "ServiceBusSupplementaryAuthorization", token("root")), "200 <entry")
 
-	listener := must(root.ns.Hub.SharedAccess().Verify(t.Context(), auth.Credentials{}, token("own"), "MY-topic/subscriptions/S"))
+	listener := must.Get(root.ns.Hub.SharedAccess().Verify(t.Context(), auth.Credentials{}, token("own"), "MY-topic/subscriptions/S"))
 	ns := namespace.Namespace{Hub: root.ns.Hub, Host: root.ns.Host, Access: listener.Access}
-	subscription := must(ns.Find(t.Context(), listener.Path))
-	must(0, ns.AddRule(t.Context(), subscription, namespace.Rule{Name: "r", SQL: "a = 1"}))
-	must(0, ns.RemoveRule(t.Context(), subscription, "R"))
+	subscription := must.Get(ns.Find(t.Context(), listener.Path))
+	must.Get(0, ns.AddRule(t.Context(), subscription, namespace.Rule{Name: "r", SQL: "a = 1"}))
+	must.Get(0, ns.RemoveRule(t.Context(), subscription, "R"))
 }
 
 func TestBadRequests(t *testing.T) {
@@ -285,7 +279,7 @@ func TestRacesLeaveNoOrphans(t *testing.T) {
 	b := start(t)
 	for round := range 10 {
 		b.expect("PUT /t", body("Topic"), 201)
-		topic := must(b.ns.Find(t.Context(), "t"))
+		topic := must.Get(b.ns.Find(t.Context(), "t"))
 		var clients sync.WaitGroup
 		for i := range 4 {
 			clients.Go(func() { b.call(fmt.Sprint("PUT /t/Subscriptions/", i), body("Subscription")) })
@@ -306,12 +300,12 @@ func TestChangesAreRecorded(t *testing.T) {
 		b.contains(event, fmt.Sprintf("%s", details), "!"+testKey)
 	})
 	topic := namespace.Definition{Kind: namespace.Topic, Path: "t", Settings: namespace.Defaults()}
-	must(ns.Create(t.Context(), topic))
-	must(ns.Create(t.Context(), namespace.Definition{Kind: namespace.Subscription, Path: "t/Subscriptions/s", Settings: namespace.Defaults()}))
+	must.Get(ns.Create(t.Context(), topic))
+	must.Get(ns.Create(t.Context(), namespace.Definition{Kind: namespace.Subscription, Path: "t/Subscriptions/s", Settings: namespace.Defaults()}))
 	topic.Keys = []namespace.Key{{Name: "k", Rights: []string{"Send"}, Primary: testKey}}
-	must(ns.Replace(t.Context(), topic))
-	must(ns.Replace(t.Context(), topic))
-	must(0, ns.Delete(t.Context(), namespace.Topic, "t"))
+	must.Get(ns.Replace(t.Context(), topic))
+	must.Get(ns.Replace(t.Context(), topic))
+	must.Get(0, ns.Delete(t.Context(), namespace.Topic, "t"))
 	if got, want := strings.Join(events, ", "), "exchange created, binding created, queue created, exchange updated, queue deleted, exchange deleted"; got != want {
 		t.Errorf("got %s", got)
 	}
@@ -352,7 +346,7 @@ func FuzzDecodeXML(f *testing.F) {
 			if r, err := decodeRule(description, "r"); err == nil && r.Check() == nil {
 				var first, second writer
 				first.element("a", func() { first.rule(r) })
-				again := must(decodeRule(must(decodeXML(strings.NewReader(first.String()))), "r"))
+				again := must.Get(decodeRule(must.Get(decodeXML(strings.NewReader(first.String()))), "r"))
 				if second.element("a", func() { second.rule(again) }); first.String() != second.String() {
 					t.Fatalf("%s became %s", &first, &second)
 				}

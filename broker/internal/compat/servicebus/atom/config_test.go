@@ -11,11 +11,12 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/namespace"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // sample returns the file in testdata after some replacements.
 func sample(oldnew ...string) string {
-	return strings.NewReplacer(oldnew...).Replace(string(must(os.ReadFile("testdata/Config.json"))))
+	return strings.NewReplacer(oldnew...).Replace(string(must.Get(os.ReadFile("testdata/Config.json"))))
 }
 
 func parse(text string) (*Config, *bytes.Buffer, error) {

@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // A peer is a scripted broker behind a pipe. It answers the handshake and the goodbye.
@@ -32,19 +33,12 @@ type peer struct {
 	got     chan frame.Performative
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func scripted(t *testing.T, test func(*peer)) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &peer{T: t, out: make(chan []byte, 100), got: make(chan frame.Performative, 100)}
 		e := &object.LinkEnd{URLs: []string{"amqp://127.0.0.1/plant"}, Username: "u", Password: "p", Address: "/queues/q"}
 		guard := &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }, Connect: p.accept}
-		p.End = New(end.Options{End: e, Dialer: must(dial.New(e, guard)), MaxMessageBytes: 1000, Logger: slog.New(slog.DiscardHandler)})
+		p.End = New(end.Options{End: e, Dialer: must.Get(dial.New(e, guard)), MaxMessageBytes: 1000, Logger: slog.New(slog.DiscardHandler)})
 		test(p)
 	})
 }
@@ -110,7 +104,7 @@ func (p *peer) answer(got frame.Performative) {
 }
 
 func (p *peer) send(one frame.Performative) {
-	p.out <- must(frame.AppendFrame(nil, 0, one, maxFrameBytes))
+	p.out <- must.Get(frame.AppendFrame(nil, 0, one, maxFrameBytes))
 }
 
 // received returns the performatives of a type since its last call, and drops the others.
@@ -136,7 +130,7 @@ func transfer(id uint32, payload []byte, more bool) *frame.Transfer {
 func TestTargetKeepsToWindowAndCredit(t *testing.T) {
 	scripted(t, func(p *peer) {
 		outcomes := end.NewOutcomes(end.NewSignal())
-		target := must(p.OpenTarget(p.Context(), outcomes))
+		target := must.Get(p.OpenTarget(p.Context(), outcomes))
 		defer target.Close()
 		p.require(received[*frame.Open](p)[0].Hostname == "vhost:plant")
 		var all []*message.Message
@@ -159,7 +153,7 @@ func TestTargetKeepsToWindowAndCredit(t *testing.T) {
 		p.send(&frame.Disposition{Role: frame.Receiver, Last: frame.Some[uint32](math.MaxInt32), State: frame.Accepted})
 		p.require(received[*frame.Disposition](p)[0].Settled)
 		letters := ""
-		for _, err := range must(outcomes.Take(nil)) {
+		for _, err := range must.Get(outcomes.Take(nil)) {
 			if r, ok := errors.AsType[*end.Refusal](err); ok && r.Final {
 				letters += "f"
 			} else if err != nil {
@@ -175,7 +169,7 @@ func TestTargetKeepsToWindowAndCredit(t *testing.T) {
 func TestSourceKeepsTheBytesAndSettlesInRanges(t *testing.T) {
 	scripted(t, func(p *peer) {
 		inbox := end.NewInbox(2, nil, end.NewSignal())
-		source := must(p.OpenSource(p.Context(), inbox))
+		source := must.Get(p.OpenSource(p.Context(), inbox))
 		defer source.Close()
 		p.require(received[*frame.Flow](p)[0].LinkCredit.Value == 2)
 		head, body := frame.AppendAnnotated(nil, nil, "x-exchange", "e", "x-routing-key", "k"), frame.AppendData(nil, []byte("payload"))
@@ -183,7 +177,7 @@ func TestSourceKeepsTheBytesAndSettlesInRanges(t *testing.T) {
 		p.send(transfer(5, body, false))
 		p.send(transfer(6, append((&frame.Properties{Subject: []byte("s")}).Append(nil), body...), false))
 		p.require(len(received[frame.Performative](p)) == 0)
-		got := must(inbox.Take(nil))
+		got := must.Get(inbox.Take(nil))
 		m := got[0].Message
 		p.require(m.Owned && m.Durable && m.Exchange == "e" && m.Key == "k" && bytes.Equal(m.Properties, head) && bytes.Equal(m.Payload, body), m)
 		p.require(got[1].Message.Key == "s" && source.Settle(p.Context(), []uint64{got[0].Tag, got[1].Tag}, end.Accept) == nil)
@@ -192,7 +186,7 @@ func TestSourceKeepsTheBytesAndSettlesInRanges(t *testing.T) {
 		p.require(d.First == 5 && d.Last.Value == 6 && d.State.Code == frame.CodeAccepted && f.DeliveryCount.Value == 2 && f.LinkCredit.Value == 2, d, f)
 		p.require(source.Stop(p.Context()) == nil)
 		p.send(transfer(7, body, false))
-		p.require(received[*frame.Flow](p)[0].LinkCredit.Value == 0 && len(must(inbox.Take(nil))) == 0)
+		p.require(received[*frame.Flow](p)[0].LinkCredit.Value == 0 && len(must.Get(inbox.Take(nil))) == 0)
 	})
 }
 
@@ -205,7 +199,7 @@ func TestSourceFailsAtABadPeer(t *testing.T) {
 	} {
 		scripted(t, func(p *peer) {
 			inbox := end.NewInbox(1, nil, end.NewSignal())
-			defer must(p.OpenSource(p.Context(), inbox)).Close()
+			defer must.Get(p.OpenSource(p.Context(), inbox)).Close()
 			act(p)
 			synctest.Wait()
 			_, err := inbox.Take(nil)
@@ -217,7 +211,7 @@ func TestSourceFailsAtABadPeer(t *testing.T) {
 func TestBadMessagesAreUnreadable(t *testing.T) {
 	scripted(t, func(p *peer) {
 		inbox := end.NewInbox(4, nil, end.NewSignal())
-		defer must(p.OpenSource(p.Context(), inbox)).Close()
+		defer must.Get(p.OpenSource(p.Context(), inbox)).Close()
 		p.send(transfer(0, []byte{1, 2}, false))
 		p.send(transfer(1, frame.AppendData(nil, make([]byte, 1001)), false))
 		for i := range 6 {
@@ -225,7 +219,7 @@ func TestBadMessagesAreUnreadable(t *testing.T) {
 		}
 		p.send(transfer(3, frame.AppendData(nil, []byte("good")), false))
 		synctest.Wait()
-		got := must(inbox.Take(nil))
+		got := must.Get(inbox.Take(nil))
 		p.require(len(got) == 4, got)
 		for i, d := range got {
 			p.require(d.Tag == uint64(i) && (d.Unreadable == nil) == (i == 3), d)
@@ -238,7 +232,7 @@ func TestAnEndedSessionOrLinkIsARefusal(t *testing.T) {
 	for _, last := range []frame.Performative{&frame.End{}, &frame.Detach{}} {
 		scripted(t, func(p *peer) {
 			outcomes := end.NewOutcomes(end.NewSignal())
-			defer must(p.OpenTarget(p.Context(), outcomes)).Close()
+			defer must.Get(p.OpenTarget(p.Context(), outcomes)).Close()
 			p.send(last)
 			synctest.Wait()
 			_, err := outcomes.Take(nil)
@@ -263,15 +257,15 @@ func TestLargeMessageWaitsForMemory(t *testing.T) {
 		other := b.OpenLane(budget.Keeping, "")
 		other.Add(4 << 20)
 		inbox := end.NewInbox(2, b.OpenLane(budget.Keeping, ""), end.NewSignal())
-		defer must(p.OpenSource(p.Context(), inbox)).Close()
+		defer must.Get(p.OpenSource(p.Context(), inbox)).Close()
 		for part := range slices.Chunk(frame.AppendData(nil, make([]byte, 600<<10)), 32<<10) {
 			p.send(transfer(0, part, len(part) == 32<<10))
 		}
 		synctest.Wait()
-		p.require(len(must(inbox.Take(nil))) == 0)
+		p.require(len(must.Get(inbox.Take(nil))) == 0)
 		other.Close()
 		synctest.Wait()
-		got := must(inbox.Take(nil))
+		got := must.Get(inbox.Take(nil))
 		p.require(len(got) == 1 && b.Used() == got[0].Size(), len(got), b.Used())
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/stream"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // A peer is a scripted broker behind pipes. It accepts each connection with its connack, and grants each subscription.
@@ -38,13 +39,6 @@ type peer struct {
 	outcomes     *end.Outcomes
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func scripted(t *testing.T, v packet.Version, settings object.LinkMQTT, test func(*peer)) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &peer{T: t, version: v, got: make(chan packet.Packet, 1000)}
@@ -55,7 +49,7 @@ func scripted(t *testing.T, v packet.Version, settings object.LinkMQTT, test fun
 		guard := &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }, Connect: p.accept}
 		p.End = New(end.Options{
 			Spec: new(object.LinkSpec), End: e, Identity: "identity", Filters: []end.Filter{{Filter: "a/#", QoS: 2}},
-			Dialer: must(dial.New(e, guard)), MaxMessageBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
+			Dialer: must.Get(dial.New(e, guard)), MaxMessageBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
 		})
 		test(p)
 	})
@@ -127,13 +121,13 @@ func received[P packet.Packet](p *peer) (all []P) {
 
 func (p *peer) source(limit int) end.Source {
 	p.inbox = end.NewInbox(limit, nil, end.NewSignal())
-	return must(p.OpenSource(p.Context(), p.inbox))
+	return must.Get(p.OpenSource(p.Context(), p.inbox))
 }
 
 func (p *peer) target() end.Target {
 	p.outcomes = end.NewOutcomes(end.NewSignal())
 	p.outcomes.Expect(100)
-	return must(p.OpenTarget(p.Context(), p.outcomes))
+	return must.Get(p.OpenTarget(p.Context(), p.outcomes))
 }
 
 func (p *peer) publish(t end.Target, qos uint8, topics ...string) {
@@ -224,7 +218,7 @@ func TestSourceAcknowledgesAtSettle(t *testing.T) {
 		kept := packet.Properties(nil).AppendUser("k", "v")
 		all := kept.AppendNumber(packet.MessageExpiry, 5).AppendNumber(packet.SubscriptionID, 1).AppendNumber(packet.PayloadFormat, 1)
 		p.send(&packet.Publish{QoS: 2, PacketID: 7, Retain: true, Topic: []byte("other"), Properties: all, Payload: []byte{0xff}})
-		got := must(p.deliveries())
+		got := must.Get(p.deliveries())
 		m := got[0].Message
 		p.require(m.Key == "other" && m.Owned && m.Durable && m.Retain && bytes.Equal(m.Properties, kept) && m.Expiry == time.Now().UnixMilli()+5000, m)
 		p.require(len(received[packet.Packet](p)) == 0)
@@ -233,7 +227,7 @@ func TestSourceAcknowledgesAtSettle(t *testing.T) {
 		p.require(len(received[*packet.Pubcomp](p)) == 1)
 		p.require(source.Stop(p.Context()) == nil)
 		p.send(&packet.Publish{Topic: []byte("a")})
-		p.require(len(must(p.deliveries())) == 0)
+		p.require(len(must.Get(p.deliveries())) == 0)
 		p.conn.Write([]byte{0x30, 0xff, 0xff, 0xff, 0x7f}) //nolint:errcheck // a pipe
 		_, err := p.deliveries()
 		p.requireError(err, "is more than")
@@ -247,7 +241,7 @@ func TestBothDirectionsShareAConnection(t *testing.T) {
 		source := p.source(10)
 		connects := received[*packet.Connect](p)
 		p.require(len(connects) == 1 && connects[0].Bridge && connects[0].ClientID == "identity" && connects[0].Will.Retain, connects)
-		p.require(len(must(p.deliveries())) == 1)
+		p.require(len(must.Get(p.deliveries())) == 1)
 		target.Close()
 		p.require(string(received[*packet.Publish](p)[0].Payload) == stateDown)
 		_, err := p.deliveries()
@@ -259,7 +253,7 @@ func TestBothDirectionsShareAConnection(t *testing.T) {
 		source.Close() // of the old connection
 		defer p.source(10).Close()
 		p.require(len(received[*packet.Subscribe](p)) == 0)
-		must(p.deliveries())
+		must.Get(p.deliveries())
 	})
 }
 
@@ -314,7 +308,7 @@ func TestReceivedMessagesOutliveTheConnection(t *testing.T) {
 		defer source.Close()
 		one := &packet.Publish{Topic: []byte("a")}
 		p.send(one, one, one) // the third waits in the backlog
-		must(p.conn.Write(new(packet.Disconnect).Append(one.Append(nil, p.version), p.version)))
+		must.Get(p.conn.Write(new(packet.Disconnect).Append(one.Append(nil, p.version), p.version)))
 		synctest.Wait()
 		p.require(source.Stop(p.Context()) == nil)
 		got, err := p.deliveries()
@@ -344,7 +338,7 @@ func TestRefusedFilterIsReportedAndTriedAgain(t *testing.T) {
 			defer source.Close()
 			p.requireError(p.inbox.TakeWarning(), "retired/#")
 			p.send(&packet.Publish{Topic: []byte("a")})
-			p.require(len(must(p.deliveries())) == 1)
+			p.require(len(must.Get(p.deliveries())) == 1)
 			received[*packet.Subscribe](p)
 			p.forbidden.Store("")
 			time.Sleep(time.Minute)
@@ -368,9 +362,9 @@ func TestStalledSourcesKeepToTheBudget(t *testing.T) {
 				p := &peer{T: first.T, mute: true, version: packet.V5, got: make(chan packet.Packet, 1000)}
 				o := first.End.(*client).Options
 				o.Budget = b
-				o.Dialer = must(dial.New(o.End, &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }, Connect: p.accept}))
+				o.Dialer = must.Get(dial.New(o.End, &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }, Connect: p.accept}))
 				p.End, p.inbox = New(o), end.NewInbox(1000, b.OpenLane(budget.Keeping, ""), end.NewSignal())
-				sources, last = append(sources, must(p.OpenSource(p.Context(), p.inbox))), p
+				sources, last = append(sources, must.Get(p.OpenSource(p.Context(), p.inbox))), p
 				go func() {
 					for part := range slices.Chunk(flood, 32<<10) {
 						n, _ := p.conn.Write(part) // the end of the source ends the flood

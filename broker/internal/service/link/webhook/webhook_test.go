@@ -20,6 +20,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/service/link/end"
 	"github.com/turnstone-mq/turnstone/broker/mqtt/packet"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // A hook is a target at a server that records its requests.
@@ -34,18 +35,11 @@ type hook struct {
 	headers  []http.Header
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // start opens a target whose URLs are paths at one server.
 func start(t *testing.T, e object.LinkEnd, answer func(w http.ResponseWriter, r *http.Request, body string)) *hook {
 	h := &hook{T: t, outcomes: end.NewOutcomes(end.NewSignal())}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body := string(must(io.ReadAll(r.Body)))
+		body := string(must.Get(io.ReadAll(r.Body)))
 		h.mu.Lock()
 		h.requests, h.headers = append(h.requests, r.RequestURI+" "+body), append(h.headers, r.Header)
 		h.mu.Unlock()
@@ -55,9 +49,9 @@ func start(t *testing.T, e object.LinkEnd, answer func(w http.ResponseWriter, r 
 	for i := range e.URLs {
 		e.URLs[i] = server.URL + e.URLs[i]
 	}
-	dialer := must(dial.New(&e, &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }}))
-	service := must(New(end.Options{End: &e, Dialer: dialer, Logger: slog.New(slog.DiscardHandler)}))
-	h.target = must(service.OpenTarget(t.Context(), h.outcomes))
+	dialer := must.Get(dial.New(&e, &dial.Guard{Rules: func() dial.Rules { return dial.Rules{Administrator: true} }}))
+	service := must.Get(New(end.Options{End: &e, Dialer: dialer, Logger: slog.New(slog.DiscardHandler)}))
+	h.target = must.Get(service.OpenTarget(t.Context(), h.outcomes))
 	h.target.(*target).now = func() time.Time { return time.Time{} } // a slow machine skips no request
 	t.Cleanup(h.target.Close)
 	return h
@@ -75,7 +69,7 @@ func (h *hook) send(want string, texts ...string) {
 		all = append(all, &message.Message{Encoding: message.MQTT, Key: topic, Payload: []byte(payload), Properties: properties})
 	}
 	h.outcomes.Expect(len(all))
-	h.refusals = must(h.outcomes.Take(must([]error(nil), h.target.Send(h.Context(), all))))
+	h.refusals = must.Get(h.outcomes.Take(must.Get([]error(nil), h.target.Send(h.Context(), all))))
 	got := ""
 	for _, err := range h.refusals {
 		switch r, _ := errors.AsType[*end.Refusal](err); {
@@ -111,7 +105,7 @@ func TestStatusDecidesTheAnswer(t *testing.T) {
 			return
 		}
 		w.Header().Set("Retry-After", "7")
-		http.Error(w, r.RequestURI, must(strconv.Atoi(body)))
+		http.Error(w, r.RequestURI, must.Get(strconv.Atoi(body)))
 	})
 	for want, statuses := range map[string]string{"ccc": "200 202", "cfs": "400 413 422", "crs": "echo 301 401 403 404 408 425 429 500 503"} {
 		for status := range strings.FieldsSeq(statuses) {
@@ -181,7 +175,7 @@ func TestRequestIsSignedAndKeepsItsIDForARetry(t *testing.T) {
 
 // The values are those of the tests of Standard Webhooks' libraries.
 func TestSignature(t *testing.T) {
-	key := must(base64.StdEncoding.DecodeString("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"))
+	key := must.Get(base64.StdEncoding.DecodeString("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"))
 	if got := sign(key, "msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", []byte(`{"test": 2432232314}`)); got != "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=" {
 		t.Errorf("got %s", got)
 	}
