@@ -167,6 +167,8 @@ func AppendContent(dst []byte, channel uint16, p Properties, body []byte, maxSiz
 		dst = appendHeader(appendContentHeader(dst, channel, p, len(body)), TypeBody, channel, len(body))
 		return append(append(dst, body...), end)
 	}
+	frames := 2 + len(body)/(maxSize-Overhead)
+	dst = slices.Grow(dst, contentHeaderSize+len(p)+len(body)+frames*Overhead+len(NoProperties)) // frame by frame, it would take five times that
 	return AppendContentFunc(dst, channel, p, body, maxSize, func(dst, part []byte) []byte { return append(dst, part...) })
 }
 

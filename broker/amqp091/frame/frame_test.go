@@ -274,3 +274,10 @@ func TestRepeatDeliver(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeContentGrowsItsBufferOnce(t *testing.T) {
+	body := make([]byte, 4<<20)
+	if n := testing.AllocsPerRun(1, func() { frame.AppendContent(nil, 1, nil, body, 128<<10) }); n > 2 { // the race detector adds one
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -256,8 +256,13 @@ func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery, la
 		dst = frame.AppendDeliver(dst, ch.number, &last.BasicDeliver)
 		last.to = len(dst)
 	}
+	return ch.appendContent(dst, p, m)
+}
+
+// appendContent writes the content frames of a message, without a copy of a large body where the connection allows that.
+func (ch *channel) appendContent(dst []byte, p frame.Properties, m *message.Message) []byte {
 	body := mapping.Payload(m)
-	if len(body) >= outbox.MinBody && m.CanLend(body) {
+	if len(body) >= outbox.MinBody && m.CanLend(body) && ch.conn.Out.Gathers() {
 		return frame.AppendContentFunc(dst, ch.number, p, body, ch.conn.frameMax, ch.conn.Out.AppendBody)
 	}
 	return frame.AppendContent(dst, ch.number, p, body, ch.conn.frameMax)
@@ -358,7 +363,7 @@ func (ch *channel) get(m *frame.BasicGet) error {
 		dst = frame.AppendMethod(dst, ch.number, &frame.BasicGetOk{
 			DeliveryTag: ch.nextTag(s, &d), Redelivered: d.Returned, Exchange: d.Message.Exchange, RoutingKey: key, MessageCount: uint32(remaining),
 		})
-		return frame.AppendContent(dst, ch.number, p, mapping.Payload(d.Message), ch.conn.frameMax)
+		return ch.appendContent(dst, p, d.Message)
 	})
 	return nil
 }

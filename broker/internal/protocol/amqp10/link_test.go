@@ -3,6 +3,7 @@ package amqp10_test
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/hub"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 // TestSessionErrors: errors that end the session, and leave the connection as it is.
@@ -329,6 +331,22 @@ func TestMultiFrame(t *testing.T) {
 	check(t, sections.Scan(whole, frame.Limits{Depth: 10, Elements: 100}))
 	if !bytes.Equal(sections.Sections.Body, data(strings.Repeat("x", 500_000))) {
 		t.Error("the body is another")
+	}
+}
+
+func TestLargeDeliveryGrowsItsBufferOnce(t *testing.T) {
+	const size = 1_000_000
+	b := startWithQueues(t, "q")
+	p := b.open()
+	b.publish("/queues/q", strings.Repeat("x", size))
+	heap.Live() // it empties the pools of buffers
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	p.receiverWithCredit(1, "/queues/q", 1)
+	expect[*frame.Transfer](p)
+	runtime.ReadMemStats(&after)
+	if n := after.TotalAlloc - before.TotalAlloc; n > 2*size {
+		t.Errorf("a message of %d bytes has allocated %d", size, n)
 	}
 }
 

@@ -261,6 +261,9 @@ func (s *session) appendTransfers(dst []byte, w *undelivered) ([]byte, bool) {
 		}
 	}
 	payload := w.delivery.Message.Payload
+	if rest := len(w.head) + len(payload) - w.sent; rest > s.conn.maxSent {
+		dst = slices.Grow(dst, s.transferBytes(rest)) // frame by frame, it would take five times that
+	}
 	for {
 		head := w.head[min(w.sent, len(w.head)):]
 		t.Payload = payload[max(w.sent-len(w.head), 0):]
@@ -276,6 +279,13 @@ func (s *session) appendTransfers(dst []byte, w *undelivered) ([]byte, bool) {
 		}
 		t = frame.Transfer{Handle: l.handle, State: w.state(), Batchable: l.entity != nil}
 	}
+}
+
+// transferBytes estimates the size of the frames for so many bytes of a message, as far as the peer's window goes. The lock is held.
+func (s *session) transferBytes(message int) int {
+	const overhead = 64 // of most frames, at most
+	frames := int64(message/(s.conn.maxSent-overhead) + 1)
+	return int(min(int64(message)+frames*overhead, int64(s.writable)*int64(s.conn.maxSent)))
 }
 
 // begin encodes the bytes before the payload; it returns false if the message is larger than the peer takes. The lock is
