@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 	"github.com/turnstone-mq/turnstone/test/kit/loopback"
 )
@@ -44,11 +45,11 @@ func start(t *testing.T, size int) (nodes []*broker) {
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	text := fmt.Sprintf("{health: {stuckSeconds: %d, restartSeconds: %d}, log: {format: json}, limits: {messageBytes: 65536}, storage: {shards: 2, segmentBytes: 1048576}}",
 		stuckSeconds, restartSeconds)
-	must(t, os.WriteFile(file, []byte(text), 0o600))
+	must.Succeed(t, os.WriteFile(file, []byte(text), 0o600))
 	c, err := loopback.Start(t.Context(), loopback.Options{
 		Program: loopback.Program(t, "faults"), Dir: t.TempDir(), Size: size, Standalone: size == 1, Inject: true, Schemes: []string{"mqtt"}, Args: []string{"--config", file},
 	})
-	must(t, err)
+	must.Succeed(t, err)
 	for _, n := range c.Nodes {
 		b := &broker{n, t}
 		nodes = append(nodes, b)
@@ -62,22 +63,15 @@ func start(t *testing.T, size int) (nodes []*broker) {
 	return nodes
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // spin returns when an endless loop runs at a place.
 func (b *broker) spin(place string) {
-	must(b.t, b.Inject("spin "+place))
+	must.Succeed(b.t, b.Inject("spin "+place))
 	b.await("the loop", func() bool { return strings.Contains(b.log(), "inject: spinning") })
 }
 
 func (b *broker) await(what string, holds func() bool) {
 	b.t.Helper()
-	must(b.t, b.Await(b.t.Context(), what, func(context.Context) error {
+	must.Succeed(b.t, b.Await(b.t.Context(), what, func(context.Context) error {
 		if !holds() {
 			return errors.New("it has not happened")
 		}
@@ -88,7 +82,7 @@ func (b *broker) await(what string, holds func() bool) {
 // request returns the status and the body of a response of the admin API; zero and the error if there is none.
 func (b *broker) request(method, path, body string) (code int, text string) {
 	r, err := http.NewRequest(method, "http://"+b.Address("http")+path, strings.NewReader(body))
-	must(b.t, err)
+	must.Succeed(b.t, err)
 	r.SetBasicAuth("guest", "guest")
 	r.Header.Set("Content-Type", "application/json")
 	response, err := (&http.Client{Timeout: awaitTimeout / 4}).Do(r)
@@ -97,7 +91,7 @@ func (b *broker) request(method, path, body string) (code int, text string) {
 	}
 	defer response.Body.Close()
 	all, err := io.ReadAll(response.Body)
-	must(b.t, err)
+	must.Succeed(b.t, err)
 	return response.StatusCode, string(all)
 }
 
@@ -105,7 +99,7 @@ func (b *broker) request(method, path, body string) (code int, text string) {
 func (b *broker) members() []client.Member {
 	var m client.Members
 	_, text := b.request(http.MethodGet, "/v1/members", "")
-	must(b.t, json.Unmarshal([]byte(text), &m))
+	must.Succeed(b.t, json.Unmarshal([]byte(text), &m))
 	return m.Members
 }
 
@@ -121,7 +115,7 @@ func (b *broker) check(path string) (ok bool, problems string) {
 
 func (b *broker) log() string {
 	text, err := b.Log()
-	must(b.t, err)
+	must.Succeed(b.t, err)
 	return text
 }
 

@@ -14,6 +14,7 @@ import (
 	mqtt "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 const (
@@ -61,7 +62,7 @@ func (b *broker) expectStuck(component, frame string) {
 // expectEnd sends SIGTERM to a stuck broker.
 func (b *broker) expectEnd() {
 	b.t.Helper()
-	must(b.t, b.Signal(syscall.SIGTERM))
+	must.Succeed(b.t, b.Signal(syscall.SIGTERM))
 	b.await("the end of the process", b.Ended)
 	if code := b.State().ExitCode(); code != 1 || len(b.logged("without a clean stop because it is stuck")) == 0 {
 		b.t.Errorf("exit code %d", code)
@@ -128,10 +129,10 @@ func TestRecovery(t *testing.T) {
 	b := start(t, 1)[0]
 	b.spin("catalogue")
 	b.await("/readyz names the catalogue", func() bool { _, p := b.check("/readyz"); return strings.HasPrefix(p, "the catalogue is stuck") })
-	must(b.t, b.Inject("unspin"))
-	must(t, b.AwaitReady(t.Context()))
+	must.Succeed(b.t, b.Inject("unspin"))
+	must.Succeed(t, b.AwaitReady(t.Context()))
 	b.await("a line in the log", func() bool { return len(b.logged("no longer stuck")) == 1 })
-	must(b.t, b.Signal(syscall.SIGTERM))
+	must.Succeed(b.t, b.Signal(syscall.SIGTERM))
 	b.await("the end of the process", b.Ended)
 	if !b.State().Success() {
 		t.Error(b.State())
@@ -146,17 +147,17 @@ func TestHungDiskAndStoppedProcessAreNotStuck(t *testing.T) {
 	b := start(t, 1)[0]
 	c := b.connect("c")
 	b.finish("subscribe", c.Subscribe("a", 1, nil))
-	must(b.t, b.Inject("hang"))
+	must.Succeed(b.t, b.Inject("hang"))
 	var published mqtt.Token
 	b.await("a publish that waits for the disk", func() bool {
 		published = c.Publish("a", 1, false, "x")
 		return !published.WaitTimeout(200 * time.Millisecond)
 	})
 	b.await("the warning about the disk", func() bool { return len(b.logged("fsync takes long")) > 0 }) // after 3 seconds
-	must(b.t, b.Signal(syscall.SIGSTOP))
+	must.Succeed(b.t, b.Signal(syscall.SIGSTOP))
 	time.Sleep(beyondRestart)
-	must(b.t, b.Signal(syscall.SIGCONT))
-	must(b.t, b.Inject("resume"))
+	must.Succeed(b.t, b.Signal(syscall.SIGCONT))
+	must.Succeed(b.t, b.Inject("resume"))
 	b.finish("publish", published)
 	b.await("the end of the warning", func() bool { return len(b.logged("the disk responds again")) > 0 })
 	if alive, problems := b.check("/healthz"); !alive || len(b.logged(stuckLine)) > 0 {
@@ -172,7 +173,7 @@ func TestMemberNamesItsHungDisk(t *testing.T) {
 		queues++
 		other.request(http.MethodPut, "/api/queues/%2F/q"+fmt.Sprint(queues), `{"durable": true}`)
 	}
-	must(hung.t, hung.Inject("hang"))
+	must.Succeed(hung.t, hung.Inject("hang"))
 	other.await("a member that waits for its disk", func() bool {
 		declare()
 		return strings.Contains(other.members()[0].Obstacle, "its disk")
@@ -208,8 +209,8 @@ func TestStuckMember(t *testing.T) {
 		stuck.expectStuck(c.component, c.frame)
 		serves(other)
 		stuck.expectEnd()
-		must(t, stuck.Start())
-		must(t, stuck.AwaitReady(t.Context()))
+		must.Succeed(t, stuck.Start())
+		must.Succeed(t, stuck.AwaitReady(t.Context()))
 		serves(stuck)
 	}
 	for _, b := range nodes[1:] {

@@ -10,12 +10,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 	"github.com/turnstone-mq/turnstone/test/bench/mqtt"
 )
 
 func listen(t *testing.T) net.Listener {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
+	must.Succeed(t, err)
 	return l
 }
 
@@ -30,7 +31,7 @@ func serve(t *testing.T, nodes ...Options) (addresses []string) {
 				t.Error(err)
 			}
 		})
-		t.Cleanup(func() { check(t, l.Close()) })
+		t.Cleanup(func() { must.Succeed(t, l.Close()) })
 		addresses = append(addresses, l.Addr().String())
 	}
 	return addresses
@@ -38,16 +39,16 @@ func serve(t *testing.T, nodes ...Options) (addresses []string) {
 
 func dial(t *testing.T, address string, clean bool) *mqtt.Client {
 	c, err := mqtt.Dial(address, "", "", "", clean)
-	check(t, err)
-	t.Cleanup(func() { check(t, c.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, c.Close()) })
 	return c
 }
 
 // relayOne publishes a message of QoS 1, which must be acknowledged and reach the subscriber.
 func relayOne(t *testing.T, publisher, subscriber *mqtt.Client) {
-	check(t, subscriber.Subscribe("t", 1))
+	must.Succeed(t, subscriber.Subscribe("t", 1))
 	publisher.Publish("t", []byte("body"), 1)
-	check(t, publisher.Flush())
+	must.Succeed(t, publisher.Flush())
 	if n, err := publisher.Confirmed(); n != 1 || err != nil {
 		t.Errorf("%d messages are acknowledged: %v", n, err)
 	}
@@ -68,7 +69,7 @@ func TestMessagesReachTheNextNode(t *testing.T) {
 	for i := range links {
 		l := listen(t)
 		links[i] = l.Addr().String()
-		check(t, l.Close())
+		must.Succeed(t, l.Close())
 	}
 	nodes := serve(t, Options{Link: links[0], Next: links[1]}, Options{Link: links[1], Next: links[0]})
 	relayOne(t, dial(t, nodes[0], true), dial(t, nodes[1], true))
@@ -81,14 +82,14 @@ func TestMessagesReachTheSubscribersOfTheirTopic(t *testing.T) {
 		for _, topic := range topics {
 			publisher.Publish(topic, []byte(topic), 0)
 		}
-		check(t, publisher.Flush())
+		must.Succeed(t, publisher.Flush())
 	}
 
-	check(t, first.Subscribe("a", 0))
+	must.Succeed(t, first.Subscribe("a", 0))
 	publish("b", "a")
 	expect(t, first, "a")
-	check(t, second.Subscribe("a", 0))
-	check(t, second.Subscribe("b", 0))
+	must.Succeed(t, second.Subscribe("a", 0))
+	must.Succeed(t, second.Subscribe("b", 0))
 	publish("b", "a", "c", "a")
 	expect(t, first, "a", "a")
 	expect(t, second, "b", "a", "a")
@@ -98,16 +99,9 @@ func expect(t *testing.T, c *mqtt.Client, want ...string) {
 	t.Helper()
 	var got []string
 	for len(got) < len(want) {
-		check(t, c.Receive(func(payload []byte) { got = append(got, string(payload)) }))
+		must.Succeed(t, c.Receive(func(payload []byte) { got = append(got, string(payload)) }))
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("received %q, want %q", got, want)
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -9,45 +9,40 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
+)
 
 func newNetwork(t *testing.T) (n *Network, first, second *Host) {
 	if err := Check(); err != nil {
 		t.Skip(err)
 	}
 	n, err := New(3)
-	check(t, err)
+	must.Succeed(t, err)
 	return n, n.Hosts()[0], n.Hosts()[1]
 }
 
 func listen(t *testing.T, h *Host) (c net.PacketConn) {
-	check(t, h.do(func() (err error) {
+	must.Succeed(t, h.do(func() (err error) {
 		c, err = net.ListenPacket("udp4", h.Address.String()+":7")
 		return err
 	}))
-	t.Cleanup(func() { check(t, c.Close()) })
-	check(t, c.SetDeadline(time.Now().Add(20*time.Second)))
+	t.Cleanup(func() { must.Succeed(t, c.Close()) })
+	must.Succeed(t, c.SetDeadline(time.Now().Add(20*time.Second)))
 	return c
 }
 
 func send(t *testing.T, from, to net.PacketConn, text string) {
 	t.Helper()
 	_, err := from.WriteTo([]byte(text), to.LocalAddr())
-	check(t, err)
+	must.Succeed(t, err)
 }
 
 func expect(t *testing.T, c net.PacketConn, want string) {
 	t.Helper()
 	buffer := make([]byte, 100)
 	size, _, err := c.ReadFrom(buffer)
-	check(t, err)
+	must.Succeed(t, err)
 	if got := string(buffer[:size]); got != want {
 		t.Fatalf("received %q, want %q", got, want)
 	}
@@ -93,12 +88,12 @@ func TestMountIsPrivateAndFills(t *testing.T) {
 	defer n.Close()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
-	check(t, h.Mount(dir, 1<<20))
+	must.Succeed(t, h.Mount(dir, 1<<20))
 	if err := os.WriteFile(h.Path(file), make([]byte, 2<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("writing beyond the size: %v, want ENOSPC", err)
 	}
-	check(t, h.Resize(dir, 4<<20))
-	check(t, os.WriteFile(h.Path(file), make([]byte, 2<<20), 0o600))
+	must.Succeed(t, h.Resize(dir, 4<<20))
+	must.Succeed(t, os.WriteFile(h.Path(file), make([]byte, 2<<20), 0o600))
 	if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the file outside the host: %v, want that it does not exist", err)
 	}
@@ -107,7 +102,7 @@ func TestMountIsPrivateAndFills(t *testing.T) {
 func TestCloseKillsProcesses(t *testing.T) {
 	n, h, _ := newNetwork(t)
 	cmd := exec.Command("sleep", "20")
-	check(t, h.Start(cmd))
+	must.Succeed(t, h.Start(cmd))
 	n.Close()
 	if err := cmd.Wait(); err == nil {
 		t.Error("the process outlived its host")

@@ -8,19 +8,13 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func open(t *testing.T, fs vfs.FS) *Store {
 	t.Helper()
 	s, err := Open(fs, "scratch")
-	must(t, err)
+	must.Succeed(t, err)
 	return s
 }
 
@@ -44,12 +38,12 @@ func TestRunEndsWithItsLastPart(t *testing.T) {
 	set := store.NewSet(nil)
 	id := add(set, 2)
 	expect(t, set, id)
-	must(t, store.Flush())
+	must.Succeed(t, store.Flush())
 	set.Release(id)
-	must(t, store.Flush())
+	must.Succeed(t, store.Flush())
 	expect(t, set, id)
 	set.Release(id)
-	must(t, store.Flush())
+	must.Succeed(t, store.Flush())
 	if _, err := set.Read(id); !errors.Is(err, errReleased) || store.Bytes() != 0 {
 		t.Errorf("the files have %d bytes, and a read returns %v", store.Bytes(), err)
 	}
@@ -61,10 +55,10 @@ func TestSetEndsWithItsLastPin(t *testing.T) {
 	id := add(set, 1)
 	set.Pin()
 	set.Unpin()
-	must(t, store.Flush())
+	must.Succeed(t, store.Flush())
 	expect(t, set, id)
 	set.Unpin()
-	must(t, store.Flush())
+	must.Succeed(t, store.Flush())
 	if store.Bytes() != 0 {
 		t.Errorf("the files have %d bytes", store.Bytes())
 	}
@@ -78,14 +72,14 @@ func TestRunsOfAStalledSetDoNotKeepTheSpaceOfOthers(t *testing.T) {
 		add(stalled, 1)
 		for range 15 {
 			id := add(moving, 1)
-			must(t, store.Flush())
+			must.Succeed(t, store.Flush())
 			moving.Release(id)
 		}
 	}
 	for moved := true; moved; {
 		var err error
 		moved, err = store.Compact()
-		must(t, errors.Join(err, store.Flush(), store.Flush()))
+		must.Succeed(t, errors.Join(err, store.Flush(), store.Flush()))
 	}
 	if most := int64(2*kept<<20 + 3*fileBytes); store.Bytes() > most {
 		t.Errorf("the files have %d bytes, more than %d", store.Bytes(), most)
@@ -107,7 +101,7 @@ func TestFailedWriteKeepsTheRunsInMemory(t *testing.T) {
 		}
 		expect(t, set, id)
 		disk.Clear()
-		must(t, store.Flush())
+		must.Succeed(t, store.Flush())
 		expect(t, set, id)
 	}
 }
@@ -117,11 +111,11 @@ func TestChangedFileIsAnError(t *testing.T) {
 	store := open(t, disk)
 	set := store.NewSet(nil)
 	id := add(set, 1)
-	must(t, store.Flush())
+	must.Succeed(t, store.Flush())
 	f, err := disk.Open("scratch/1")
-	must(t, err)
+	must.Succeed(t, err)
 	_, err = f.WriteAt([]byte("x"), 100)
-	must(t, err)
+	must.Succeed(t, err)
 	if _, err := set.Read(id); err == nil {
 		t.Error("the changed run is read")
 	}
@@ -131,7 +125,7 @@ func TestStartDeletesTheFilesOfAnEarlierProcess(t *testing.T) {
 	disk := vfs.NewMemory()
 	crashed := open(t, disk)
 	add(crashed.NewSet(nil), 1)
-	must(t, crashed.Flush())
+	must.Succeed(t, crashed.Flush())
 	open(t, disk)
 	if names, err := disk.List("scratch"); len(names) > 0 || err != nil {
 		t.Errorf("%q are left: %v", names, err)
