@@ -47,7 +47,7 @@ lint: ## gofmt, golangci-lint, ESLint, ShellCheck, generated files, the chart
 
 ##@ Test
 .PHONY: test
-test: ## The gate: linters and a part of every suite, with fixed seeds; at most 25 minutes; needs root
+test: ## The gate: linters and a part of every suite, with fixed seeds; needs root
 	hack/test gate
 
 .PHONY: test-quick
