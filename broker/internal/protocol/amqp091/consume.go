@@ -213,7 +213,7 @@ func (s *consumer) appendDeliveries(ds []queue.Delivery) bool {
 		return false // unsettled deliveries return to the queue when the consumer is closed
 	}
 	ch.conn.Out.Append(func(dst []byte) []byte {
-		if len(ds) > 1 && ds[0].Size >= outbox.MinBody && !(ds[0].Message.Owned && ch.conn.Out.Gathers()) {
+		if len(ds) > 1 && ds[0].Size >= outbox.MinBody && !(ds[0].Message.Owned && ch.conn.lendsBodies()) {
 			dst = slices.Grow(dst, bodyBytes(ds)) // append would copy the earlier bodies again for each one
 		}
 		var last lastDeliver
@@ -259,10 +259,15 @@ func (ch *channel) appendDelivery(dst []byte, s *consumer, d *queue.Delivery, la
 	return ch.appendContent(dst, p, m)
 }
 
+// lendsBodies reports whether the outbox sends the frames of large bodies without a copy.
+func (c *connection) lendsBodies() bool {
+	return c.Out.Gathers() && c.frameMax-frame.Overhead >= outbox.MinBody
+}
+
 // appendContent writes the content frames of a message, without a copy of a large body where the connection allows that.
 func (ch *channel) appendContent(dst []byte, p frame.Properties, m *message.Message) []byte {
 	body := mapping.Payload(m)
-	if len(body) >= outbox.MinBody && m.CanLend(body) && ch.conn.Out.Gathers() {
+	if len(body) >= outbox.MinBody && m.CanLend(body) && ch.conn.lendsBodies() {
 		return frame.AppendContentFunc(dst, ch.number, p, body, ch.conn.frameMax, ch.conn.Out.AppendBody)
 	}
 	return frame.AppendContent(dst, ch.number, p, body, ch.conn.frameMax)

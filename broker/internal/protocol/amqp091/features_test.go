@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/amqp091/frame"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 func TestProtocolHeader(t *testing.T) {
@@ -91,6 +92,33 @@ func TestHandshakeRefusals(t *testing.T) {
 				t.Errorf("got %d %q, want %d %q", m.ReplyCode, m.ReplyText, x.code, x.text)
 			}
 		})
+	}
+}
+
+func TestGetOfALargeMessageGrowsItsBufferOnce(t *testing.T) {
+	const size = 1_000_000
+	b := start(t, defaults())
+	_, ch := b.client()
+	must(ch.QueueDeclare("q", false, false, false, false, nil))
+	check(t, ch.Confirm(false))
+	for _, frameMax := range []uint32{frame.MinMax, 128 << 10} {
+		must(ch.PublishWithDeferredConfirm("", "q", false, false, amqp.Publishing{Body: make([]byte, size)})).Wait()
+		p := b.dial()
+		p.write([]byte(frame.ProtocolHeader))
+		expect[*frame.ConnectionStart](p)
+		tune(p, 0, frameMax)
+		p.send(0, &frame.ConnectionOpen{VirtualHost: "/"})
+		expect[*frame.ConnectionOpenOk](p)
+		p.send(1, &frame.ChannelOpen{})
+		expect[*frame.ChannelOpenOk](p)
+		heap.Live() // it empties the pools of buffers
+		n := heap.Allocated(func() {
+			p.send(1, &frame.BasicGet{Queue: "q", NoAck: true})
+			expect[*frame.BasicGetOk](p)
+		})
+		if n > 2*size {
+			t.Errorf("a message of %d bytes has allocated %d in frames of %d", size, n, frameMax)
+		}
 	}
 }
 

@@ -3,7 +3,6 @@ package amqp10_test
 import (
 	"bytes"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -340,12 +339,11 @@ func TestLargeDeliveryGrowsItsBufferOnce(t *testing.T) {
 	p := b.open()
 	b.publish("/queues/q", strings.Repeat("x", size))
 	heap.Live() // it empties the pools of buffers
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	p.receiverWithCredit(1, "/queues/q", 1)
-	expect[*frame.Transfer](p)
-	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > 2*size {
+	n := heap.Allocated(func() {
+		p.receiverWithCredit(1, "/queues/q", 1)
+		expect[*frame.Transfer](p)
+	})
+	if n > 2*size {
 		t.Errorf("a message of %d bytes has allocated %d", size, n)
 	}
 }
