@@ -45,6 +45,7 @@ type shadow struct {
 	states   []map[string]int // by version, as far as the observer has come
 	reads    []document       // that are not compared yet
 	skipped  map[int]bool     // versions that the observer has missed; false once they have come
+	gap      [2]int           // the first version that force-new-cluster has left out, and the first after them
 	received int              // messages of the observer, with repetitions
 	raised   bool             // the observer has yet to pass the versions that force-new-cluster leaves out
 }
@@ -68,6 +69,9 @@ func (l *Ledger) Received() int {
 
 func (l *Ledger) noteLocked(u update, version int) {
 	s := &l.shadow
+	if s.gap[0] <= version && version < s.gap[1] {
+		l.fault("the persistent session has missed version %d of the shadow", version)
+	}
 	if other, ok := s.updates[version]; ok && other != u {
 		l.fault("an accepted update is lost: version %d of the shadow is both %v and %v", version, other, u)
 	}
@@ -248,7 +252,7 @@ func (s *shadow) passRaise(version int) {
 	if !s.raised || version-len(s.states) < 1_000_000 {
 		return
 	}
-	s.raised = false
+	s.raised, s.gap = false, [2]int{len(s.states), version}
 	for len(s.states) < version && s.updates[len(s.states)] == (update{}) {
 		s.states = append(s.states, s.states[len(s.states)-1])
 	}
