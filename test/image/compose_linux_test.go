@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/certs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // A service is the part of a Compose service that concerns its container.
@@ -27,16 +28,6 @@ type service struct {
 	Volumes     []string
 	Command     []string
 	Healthcheck struct{ Test []string }
-}
-
-func must[T any](value T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return value
-	}
 }
 
 // project writes the files of a Compose project, and returns its directory.
@@ -53,7 +44,7 @@ func project(t *testing.T, files map[string]string) string {
 // manualExample returns the files of an example in the manual: the blocks behind lines that end with `NAME`:.
 func manualExample(t *testing.T, page string) map[string]string {
 	files := make(map[string]string)
-	text := must(os.ReadFile("../../docs/migrate/" + page))(t)
+	text := must.Get(os.ReadFile("../../docs/migrate/" + page))
 	for _, m := range regexp.MustCompile("(?s)`([\\w.]+)`:\n\n```\\w*\n(.*?)```").FindAllSubmatch(text, -1) {
 		files[string(m[1])] = string(m[2])
 	}
@@ -64,7 +55,7 @@ func manualExample(t *testing.T, page string) map[string]string {
 func (i brokerImage) up(t *testing.T, dir string) *container {
 	t.Helper()
 	var file struct{ Services struct{ Broker service } }
-	if err := yaml.Unmarshal(must(os.ReadFile(filepath.Join(dir, "compose.yaml")))(t), &file); err != nil {
+	if err := yaml.Unmarshal(must.Get(os.ReadFile(filepath.Join(dir, "compose.yaml"))), &file); err != nil {
 		t.Fatal(err)
 	}
 	s, volumes := file.Services.Broker, i.volumes(t)
@@ -230,7 +221,7 @@ ssl_options.depth = 1
 		t.Errorf("the log lacks the line of the listener: %v", c.log)
 	}
 	url := "amqps://guest:guest@" + host + ":5671/"
-	must(amqp.DialTLS(url, &tls.Config{RootCAs: trusted, Certificates: []tls.Certificate{both}}))(t).Close() //nolint:errcheck // nothing was sent
+	must.Get(amqp.DialTLS(url, &tls.Config{RootCAs: trusted, Certificates: []tls.Certificate{both}})).Close() //nolint:errcheck // nothing was sent
 	if _, err := amqp.DialTLS(url, &tls.Config{RootCAs: trusted}); err == nil {
 		t.Error("a client without a certificate is admitted")
 	}

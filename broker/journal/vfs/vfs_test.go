@@ -11,6 +11,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // TestImplementationsAgree runs the same operations on each file system.
@@ -22,22 +23,22 @@ func TestImplementationsAgree(t *testing.T) {
 			if _, err := fs.Open(a); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("open of a missing file gives %v", err)
 			}
-			f := must(fs.Create(a))(t)
+			f := must.Get(fs.Create(a))
 			if _, err := fs.Create(a); !errors.Is(err, os.ErrExist) {
 				t.Errorf("a second create gives %v", err)
 			}
-			must(f.WriteAt([]byte("text"), 2))(t)
+			must.Get(f.WriteAt([]byte("text"), 2))
 			err := errors.Join(f.Preallocate(10), f.Sync(), fs.Rename(a, b), fs.SyncDir(dir), f.Close())
 			if err != nil {
 				t.Fatal(err)
 			}
-			g := must(fs.Open(b))(t)
+			g := must.Get(fs.Open(b))
 			buf := make([]byte, 12)
 			n, err := g.ReadAt(buf, 1)
-			if got := string(buf[:n]); got != "\x00text\x00\x00\x00\x00" || err == nil || must(g.Size())(t) != 10 {
+			if got := string(buf[:n]); got != "\x00text\x00\x00\x00\x00" || err == nil || must.Get(g.Size()) != 10 {
 				t.Errorf("read %q, %v", got, err)
 			}
-			if names := must(fs.List(dir))(t); fmt.Sprint(names) != "[b]" {
+			if names := must.Get(fs.List(dir)); fmt.Sprint(names) != "[b]" {
 				t.Errorf("the directory holds %v", names)
 			}
 			if err := errors.Join(g.Close(), fs.Remove(b)); err != nil {
@@ -50,37 +51,27 @@ func TestImplementationsAgree(t *testing.T) {
 	}
 }
 
-func must[T any](v T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return v
-	}
-}
-
 // TestPowerLoss looks at the states that many seeds give: synced data is always there, the rest sometimes, by sectors.
 func TestPowerLoss(t *testing.T) {
 	fs := vfstest.NewCrash()
-	f := must(fs.Create("d/f"))(t)
-	must(f.WriteAt([]byte("sure"), 0))(t)
+	f := must.Get(fs.Create("d/f"))
+	must.Get(f.WriteAt([]byte("sure"), 0))
 	if err := errors.Join(f.Sync(), fs.SyncDir("d")); err != nil {
 		t.Fatal(err)
 	}
 	late := make([]byte, 1024)
 	late[0], late[512] = 1, 1
-	must(f.WriteAt(late, 512))(t)
+	must.Get(f.WriteAt(late, 512))
 	if err := fs.Rename("d/f", "d/g"); err != nil {
 		t.Fatal(err)
 	}
 	seen := make(map[string]int)
 	for seed := range uint64(200) {
 		left := fs.PowerLoss(seed)
-		names := must(left.List("d"))(t)
+		names := must.Get(left.List("d"))
 		buf := make([]byte, 1536)
-		must(must(left.Open(filepath.Join("d", names[0])))(t).Size())(t)
-		if _, err := must(left.Open(filepath.Join("d", names[0])))(t).ReadAt(buf, 0); string(buf[:4]) != "sure" {
+		must.Get(must.Get(left.Open(filepath.Join("d", names[0]))).Size())
+		if _, err := must.Get(left.Open(filepath.Join("d", names[0]))).ReadAt(buf, 0); string(buf[:4]) != "sure" {
 			t.Fatalf("seed %d lost synced data: %q, %v", seed, buf[:4], err)
 		}
 		seen[fmt.Sprint(names, buf[512], buf[1024])]++
@@ -92,7 +83,7 @@ func TestPowerLoss(t *testing.T) {
 
 func TestFaultsCount(t *testing.T) {
 	fs := vfstest.NewFaulty(vfs.NewMemory())
-	f := must(fs.Create("f"))(t)
+	f := must.Get(fs.Create("f"))
 	fs.Inject(vfstest.Fault{Op: vfstest.OpWrite, After: 1, Times: 2, Err: syscall.EIO, Short: 3})
 	for i, want := range []error{nil, syscall.EIO, syscall.EIO, nil} {
 		n, err := f.WriteAt([]byte("text"), 0)
@@ -140,14 +131,14 @@ func TestBoundedFiles(t *testing.T) {
 	name := func(i, renamed int) string { return fmt.Sprint("f", i, "-", renamed) }
 	renamed := make([]int, files)
 	for i := range all {
-		all[i] = must(fs.Create(name(i, 0)))(t)
+		all[i] = must.Get(fs.Create(name(i, 0)))
 	}
 	for range 5000 {
 		i := r.IntN(files)
 		switch r.IntN(4) {
 		case 0:
 			content[i]++
-			must(all[i].WriteAt(content[i:i+1], 0))(t)
+			must.Get(all[i].WriteAt(content[i:i+1], 0))
 			if err := all[i].Sync(); err != nil {
 				t.Fatal(err)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // TestClusterWideKeys: config.ClusterWide names every setting that the handshake compares, so that the operator can refuse its change.
@@ -25,7 +26,7 @@ func TestClusterWideKeys(t *testing.T) {
 			t.Fatalf("Hello.%s is new: if members must agree in it, add its key to config.ClusterWide", field.Name)
 		}
 		changed, own, peer := config.Default(), wire.Hello{Address: "a:1", Instance: 1}, wire.Hello{Address: "b:1", Instance: 2}
-		check(t, agree(own, peer))
+		must.Succeed(t, agree(own, peer))
 		change(&changed, &peer)
 		keys, err := config.ClusterWide(config.Default(), changed), agree(own, peer)
 		if len(keys) != 1 || err == nil || !strings.Contains(err.Error(), keys[0]) {

@@ -16,14 +16,15 @@ import (
 	"time"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
 func copyFiles(t *testing.T, from, to string, names ...string) {
 	for _, name := range names {
 		data, err := os.ReadFile(filepath.Join(from, name))
-		check(t, err)
-		check(t, os.WriteFile(filepath.Join(to, name), data, 0o600))
+		must.Succeed(t, err)
+		must.Succeed(t, os.WriteFile(filepath.Join(to, name), data, 0o600))
 	}
 }
 
@@ -32,9 +33,9 @@ func reissue(t *testing.T, from string, change func(*x509.Certificate)) string {
 	dir, c := t.TempDir(), nodeTemplate()
 	copyFiles(t, from, dir, authorityFile)
 	authority, err := loadAuthority(from)
-	check(t, err)
+	must.Succeed(t, err)
 	change(c)
-	check(t, issue(c, authority, filepath.Join(dir, certificateFile), filepath.Join(dir, keyFile)))
+	must.Succeed(t, issue(c, authority, filepath.Join(dir, certificateFile), filepath.Join(dir, keyFile)))
 	return dir
 }
 
@@ -95,9 +96,9 @@ func TestOtherAddress(t *testing.T) {
 // converse sends bytes to a node, and waits until that closes the connection. Without a configuration it does not use TLS.
 func converse(t *testing.T, n *testNode, config *tls.Config, data []byte) {
 	c, err := net.Dial("tcp", n.address)
-	check(t, err)
-	defer func(raw net.Conn) { check(t, raw.Close()) }(c)
-	check(t, c.SetDeadline(time.Now().Add(testTimeout)))
+	must.Succeed(t, err)
+	defer func(raw net.Conn) { must.Succeed(t, raw.Close()) }(c)
+	must.Succeed(t, c.SetDeadline(time.Now().Add(testTimeout)))
 	if config != nil {
 		c = tls.Client(c, config)
 	}
@@ -112,7 +113,7 @@ func converse(t *testing.T, n *testNode, config *tls.Config, data []byte) {
 func TestBadInput(t *testing.T) {
 	dir := certificates(t)
 	config, err := (&credentials{dir: dir}).load()
-	check(t, err)
+	must.Succeed(t, err)
 	hello := func(version uint64) []byte {
 		return wire.Hello{MinVersion: version, MaxVersion: version + 1, Address: "127.0.0.1:1", Program: "9.9"}.Append(nil)
 	}
@@ -150,7 +151,7 @@ func neverConnect(ctx context.Context, _, _ string) (net.Conn, error) {
 func TestClientNeedsACertificate(t *testing.T) {
 	n := start(t, Options{Certificates: certificates(t)})
 	config, err := n.credentials.load()
-	check(t, err)
+	must.Succeed(t, err)
 	converse(t, n, &tls.Config{RootCAs: config.RootCAs, ServerName: certificateName}, wire.Hello{MinVersion: 1, MaxVersion: 1, Address: "127.0.0.1:1"}.Append(nil))
 	if n.find("127.0.0.1:1") != nil {
 		t.Error("the client was accepted")
@@ -164,17 +165,17 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	expectLog(t, a, "another authority")
 	copyFiles(t, good, changing, authorityFile, certificateFile, keyFile)
 	connect(t, a, b)
-	check(t, os.Remove(filepath.Join(changing, keyFile)))
+	must.Succeed(t, os.Remove(filepath.Join(changing, keyFile)))
 	connect(t, start(t, Options{Certificates: good}), b)
 	expectLog(t, b, "the previous certificates for peers stay in use")
 }
 
 func TestCreateCertificates(t *testing.T) {
 	first, second := filepath.Join(t.TempDir(), "new"), t.TempDir()
-	check(t, CreateCertificates(first))
+	must.Succeed(t, CreateCertificates(first))
 	for _, name := range []string{authorityKeyFile, keyFile} {
 		info, err := os.Stat(filepath.Join(first, name))
-		if check(t, err); info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
+		if must.Succeed(t, err); info.Mode().Perm() != 0o600 && runtime.GOOS != "windows" {
 			t.Errorf("%s has mode %v", name, info.Mode())
 		}
 	}
@@ -189,6 +190,6 @@ func TestCreateCertificates(t *testing.T) {
 		t.Errorf("start without a certificate: %v", err)
 	}
 	testfile.Write(t, filepath.Join(second, authorityKeyFile), "\ufeff"+string(testfile.Read(t, filepath.Join(first, authorityKeyFile))))
-	check(t, CreateCertificates(second))
+	must.Succeed(t, CreateCertificates(second))
 	connect(t, start(t, Options{Certificates: first}), start(t, Options{Certificates: second}))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/transport/wire"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // A pipeNetwork connects nodes in memory, for tests with a fake clock.
@@ -140,7 +141,7 @@ func TestCloseDoesNotWaitForAPing(t *testing.T) {
 		connect(t, a, b)
 		elapse(pingInterval / 2)
 		began := time.Now()
-		check(t, a.Close())
+		must.Succeed(t, a.Close())
 		if took := time.Since(began); took > 0 {
 			t.Errorf("closing an idle connection took %v", took)
 		}
@@ -177,7 +178,7 @@ func TestLossIsImmediateAndReturnIsQuick(t *testing.T) {
 		b, _ := n.start("b:1")
 		connect(t, b, a)
 		elapse(stableTime)
-		check(t, b.Close())
+		must.Succeed(t, b.Close())
 		if synctest.Wait(); len(a.losses) != 1 {
 			t.Error("the loss was not reported at once")
 		}
@@ -197,7 +198,7 @@ func TestRestartedPeerReplacesItsConnection(t *testing.T) {
 		b, host := n.start("b:1")
 		connect(t, a, b)
 		host.muted.Store(true)
-		check(t, b.Close())
+		must.Succeed(t, b.Close())
 		b, _ = n.start("b:1")
 		b.open(a.address, nil)
 		synctest.Wait()
@@ -246,7 +247,7 @@ func TestHandshakesAreBounded(t *testing.T) {
 		const silent = maxHandshakes + 10
 		for range silent {
 			_, err := a.dial(t.Context(), "tcp", b.address)
-			check(t, err)
+			must.Succeed(t, err)
 		}
 		if synctest.Wait(); n.open.Load() != silent+maxHandshakes {
 			t.Errorf("%d connections wait", n.open.Load()-silent)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/replication"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/syncs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 func TestSlowLookup(t *testing.T) {
@@ -36,10 +37,10 @@ func TestSlowLookup(t *testing.T) {
 		}
 		b := startAt("192.0.2.1")
 		expectAfter(slow+time.Second, "the first lookup")
-		check(t, b.Close())
+		must.Succeed(t, b.Close())
 		b = startAt("192.0.2.1")
 		expectAfter(time.Second, "a restart at the known address")
-		check(t, b.Close())
+		must.Succeed(t, b.Close())
 		startAt("192.0.2.2")
 		expectAfter(slow+time.Second, "a restart at another address")
 	})

@@ -20,17 +20,11 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/pool"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
 	"github.com/turnstone-mq/turnstone/internal/testkit/goroutines"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 	"github.com/turnstone-mq/turnstone/internal/testkit/poll"
 )
 
 const testTimeout = 20 * time.Second
-
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // patience polls: real sockets do not work with synctest.
 var patience = poll.Within(testTimeout).Every(time.Millisecond)
@@ -47,7 +41,7 @@ func next[T any](t testing.TB, c <-chan T) (v T) {
 
 func certificates(t testing.TB) string {
 	dir := t.TempDir()
-	check(t, CreateCertificates(dir))
+	must.Succeed(t, CreateCertificates(dir))
 	return dir
 }
 
@@ -80,7 +74,7 @@ type testNode struct {
 
 func listen(t testing.TB, address string) net.Listener {
 	l, err := net.Listen("tcp", address)
-	check(t, err)
+	must.Succeed(t, err)
 	return l
 }
 
@@ -105,8 +99,8 @@ func startResolving(t testing.TB, o Options, dial dialer, lookup lookup) *testNo
 	o.Logger = slog.New(slog.NewTextHandler(&n.log, nil))
 	var err error
 	n.Transport, err = newTransport(o, dial, lookup)
-	check(t, err)
-	t.Cleanup(func() { check(t, n.Close()) })
+	must.Succeed(t, err)
+	t.Cleanup(func() { must.Succeed(t, n.Close()) })
 	n.stop = n.Listen(func(m replication.Message) {
 		if p := m.PeerMessage; p != nil && p.IsBorrowed() {
 			p.Data = slices.Clip(bytes.Clone(p.Data))
@@ -160,8 +154,8 @@ func TestOrderInBothDirections(t *testing.T) {
 	if l := a.State(b.address); l.Version != "1.2.3" || l.Err != nil || l.Frames < count || l.Writes == 0 || l.BytesSent == 0 || l.BytesReceived == 0 {
 		t.Errorf("link: %+v", l)
 	}
-	check(t, a.Close())
-	check(t, b.Close())
+	must.Succeed(t, a.Close())
+	must.Succeed(t, b.Close())
 	a.Send(b.address, peerMessage(replication.Requests, nil))
 	wait()
 }
@@ -169,7 +163,7 @@ func TestOrderInBothDirections(t *testing.T) {
 func TestRestart(t *testing.T) {
 	a, b := pair(t)
 	for range 3 {
-		check(t, b.Close())
+		must.Succeed(t, b.Close())
 		if got := next(t, a.losses); got != b.address {
 			t.Fatalf("%s is lost, want %s", got, b.address)
 		}

@@ -2,7 +2,6 @@ package pattern
 
 import (
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -11,11 +10,9 @@ import (
 
 func TestLargeProgramsAreNotCompiled(t *testing.T) {
 	for _, text := range []string{"(?:" + strings.Repeat("a", 3000) + "){1000}", strings.Repeat("(.?)", 1000), "(?:(?:" + strings.Repeat("ab", 50) + "){30}){30}"} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		_, err := Compile(text)
-		runtime.ReadMemStats(&after)
-		if spent := after.TotalAlloc - before.TotalAlloc; err == nil || spent > maxSize {
+		var err error
+		spent := heap.Allocated(func() { _, err = Compile(text) })
+		if err == nil || spent > maxSize {
 			t.Errorf("%.30s: error %v after %d bytes", text, err, spent)
 		}
 		if _, err := CompileExpanded(text); err == nil || Check(text) == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs/vfstest"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
@@ -129,19 +130,19 @@ func TestTornReleaseKeepsCarriedRecords(t *testing.T) {
 	j := open(t, vfs.OS, dir, 1<<20)
 	for group := range uint32(groups) {
 		_, err := try(j, journal.Record{Type: journal.HardState, Group: group, Term: 7, Data: []byte{1}})
-		must(t, err)
+		must.Succeed(t, err)
 	}
-	must(t, j.Seal(1))
+	must.Succeed(t, j.Seal(1))
 	rolled := crashed(t, dir)
 	closed(t, j)
 	edit(t, segmentFile(rolled, 2), func(b []byte) { clear(b[headerBytes:]) })
 
 	torn := crashed(t, rolled)
 	j = open(t, vfs.OS, rolled, 1<<20)
-	must(t, j.Release(1))
+	must.Succeed(t, j.Release(1))
 	closed(t, j)
 	release, err := os.ReadFile(segmentFile(rolled, 2))
-	must(t, err)
+	must.Succeed(t, err)
 	edit(t, segmentFile(torn, 2), func(b []byte) { copy(b, release[:512]) })
 
 	for start := range 2 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/journal"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
+	"github.com/turnstone-mq/turnstone/internal/testkit/must"
 )
 
 // The sizes of the format's parts.
@@ -41,32 +42,25 @@ func reusing(t *testing.T, dir string, at uint32) *journal.Journal {
 	t.Helper()
 	j := open(t, vfs.OS, dir, 1<<20)
 	add(t, j, 1, imitatedCommit(3, at))
-	must(t, j.Seal(1))
-	must(t, j.Release(1))
-	must(t, j.Seal(2))
+	must.Succeed(t, j.Seal(1))
+	must.Succeed(t, j.Release(1))
+	must.Succeed(t, j.Seal(2))
 	return j
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // crashed returns a copy of a directory.
 func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
-	must(t, os.CopyFS(to, os.DirFS(dir)))
+	must.Succeed(t, os.CopyFS(to, os.DirFS(dir)))
 	return to
 }
 
 func checkIntact(t *testing.T, dir string) {
 	t.Helper()
 	survey, err := journal.NewSurvey(vfs.OS, dir, func(int, int) {})
-	must(t, err)
-	must(t, survey.Close())
+	must.Succeed(t, err)
+	must.Succeed(t, survey.Close())
 	if len(survey.Faults) > 0 {
 		t.Errorf("the survey finds %v", survey.Faults)
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"reflect"
-	"runtime"
 	"slices"
 	"testing"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/cluster/slot"
 	"github.com/turnstone-mq/turnstone/broker/internal/platform/codec"
 	"github.com/turnstone-mq/turnstone/broker/internal/storage/raftgroup"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 const testLimit = 16 << 20
@@ -286,11 +286,9 @@ func TestMalformedInput(t *testing.T) {
 
 func TestMemoryGrowsAsBytesArrive(t *testing.T) {
 	d := NewDecoder(bytes.NewReader(frame(header{kind: frameBody, rest: 1 << 30}, 1)), MaxMessage(1<<30))
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	_, err := d.Next()
-	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, io.EOF) || n > 2*maxAhead {
+	var err error
+	n := heap.Allocated(func() { _, err = d.Next() })
+	if !errors.Is(err, io.EOF) || n > 2*maxAhead {
 		t.Errorf("%d bytes were allocated before %v", n, err)
 	}
 }

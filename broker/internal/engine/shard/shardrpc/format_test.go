@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 	"reflect"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/engine/record"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/message"
 	"github.com/turnstone-mq/turnstone/broker/internal/model/queue"
+	"github.com/turnstone-mq/turnstone/internal/testkit/heap"
 )
 
 // unsent are the fields that the format lacks on purpose.
@@ -278,11 +278,7 @@ func TestNonsenseIsMalformed(t *testing.T) {
 
 // expectFrugal fails if a function allocates much more than an input of a size can describe.
 func expectFrugal(t *testing.T, size int, fn func()) {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	fn()
-	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > uint64(1<<20+512*size) {
+	if n := heap.Allocated(fn); n > uint64(1<<20+512*size) {
 		t.Fatalf("%d bytes of input have allocated %d", size, n)
 	}
 }
