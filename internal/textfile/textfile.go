@@ -1,5 +1,5 @@
 // Package textfile decodes hand-edited text files: with a byte-order mark, in UTF-16 as PowerShell's ">" writes it, cut off, or
-// with comments in JSON. The result is that of a clean file, or an error that names the line and the remedy.
+// with comments in JSON. Such a file gives the same text as a clean file, or an error that names the line and the remedy.
 package textfile
 
 import (
