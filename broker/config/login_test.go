@@ -73,8 +73,8 @@ func TestWebServicesAreValidated(t *testing.T) {
 }
 
 func TestManualHasValidLoginSources(t *testing.T) {
-	for _, name := range []string{"login-sources.md", "login-services.md"} {
-		expectValidExamples(t, "../../docs/operate/"+name)
+	for _, name := range []string{"login-sources.md", "jwt.md"} {
+		expectValidExamples(t, "../../docs/security/"+name)
 	}
 }
 

@@ -2,7 +2,7 @@
 // exchanges, bindings, shovels and upstreams, as "rabbitmqctl export_definitions" and the management API of RabbitMQ 3 and 4 write them.
 //
 // It is a pure conversion to and from objects. Items that cannot be imported are reported with the reason, never left out
-// silently. docs/migrate/definitions.md has the table.
+// silently. docs/reference/definitions.md has the table.
 package definitions
 
 import (

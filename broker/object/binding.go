@@ -1,6 +1,6 @@
 package object
 
-// The arguments by which a binding of any exchange selects and changes messages. docs/operate/filters.md describes them.
+// The arguments by which a binding of any exchange selects and changes messages. docs/messaging/filters.md describes them.
 const (
 	// FilterSelector is a JMS selector, as in Qpid.
 	FilterSelector = "x-filter-jms-selector"

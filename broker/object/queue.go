@@ -1,6 +1,6 @@
 package object
 
-// The arguments of queues whose messages are units of work. Durations are in milliseconds. docs/operate/work-queues.md describes them.
+// The arguments of queues whose messages are units of work. Durations are in milliseconds. docs/messaging/queues.md describes them.
 const (
 	// LockDuration is how long a consumer has a message before it returns to the queue, unless its lock is renewed.
 	LockDuration = "x-lock-duration"

@@ -1,5 +1,5 @@
 // Package audit writes the audit log: JSON lines about logins, refusals, administrative changes and the topology that clients change.
-// Package server opens the Log, and the front ends and package management record through an Actor. docs/operate/audit.md has the format.
+// Package server opens the Log, and the front ends and package management record through an Actor. docs/security/audit.md has the format.
 //
 // A caller only appends to a buffer, and never waits for the output. Each category has its own buffer, writer and files, so the records
 // that strangers can cause displace no change there; only standard output is shared. A record that finds no room is counted, and its

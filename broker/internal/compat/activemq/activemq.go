@@ -1,5 +1,5 @@
 // Package activemq reads the activemq.xml of ActiveMQ Classic or the broker.xml of Artemis with their files of users, and converts them
-// to the configuration and the objects of this broker. The command "import activemq" calls it. docs/migrate/activemq-import.md has the
+// to the configuration and the objects of this broker. The command "import activemq" calls it. docs/migrate/activemq.md has the
 // tables.
 //
 // Two rules hold throughout. Every element and attribute that the conversion has not asked for is reported. A restriction that has no

@@ -1,5 +1,5 @@
 // Package rule compiles the filter and the action in the arguments of a binding, and applies them to the Fields of a message
-// (docs/operate/filters.md). The catalogue checks rules, the router evaluates their filters, and publishers run their actions.
+// (docs/messaging/filters.md). The catalogue checks rules, the router evaluates their filters, and publishers run their actions.
 package rule
 
 import (

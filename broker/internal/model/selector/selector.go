@@ -1,6 +1,6 @@
 // Package selector holds message selectors: conditions over the headers and properties of a message, in the subset of SQL-92
-// that JMS 2.0 §3.8.1 defines (docs/protocols/selectors.md). A second grammar, for the SQL filters and actions of bindings
-// (docs/operate/filters.md), shares the lexer, the parser and the logic; sql.go has what differs.
+// that JMS 2.0 §3.8.1 defines (docs/messaging/filters.md). A second grammar, for the SQL filters and actions of bindings
+// (docs/messaging/filters.md), shares the lexer, the parser and the logic; sql.go has what differs.
 //
 // A selector is compiled once, within limits, and then evaluated for many messages. It knows no message: the caller passes
 // Properties, which return the values of names. Values that cannot be compared or computed are unknown, and unknown does not

@@ -9,7 +9,7 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/mapping"
 )
 
-// The descriptors of filters with a message selector, as registered for AMQP: docs/protocols/selectors.md.
+// The descriptors of filters with a message selector, as registered for AMQP: docs/messaging/filters.md.
 const (
 	selectorCode   = 0x0000468c00000004
 	selectorSymbol = "apache.org:selector-filter:string"

@@ -1,6 +1,6 @@
 // Package servicebus translates between the dialect of Azure Service Bus and the hub: addresses, tokens, messages, outcomes and the
 // requests to $management. Package amqp10 has the links, and calls it on the connection's reader unless a comment says otherwise.
-// Package namespace has the entities. docs/protocols/service-bus.md describes the dialect.
+// Package namespace has the entities. docs/migrate/service-bus.md describes the dialect.
 package servicebus
 
 import (
