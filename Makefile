@@ -103,8 +103,8 @@ bench: ## Throughput and CPU per message, beside mosquitto and rabbitmq-server
 	hack/bench
 
 .PHONY: bench-manual
-bench-manual: ## One run of the benchmark, which writes its tables in docs/reference/benchmarks.md
-	hack/bench -json .build/bench.json -manual docs/reference/benchmarks.md
+bench-manual: ## One run of the benchmark, which writes docs/reference/benchmarks.md and the README's figures
+	hack/bench -rounds 5 -json .build/bench.json -manual .
 
 .PHONY: bench-compare
 bench-compare: ## Report every figure that is more than 5 % worse than at the commit BASE
@@ -115,8 +115,8 @@ bench-targets: ## Check the targets for clusters and durable messages, beside Ra
 	hack/bench-compare cd1b7cc -targets -tolerance 0 -only . -modes standalone,one,three -peers turnstone,disk,rabbitmq -rounds 120 -length 2s -warm-up 1s
 
 .PHONY: bench-operator
-bench-operator: ## The operator over many objects and brokers; writes its section of docs/reference/benchmarks.md
-	hack/bench-operator -markdown docs/reference/benchmarks.md
+bench-operator: ## The operator over many objects and brokers
+	hack/bench-operator
 
 ##@ Run
 .PHONY: up

@@ -195,9 +195,10 @@ step_manifests() { ## the chart, the alerts and the other manifests
 step_web-page() { ## the types of the web page, and that the embedded files match its sources
   hack/ui check
 }
-step_docs() { ## the links of the manual and to it, and the build of its site
+step_docs() { ## the links and the size of the manual, the build of its site, and its search
   in_product -count=1 ./hack/links
   hack/docs
+  node --test hack/site/search.test.mjs
 }
 
 # The broker in one process

@@ -1,4 +1,5 @@
-// Package links_test checks the links in the repository's Markdown files, and the references to the manual in its other files.
+// Package links_test checks the links in the repository's Markdown files, the references to the manual in its other files, and the
+// manual's size.
 package links_test
 
 import (
@@ -20,6 +21,8 @@ import (
 const (
 	root    = "../.."
 	summary = "docs/SUMMARY.md"
+	// development is the folder of the second book, which has a summary of its own.
+	development = "docs/development/"
 	// published is the start of a link to one of the repository's files on GitHub.
 	published = "https://github.com/turnstone-mq/turnstone/blob/main/"
 )
@@ -144,12 +147,15 @@ func (r repository) broken() (faults []string, checked int) {
 	return faults, checked
 }
 
-// unlisted returns the manual's pages that the summary lacks, in order.
+// unlisted returns the manual's pages that the summaries lack, in order.
 func (r repository) unlisted() []string {
-	listed := map[string]bool{summary: true}
-	for _, l := range r.links(summary) {
-		name, _ := l.destination()
-		listed[name] = true
+	listed := make(map[string]bool)
+	for _, file := range []string{summary, development + "SUMMARY.md"} {
+		listed[file] = true
+		for _, l := range r.links(file) {
+			name, _ := l.destination()
+			listed[name] = true
+		}
 	}
 	var pages []string
 	for name := range r {
@@ -174,7 +180,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 // mdBook leaves a page out of the site unless the summary lists it.
 func TestSummaryListsEveryPage(t *testing.T) {
 	for _, page := range load(t).unlisted() {
-		t.Errorf("%s is not in %s", page, summary)
+		t.Errorf("%s is not in the SUMMARY.md of its book", page)
 	}
 }
 

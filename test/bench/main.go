@@ -69,7 +69,7 @@ func main() {
 	flag.StringVar(&o.floor, "serve-floor", "", "be the peer floor at this address, and measure nothing")
 	flag.StringVar(&o.markdown, "markdown", "", "file to write the table to")
 	flag.StringVar(&o.json, "json", "", "file to write every figure of every round to")
-	flag.StringVar(&o.manual, "manual", "", "page of the manual whose tables to replace; only the peers that they show are measured")
+	flag.StringVar(&o.manual, "manual", "", "root of the repository: measure what the manual shows, and write its page of benchmarks and the README's figures")
 	flag.StringVar(&o.from, "from", "", "with -manual: take the figures from this file of -json, and measure nothing")
 	flag.StringVar(&o.profile, "profile", "", "directory to write CPU profiles of Turnstone to, one for each work (needs perf), or for each node of a cluster (for go tool pprof)")
 	flag.IntVar(&o.rounds, "rounds", 3, "rounds")
@@ -116,8 +116,8 @@ func run(ctx context.Context, o options) error {
 		return fmt.Errorf("-only: %w", err)
 	}
 	switch {
-	case o.manual != "" && (o.growth || o.targets && !o.activeMQ || o.only != "" || o.address != "" || o.peers != allPeers || o.modes != allModes):
-		return errors.New("-manual needs all works and peers of one run: leave out -growth, -targets, -only, -address, -peers and -modes")
+	case o.manual != "" && (o.growth || o.targets || o.activeMQ || o.only != "" || o.address != "" || o.peers != allPeers || o.modes != allModes):
+		return errors.New("-manual chooses its own works and peers: leave out -growth, -targets, -activemq, -only, -address, -peers and -modes")
 	case o.targets && (o.growth || o.address != "" || o.tolerance > 0):
 		return errors.New("-targets chooses its own peers and rounds: leave out -growth, -address and -tolerance")
 	case o.fleet && (o.growth || o.address != "" || o.manual != ""):
@@ -143,6 +143,10 @@ func run(ctx context.Context, o options) error {
 		if o.peers == allPeers { // or the others would be installed
 			o.peers = "turnstone,activemq,rabbitmq"
 		}
+	}
+	if o.manual != "" {
+		all = slices.DeleteFunc(all, func(w work) bool { return peersInManual(w.name) == nil })
+		o.peers = "turnstone,rabbitmq,mosquitto,nats"
 	}
 	chosen := slices.DeleteFunc(all, func(w work) bool { return !only.MatchString(w.name) })
 	if o.list {
@@ -187,15 +191,15 @@ func run(ctx context.Context, o options) error {
 	return err
 }
 
-func writeManualFrom(jsonFile, page string) error {
-	if page == "" {
+func writeManualFrom(jsonFile, root string) error {
+	if root == "" {
 		return errors.New("-from needs -manual")
 	}
 	r, err := readResults(jsonFile)
 	if err != nil {
 		return err
 	}
-	return r.writeManual(page)
+	return r.writeManual(root)
 }
 
 // bench is one run of the program.
@@ -250,7 +254,7 @@ func (b *bench) beside(works []work) error {
 				continue
 			}
 			peers := slices.DeleteFunc(b.contenders(w), func(p contender) bool {
-				return b.manual != "" && !inManual(w.name, p.name) || b.targets && !b.results.neededForTargets(w.name, p.name)
+				return b.manual != "" && !slices.Contains(peersInManual(w.name), p.name) || b.targets && !b.results.neededForTargets(w.name, p.name)
 			})
 			if round%2 == 1 {
 				slices.Reverse(peers)

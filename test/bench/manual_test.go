@@ -1,109 +1,99 @@
 package main
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
-// copyOfManual returns the path and the text of a copy of the page of benchmarks.
-func copyOfManual(t *testing.T) (file, text string) {
+// copyOfManual returns the root of a repository that has only the files that -manual writes.
+func copyOfManual(t *testing.T) string {
 	t.Helper()
-	content := testfile.Read(t, "../../docs/reference/benchmarks.md")
-	file = filepath.Join(t.TempDir(), "benchmarks.md")
-	if err := os.WriteFile(file, content, 0o644); err != nil {
+	root := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(root, filepath.Dir(manualPage)), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	return file, string(content)
+	for _, name := range []string{manualPage, readme} {
+		if err := os.WriteFile(filepath.Join(root, name), testfile.Read(t, "../../"+name), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root
 }
 
-func resultsOfAllWorks() *results {
+func resultsForManual() *results {
 	r := newResults()
 	r.Machine, r.Date = "two cores", "2027-01-02"
 	for _, w := range works(scale{}) {
-		for _, messages := range []float64{30_000, 10_000, 20_000} {
-			r.add(w, ours, figures{rate: messages, cpu: 2})
-			r.add(w, "rabbitmq", figures{rate: 5000, cpu: 50})
-			r.add(w, threeNodes.of(ours), figures{rate: messages / 2})
+		for _, peer := range peersInManual(w.name) {
+			for _, messages := range []float64{30_000, 10_000, 20_000} {
+				if peer == "rabbitmq" {
+					messages /= 4
+				}
+				r.add(w, peer, figures{rate: messages, cpu: 2, p50: 0.5, p99: 12, peak: 100})
+			}
 		}
 	}
 	return r
 }
 
-func TestManualGetsTheTablesOfARun(t *testing.T) {
-	file, _ := copyOfManual(t)
+func TestManualGetsTheFiguresOfARun(t *testing.T) {
+	root := copyOfManual(t)
 	stored := filepath.Join(t.TempDir(), "run.json")
-	if err := resultsOfAllWorks().writeJSON(stored); err != nil {
+	if err := resultsForManual().writeJSON(stored); err != nil {
 		t.Fatal(err)
 	}
-	if err := run(t.Context(), options{peers: allPeers, modes: allModes, from: stored, manual: file}); err != nil {
+	if err := run(t.Context(), options{peers: allPeers, modes: allModes, from: stored, manual: root}); err != nil {
 		t.Fatal(err)
 	}
-	page := testfile.Read(t, file)
-	for _, want := range []string{
-		"\nMeasured on 2027-01-02 in 3 rounds, on two cores.\n",
-		"\n| amqp-durable-256B | 20,000 | 4.00 (2.00 to 6.00) | 2.00 | 1/25.0 |",
-		"\n| amqp10-durable-64B | CPU s per million | 2.00 | 50.0 | 1/25.0 (1/25.0 to 1/25.0) |\n",
-		"\n| mqtt-qos1-64B | messages/s | 20,000 |  |  | 10,000 | 0.50 (0.50 to 0.50) |\n",
-		"\n## Reproducing the figures\n",
+	for name, wanted := range map[string][]string{
+		manualPage: {
+			"\nMeasured on 2027-01-02 in 3 rounds, on two cores.\n",
+			"\n| Turnstone, three nodes | 20,000 | 10,000–30,000 | 2.00 | 0.50 | 12.0 | 100 |\n",
+			"\n| RabbitMQ | 5,000 | 2,500–7,500 | 2.00 | 0.50 | 12.0 | 100 |\n",
+		},
+		readme: {"# Turnstone\n", "| 20,000 | RabbitMQ: 5,000 |\n" + readmeEnds, "\n## Limits\n"},
 	} {
-		if !strings.Contains(string(page), want) {
-			t.Errorf("the page lacks %q", want)
-		}
-	}
-}
-
-func TestRunBesideActiveMQChangesOnlyItsOwnTables(t *testing.T) {
-	file, before := copyOfManual(t)
-	r, stored := newResults(), filepath.Join(t.TempDir(), "run.json")
-	for _, w := range activeMQWorks(scale{}) {
-		r.add(w, ours, figures{cpu: 30})
-		r.add(w, activeMQPeer, figures{cpu: 100})
-	}
-	if err := errors.Join(r.writeJSON(stored), writeManualFrom(stored, file)); err != nil {
-		t.Fatal(err)
-	}
-	page := testfile.Read(t, file)
-	begins, _ := sectionMarks("activemq")
-	others, _, _ := strings.Cut(before, begins)
-	for _, want := range []string{others, "| activemq | ≤ 0.2 | **0.300** |", "\n| openwire-tx-256B | CPU s per million | 30.0 | 100 | 1/3.33 |\n"} {
-		if !strings.Contains(string(page), want) {
-			t.Errorf("the page lacks %.80q", want)
+		text := string(testfile.Read(t, filepath.Join(root, name)))
+		for _, want := range wanted {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s lacks %q", name, want)
+			}
 		}
 	}
 }
 
 func TestManualRefusesAnIncompleteRun(t *testing.T) {
-	for want, damage := range map[string]func(*results){
-		"mqtt-qos0-64B was not measured":      func(r *results) { r.Works = r.Works[1:] },
-		"mqtt-qos0-64B failed with mosquitto": func(r *results) { r.Works[0].Peers["mosquitto"] = []figures{nil, nil} },
+	for want, damage := range map[string]func(peers map[string][]figures){
+		"mqtt-qos0-64B was not measured with nats": func(peers map[string][]figures) { delete(peers, "nats") },
+		"mqtt-qos0-64B failed with mosquitto":      func(peers map[string][]figures) { peers["mosquitto"] = []figures{nil, nil} },
 	} {
-		file, before := copyOfManual(t)
-		r := resultsOfAllWorks()
-		damage(r)
-		if err := r.writeManual(file); err == nil || !strings.Contains(err.Error(), want) {
+		root := copyOfManual(t)
+		r := resultsForManual()
+		damage(r.byName["mqtt-qos0-64B"].Peers)
+		if err := r.writeManual(root); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
-		if after, err := os.ReadFile(file); err != nil || string(after) != before {
-			t.Errorf("%s: the page changed: %v", want, err)
+		if !slices.Equal(testfile.Read(t, filepath.Join(root, manualPage)), testfile.Read(t, "../../"+manualPage)) {
+			t.Errorf("%s: the page changed", want)
 		}
 	}
 }
 
-func TestManualShowsEveryWork(t *testing.T) {
-	for _, w := range works(scale{}) {
-		if !inManual(w.name, ours) && !w.links && !w.rules { // links and rules have runs and tables of their own
-			t.Errorf("no table has %s", w.name)
+func TestManualShowsEveryWorkThatItMeasures(t *testing.T) {
+	for _, w := range manualWorks {
+		if !strings.Contains(manualTemplates, `"`+w.name+`"`) {
+			t.Errorf("manual.tmpl lacks %s", w.name)
 		}
 	}
 }
 
 func TestManualRefusesARunWithoutSomePeers(t *testing.T) {
-	if err := run(t.Context(), options{peers: ours, manual: "page.md"}); err == nil || !strings.Contains(err.Error(), "-peers") {
+	if err := run(t.Context(), options{peers: ours, manual: "."}); err == nil || !strings.Contains(err.Error(), "-peers") {
 		t.Errorf("the error is %v, want one that names -peers", err)
 	}
 }

@@ -210,3 +210,15 @@ func readResults(file string) (*results, error) {
 	}
 	return r, nil
 }
+
+// markdownTable aligns the given number of columns to the left, and the others to the right. The first row is the heading.
+func markdownTable(left int, rows [][]string) string {
+	var text strings.Builder
+	for i, row := range rows {
+		fmt.Fprintf(&text, "| %s |\n", strings.Join(row, " | "))
+		if i == 0 {
+			fmt.Fprintf(&text, "|%s%s\n", strings.Repeat("---|", left), strings.Repeat("---:|", len(row)-left))
+		}
+	}
+	return text.String()
+}

@@ -82,7 +82,7 @@ var _ = Describe("The documents", func() {
 	})
 
 	It("upgrade the definitions that Helm installed", func(ctx SpecContext) {
-		commands := regexp.MustCompile(`(?m)^    kubectl (apply .*config/crd/bases)$`).FindStringSubmatch(readFile("../../docs/kubernetes/install.md"))
+		commands := regexp.MustCompile(`(?m)^    kubectl (apply .*config/crd/bases)$`).FindStringSubmatch(readFile("../../docs/operate/upgrade.md"))
 		Expect(commands).To(HaveLen(2))
 		crd := &unstructured.Unstructured{}
 		crd.SetAPIVersion("apiextensions.k8s.io/v1")

@@ -31,7 +31,6 @@ import (
 
 // bench is a Kubernetes without nodes, brokers, and an operator that can be started and ended.
 type bench struct {
-	*report
 	options options
 	dir     string
 	env     *envtest.Environment
@@ -41,12 +40,12 @@ type bench struct {
 	brokers []*broker
 }
 
-func newBench(ctx context.Context, o options, r *report) (*bench, error) {
+func newBench(ctx context.Context, o options) (*bench, error) {
 	dir, err := os.MkdirTemp("", "turnstone-bench-operator-")
 	if err != nil {
 		return nil, err
 	}
-	b := &bench{report: r, options: o, dir: dir, env: &envtest.Environment{CRDDirectoryPaths: []string{"config/crd/bases"}, ErrorIfCRDPathMissing: true}}
+	b := &bench{options: o, dir: dir, env: &envtest.Environment{CRDDirectoryPaths: []string{"config/crd/bases"}, ErrorIfCRDPathMissing: true}}
 	if b.config, err = b.env.Start(); err != nil {
 		b.close()
 		return nil, fmt.Errorf("start etcd and kube-apiserver: %w", err)

@@ -102,18 +102,18 @@ func create(ctx context.Context, b *bench, o options) error {
 	cpu = op.cpu() - cpu
 	_, peak := op.memory()
 	made := fmt.Sprintf("%d Queues, %d Exchanges and %d Bindings created at once", o.queues, o.exchanges, o.bindings)
-	b.add("120 s", seconds(last.Sub(begin)), "%s: all Ready (creating them took %s of it)", made, seconds(created))
-	b.add("2 s", seconds(first.Sub(begin)), "the first of them Ready")
-	b.add("60 s", seconds(watched.longestWait()), "the longest time from the creation of one until it is Ready")
-	b.add("1", fmt.Sprint(writes), "writes of a status at most")
-	b.add("400", fmt.Sprint(calls), "calls to the broker (%s)", which)
+	printFigure("120 s", seconds(last.Sub(begin)), "%s: all Ready (creating them took %s of it)", made, seconds(created))
+	printFigure("2 s", seconds(first.Sub(begin)), "the first of them Ready")
+	printFigure("60 s", seconds(watched.longestWait()), "the longest time from the creation of one until it is Ready")
+	printFigure("1", fmt.Sprint(writes), "writes of a status at most")
+	printFigure("400", fmt.Sprint(calls), "calls to the broker (%s)", which)
 	operator := 0
 	for m, n := range after {
 		operator += n - before[m]
 	}
-	b.add("3", fmt.Sprintf("%.2f", 1+float64(operator)/float64(len(all))), "calls of the Kubernetes API per object, that which creates it included")
-	b.add("", fmt.Sprintf("%.1f s", cpu), "CPU of the operator for them")
-	b.add("", fmt.Sprintf("%.0f MB", peak), "memory of the operator at most")
+	printFigure("3", fmt.Sprintf("%.2f", 1+float64(operator)/float64(len(all))), "calls of the Kubernetes API per object, that which creates it included")
+	printFigure("", fmt.Sprintf("%.1f s", cpu), "CPU of the operator for them")
+	printFigure("", fmt.Sprintf("%.0f MB", peak), "memory of the operator at most")
 	if err := idle(ctx, b, op); err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func idle(ctx context.Context, b *bench, op *operator) error {
 	for _, method := range []string{"POST", "PUT", "PATCH", "DELETE"} {
 		writes += after[method] - before[method]
 	}
-	b.add("0", fmt.Sprint(writes), "writes in the minute afterwards")
+	printFigure("0", fmt.Sprint(writes), "writes in the minute afterwards")
 	return err
 }
 
@@ -191,7 +191,7 @@ func drift(ctx context.Context, b *bench, p *broker, ns string, o options) error
 		took = append(took, time.Since(begin))
 	}
 	slices.Sort(took)
-	b.add("1 s", seconds(took[times/2]), "a queue deleted in the broker is back with its bindings, median of %d (slowest %s)", times, seconds(took[times-1]))
+	printFigure("1 s", seconds(took[times/2]), "a queue deleted in the broker is back with its bindings, median of %d (slowest %s)", times, seconds(took[times-1]))
 	return nil
 }
 

@@ -23,10 +23,10 @@ import (
 )
 
 type options struct {
-	only, operator, broker, markdown, profile string
-	queues, exchanges, bindings, objects      int
-	brokers                                   int
-	list                                      bool
+	only, operator, broker, profile      string
+	queues, exchanges, bindings, objects int
+	brokers                              int
+	list                                 bool
 }
 
 // work is one thing that is measured, on a bench of its own.
@@ -46,7 +46,6 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "works, as a regular expression; all when empty")
 	flag.StringVar(&o.operator, "operator", "bin/turnstone-operator", "binary of the operator")
 	flag.StringVar(&o.broker, "broker", "bin/turnstone", "binary of the broker")
-	flag.StringVar(&o.markdown, "markdown", "", "file in which the section about the operator is replaced")
 	flag.StringVar(&o.profile, "profile", "", "directory to write CPU profiles of the operator to (needs perf)")
 	flag.IntVar(&o.queues, "queues", 10_000, "queues to create")
 	flag.IntVar(&o.exchanges, "exchanges", 1_000, "exchanges to create")
@@ -69,7 +68,6 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
-	report := &report{}
 	for _, w := range works {
 		if !only.MatchString(w.name) {
 			continue
@@ -78,23 +76,25 @@ func run(ctx context.Context, o options) error {
 			fmt.Printf("%-10s %s\n", w.name, w.what)
 			continue
 		}
-		if err := measure(ctx, w, o, report); err != nil {
+		if err := measure(ctx, w, o); err != nil {
 			return fmt.Errorf("%s: %w", w.name, err)
 		}
-	}
-	if o.markdown != "" && !o.list {
-		return report.write(o.markdown)
 	}
 	return nil
 }
 
-func measure(ctx context.Context, w work, o options, r *report) error {
+func measure(ctx context.Context, w work, o options) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	b, err := newBench(ctx, o, r)
+	b, err := newBench(ctx, o)
 	if err != nil {
 		return err
 	}
 	defer b.close()
 	return w.run(ctx, b, o)
+}
+
+// printFigure prints a measurement beside its target.
+func printFigure(wanted, figure, what string, args ...any) {
+	fmt.Printf("%-100s %16s  (wanted: %s)\n", fmt.Sprintf(what, args...), figure, wanted)
 }

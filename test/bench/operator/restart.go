@@ -155,7 +155,7 @@ func (b *bench) startOver(ctx context.Context, p *broker, ns string, o options) 
 		return err
 	}
 	cpu := op.cpu()
-	b.add("60 s", seconds(at.Sub(begin)), "restart over %d objects of one broker, half Queues, half Bindings: consistent (%.1f s of CPU)", o.objects, cpu)
+	printFigure("60 s", seconds(at.Sub(begin)), "restart over %d objects of one broker, half Queues, half Bindings: consistent (%.1f s of CPU)", o.objects, cpu)
 
 	q := newQueue(ns, "sentinel")
 	begin = time.Now()
@@ -168,7 +168,7 @@ func (b *bench) startOver(ctx context.Context, p *broker, ns string, o options) 
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	b.add("1 s", seconds(time.Since(begin)), "one object created then is Ready")
+	printFigure("1 s", seconds(time.Since(begin)), "one object created then is Ready")
 	if err := b.changed(ctx, p, ns); err != nil {
 		return err
 	}
@@ -182,10 +182,10 @@ func (b *bench) startOver(ctx context.Context, p *broker, ns string, o options) 
 	}
 	// The queue and the policy cost a finalizer and a status each, the change of the policy another status.
 	const ours = 5
-	b.add("0", fmt.Sprint(calls["PATCH"]+calls["POST"]+calls["PUT"]-ours), "writes of the operator because of the restart")
+	printFigure("0", fmt.Sprint(calls["PATCH"]+calls["POST"]+calls["PUT"]-ours), "writes of the operator because of the restart")
 	_, which := b.proxy.counts()
 	now, peak := op.memory()
-	b.add("100 MB", fmt.Sprintf("%.0f MB", peak), "memory of the operator over them at most (%.0f MB in the end, %.0f MB of it heap; calls to the broker: %s)", now, op.heap(), which)
+	printFigure("100 MB", fmt.Sprintf("%.0f MB", peak), "memory of the operator over them at most (%.0f MB in the end, %.0f MB of it heap; calls to the broker: %s)", now, op.heap(), which)
 	return nil
 }
 
@@ -230,7 +230,7 @@ func (b *bench) changed(ctx context.Context, p *broker, ns string) error {
 	if err != nil {
 		return err
 	}
-	b.add("1 s", seconds(took), "one object changed then is applied")
+	printFigure("1 s", seconds(took), "one object changed then is applied")
 	return nil
 }
 

@@ -1,4 +1,4 @@
-// Package gettingstarted_test runs the programs of docs/start/getting-started.md as they stand there.
+// Package gettingstarted_test runs the programs and the commands of the README and of the pages in docs/start, as they stand there.
 package gettingstarted_test
 
 import (
@@ -25,7 +25,10 @@ var runners = map[string]struct {
 	"go":         {"main.go", []string{"go", "run"}},
 	"python":     {"main.py", []string{"/usr/bin/python3"}},
 	"javascript": {"main.js", []string{"node"}},
+	"java":       {"Main.java", []string{"java", "-cp", javaClient + ":/usr/share/java/slf4j-api.jar"}},
 }
+
+const javaClient = "/usr/share/java/amqp-client.jar"
 
 // modules have the libraries of JavaScript, which npm has installed for other tests.
 var modules = []string{"../mqtt/mqttjs/node_modules", "../amqp091/amqplib/node_modules", "../amqp10/rhea/node_modules"}
@@ -40,11 +43,14 @@ func TestPrograms(t *testing.T) {
 			section = p[1]
 			continue
 		}
+		if p[2] == "sh" { // TestCommands runs these
+			continue
+		}
 		ran++
 		t.Run(section+" "+p[2], func(t *testing.T) { run(t, p[2], p[3]) })
 	}
-	if ran != 9 {
-		t.Errorf("%d programs ran, want one in each of three languages for each of three protocols", ran)
+	if ran != 10 {
+		t.Errorf("%d programs ran, want one in each of three languages for each of three protocols, and one in Java", ran)
 	}
 }
 
@@ -77,6 +83,12 @@ func run(t *testing.T, language, program string) {
 
 // needs returns the library of a program that is not there; empty when all are.
 func needs(program string) string {
+	if strings.Contains(program, "com.rabbitmq") {
+		if _, err := os.Stat(javaClient); err != nil {
+			return javaClient
+		}
+		return ""
+	}
 	for _, m := range regexp.MustCompile(`require\("([a-z]+)"\)`).FindAllStringSubmatch(program, -1) {
 		if !there(m[1]) {
 			return m[1]
