@@ -97,16 +97,21 @@ func (r *results) writeManual(root string) error {
 	)
 }
 
-// complete returns an error for each peer of the manual that was not measured, or that failed in all its rounds.
+// complete returns an error for each peer of the manual that was not measured. Turnstone may fail in no round, and another broker
+// not in all.
 func (r *results) complete() error {
 	var errs []error
 	for _, w := range manualWorks {
 		for _, peer := range w.peers {
-			measured := r.byName[w.name]
+			var rounds []figures
+			if measured := r.byName[w.name]; measured != nil {
+				rounds = measured.Peers[peer]
+			}
+			passed := slices.DeleteFunc(slices.Clone(rounds), func(f figures) bool { return f == nil })
 			switch {
-			case measured == nil || len(measured.Peers[peer]) == 0:
+			case len(rounds) == 0:
 				errs = append(errs, fmt.Errorf("the manual needs one complete run, and %s was not measured with %s", w.name, peer))
-			case !slices.ContainsFunc(measured.Peers[peer], func(f figures) bool { return f != nil }):
+			case len(passed) == 0 || strings.HasPrefix(peer, ours) && len(passed) < len(rounds):
 				errs = append(errs, fmt.Errorf("the manual needs one complete run, and %s failed with %s", w.name, peer))
 			}
 		}

@@ -71,6 +71,7 @@ func TestManualRefusesAnIncompleteRun(t *testing.T) {
 	for want, damage := range map[string]func(peers map[string][]figures){
 		"mqtt-qos0-64B was not measured with nats": func(peers map[string][]figures) { delete(peers, "nats") },
 		"mqtt-qos0-64B failed with mosquitto":      func(peers map[string][]figures) { peers["mosquitto"] = []figures{nil, nil} },
+		"mqtt-qos0-64B failed with turnstone":      func(peers map[string][]figures) { peers[ours][1] = nil },
 	} {
 		root := copyOfManual(t)
 		r := resultsForManual()
