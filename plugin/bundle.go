@@ -58,7 +58,8 @@ func (p *plugin) bundleCommand() *cobra.Command {
 			"configuration, queues, connections, metrics and goroutines. Omitted are the contents of Secrets, the values of environment variables and\n" +
 			"third-party annotations, and any text that equals a value of the broker's Secrets or looks like a password, hash, key or token.\n" +
 			"Messages are not included; addresses and the names of queues, topics and clients are.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
+		Example: "  kubectl turnstone debug-bundle broker --since 24h -o bundle.tar.gz",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return d.run(c.Context(), args[0]) },
 	}
 	f := c.Flags()

@@ -42,7 +42,8 @@ func (p *plugin) diffCommand() *cobra.Command {
 		Long: "Show differences between Kubernetes objects and a broker: resources that are missing in the broker, have different settings, or belong to\n" +
 			"a deleted object. --all includes unmanaged resources, such as those declared by clients. Without a name, all brokers in the namespace\n" +
 			"are compared. Exit code 1 if there are differences.",
-		Args: cobra.MaximumNArgs(1), ValidArgsFunction: first(p.brokers),
+		Example: "  kubectl turnstone diff\n  kubectl turnstone diff broker --all",
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return p.diff(c.Context(), args, all, output) },
 	}
 	output.addFormat(c, formatJSON, formatYAML)

@@ -34,7 +34,8 @@ func (p *plugin) drainCommand() *cobra.Command {
 		Long: "Refuse new clients, ask connected clients to disconnect, and wait until the broker can stop without breaking a delivery guarantee.\n" +
 			"The pods keep running but are not ready until kubectl turnstone undrain or a restart. Exit code 1 if the broker is not safe to stop\n" +
 			"within --timeout. Without --pod all pods are drained, so that a broker with several replicas serves no clients.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
+		Example: "  kubectl turnstone drain broker\n  kubectl turnstone drain broker --pod broker-1 --timeout 5m",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return d.run(c.Context(), args[0]) },
 	}
 	f := c.Flags()

@@ -35,7 +35,8 @@ func (p *plugin) forceCommand() *cobra.Command {
 		Long: "Make one pod the only member of a new cluster, when most members have lost their data for good (QuorumLost). The operator\n" +
 			"then adds the other pods. Confirmed messages and changes that had not reached the pod are lost, and acknowledged messages may be\n" +
 			"delivered again. This cannot be undone. Exit code 1 if the pod does not serve within --timeout.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
+		Example: "  kubectl turnstone force-new-cluster broker --pod broker-0 --accept-data-loss",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return f.run(c.Context(), args[0]) },
 	}
 	c.Flags().BoolVar(&f.accepted, "accept-data-loss", false, "confirm that data which only other pods have are lost")

@@ -33,7 +33,8 @@ func (p *plugin) uiCommand() *cobra.Command {
 		Short: "Open a broker's web page in the browser",
 		Long: "Serve the broker's web page on a loopback port of this machine and open it in the browser, until Ctrl-C. The browser uses\n" +
 			"plain HTTP; the plugin connects to the broker over TLS and verifies its certificate. You log in on the page.",
-		Args: cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
+		Example: "  kubectl turnstone ui broker\n  kubectl turnstone ui broker --port 8080 --no-browser",
+		Args:    cobra.ExactArgs(1), ValidArgsFunction: first(p.brokers),
 		RunE: func(c *cobra.Command, args []string) error { return u.run(c.Context(), args[0]) },
 	}
 	c.Flags().Uint16Var(&u.port, "port", 0, "local `PORT` (default: any free one)")

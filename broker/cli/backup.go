@@ -113,6 +113,7 @@ func backupCommand(stdout, stderr io.Writer) *cobra.Command {
 			"Only a backup that is encrypted with --recipient has the broker's encryption key and generated certificates.\n" +
 			"A backup of damaged data is saved too, but replaces and deletes no other one, and the exit code is 4.\n" +
 			"DESTINATION is a file, - for standard output, or s3://BUCKET/PREFIX. In a bucket the backup gets a name with its time.\n" + s3Help,
+		Example: "  turnstone backup broker.tar.zst\n  turnstone backup s3://backups/prod --keep 7 --recipients-file recipients.txt",
 		RunE: func(_ *cobra.Command, args []string) error {
 			ctx, stop := signalled()
 			defer stop()

@@ -107,7 +107,9 @@ func listBackups(stdout io.Writer) *cobra.Command {
 	var l lineage
 	var result string
 	cmd := &cobra.Command{
-		Use: "list s3://BUCKET/PREFIX", Short: "List the backups in a bucket, the oldest first", Args: cobra.ExactArgs(1), Long: s3Help,
+		Use: "list s3://BUCKET/PREFIX", Short: "List the backups in a bucket, the oldest first", Args: cobra.ExactArgs(1),
+		Long:    "List the backups in a bucket, the oldest first.\n" + s3Help,
+		Example: "  turnstone backup list s3://backups/prod",
 		RunE: func(_ *cobra.Command, args []string) error {
 			err := l.list(args[0], stdout)
 			return writeResult(result, archived{Earlier: l.earlier(""), Began: l.beganAt}, err)
@@ -146,7 +148,8 @@ func (l *lineage) list(address string, stdout io.Writer) error {
 func deleteBackup() *cobra.Command {
 	var result string
 	cmd := &cobra.Command{
-		Use: "delete s3://BUCKET/PREFIX/NAME", Short: "Delete a backup in a bucket, with its marks", Args: cobra.ExactArgs(1), Long: s3Help,
+		Use: "delete s3://BUCKET/PREFIX/NAME", Short: "Delete a backup in a bucket, with its marks", Args: cobra.ExactArgs(1),
+		Long: "Delete a backup in a bucket, with its marks.\n" + s3Help,
 		RunE: func(_ *cobra.Command, args []string) error {
 			place, err := s3.Open(args[0], os.Getenv)
 			if err != nil {

@@ -18,6 +18,7 @@ func checkConfig(stdout, stderr io.Writer) *cobra.Command {
 		Use: "check-config FILE", Short: "Validate a configuration file", Args: cobra.ExactArgs(1),
 		Long: "Validate a configuration file. If flags of serve complete the file, give them here too.\n" +
 			"Certificates, keys and secrets whose files cannot be read get a warning,\nand so do login sources for listeners that do not exist.",
+		Example: "  turnstone check-config turnstone.yaml\n  turnstone check-config turnstone.yaml --tls-cert tls.crt --tls-key tls.key",
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, err := config.LoadWith(args[0], f.override)
 			if err == nil {

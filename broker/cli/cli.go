@@ -177,6 +177,9 @@ func serve(b Build, stderr io.Writer) *cobra.Command {
 			"TURNSTONE_DEFAULT_USER, _PASS, _PASS_FILE and _VHOST, or RABBITMQ_DEFAULT_…, name the first user.\n\n" +
 			"Without --config it reads the files of RabbitMQ that RABBITMQ_CONFIG_FILE and its kin name, or that are in " + variableRabbitMQ + ",\n" +
 			"or else the mosquitto.conf that " + variableMosquitto + " names.",
+		Example: "  turnstone serve\n" +
+			"  turnstone serve --config /etc/turnstone/turnstone.yaml\n" +
+			"  turnstone serve --data /var/lib/turnstone --user admin:secret --listen mqtt://:1883 --listen http://127.0.0.1:15672",
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.serve(b, cmd.OutOrStdout(), stderr) },
 	}
 	cmd.Flags().StringVar(&f.config, "config", os.Getenv("TURNSTONE_CONFIG"), "configuration `FILE`; it is read again when it changes and on SIGHUP")

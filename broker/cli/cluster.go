@@ -21,6 +21,7 @@ func forceNewClusterCommand(stdout io.Writer) *cobra.Command {
 			"for good. Confirmed messages and changes that had not reached this member are lost, and acknowledged\n" +
 			"messages may be delivered again. The other members can return only with --join and an empty data directory.\n\n" +
 			"This cannot be undone: copy the directory first. If the command is interrupted, run it again.",
+		Example: "  turnstone force-new-cluster --data /var/lib/turnstone --accept-data-loss",
 		RunE: func(*cobra.Command, []string) error {
 			if !accepted {
 				return manage.Usagef("force-new-cluster loses the data that only other members have: start a majority of them if you can, or add --accept-data-loss")
@@ -59,6 +60,8 @@ func peerCertsCommand(stdout io.Writer) *cobra.Command {
 		Use: "peer-certs DIR", Short: "Create the certificates by which the members of a cluster authenticate each other", Args: cobra.ExactArgs(1),
 		Long: "Create an authority (ca.crt, ca.key) and a certificate (tls.crt, tls.key) for one cluster. Every node gets ca.crt, tls.crt and\n" +
 			"tls.key in the directory of its --peer-certs. These files give access to all data of the cluster: keep them secret.",
+		Example: "  turnstone peer-certs certs\n" +
+			"  turnstone serve --name a --listen amqp://:5672 --listen http://127.0.0.1:15672 --listen peer://10.0.0.1:25671 --peer-certs certs",
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := server.CreatePeerCertificates(args[0]); err != nil {
 				return err

@@ -25,6 +25,7 @@ func checkDataCommand(stdout, stderr io.Writer) *cobra.Command {
 			"With --salvage, copy what is left into NEWDIR and list what is lost. A broker starts in NEWDIR under a new identity, and\n" +
 			"the copy of a member is the only member of a new cluster. NEWDIR needs as much space as DIR.\n\n" +
 			"The exit code is 0 if DIR is intact or was salvaged, 4 if it is damaged, and 1 if it could not be checked or salvaged.",
+		Example: "  turnstone check-data /var/lib/turnstone\n  turnstone check-data /var/lib/turnstone --salvage /var/lib/turnstone-salvaged",
 		RunE: func(_ *cobra.Command, args []string) error {
 			last := time.Now()
 			o.Dir, o.Progress = args[0], func(step string) {
@@ -81,7 +82,8 @@ func addShardsCommand(stdout io.Writer) *cobra.Command {
 		Use: "add-shards --shards N", Short: "Raise the number of shards of a stopped broker", Args: cobra.NoArgs,
 		Long: "Raise the number of shards in the data directory of a stopped broker. Existing queues and sessions stay in their\n" +
 			"shards; new ones are distributed over all. The next start moves retained messages, and takes longer.\n\n" +
-			"This cannot be undone, and versions without this command cannot open the directory afterwards: make a backup first.",
+			"This cannot be undone: make a backup first.",
+		Example: "  turnstone add-shards --data /var/lib/turnstone --shards 32",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if shards < 1 || shards > slot.MaxShards {
 				return manage.Usagef("--shards: want the new number of shards, at most %d", slot.MaxShards)

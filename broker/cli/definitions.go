@@ -58,6 +58,7 @@ func importDefinitions(stdout io.Writer) *cobra.Command {
 	var dryRun, discard bool
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Import definitions into a running broker; - is standard input", Args: cobra.ExactArgs(1),
+		Example: "  turnstone definitions import definitions.json --dry-run\n  turnstone definitions import definitions.json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file, err := console.ReadInput(args[0], cmd.InOrStdin(), console.Unlimited)
 			if err != nil {
@@ -107,6 +108,7 @@ func exportDefinitions(stdout io.Writer) *cobra.Command {
 	var r running
 	cmd := &cobra.Command{
 		Use: "export", Short: "Export the definitions of a running broker to standard output; list items that RabbitMQ does not support on standard error", Args: cobra.NoArgs,
+		Example: "  turnstone definitions export > definitions.json\n  turnstone definitions export --vhost shop > shop.json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return r.call(func(ctx context.Context, c *client.Client) error {
 				file, err := c.Export(ctx, r.vhost)

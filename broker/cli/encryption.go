@@ -81,6 +81,7 @@ func readText(name string) (io.Reader, error) {
 func keygenCommand(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
 		Use: "keygen FILE", Short: "Write a new private key for backups to a file, and print its public key", Args: cobra.ExactArgs(1),
+		Example: "  turnstone backup keygen backup.key > recipients.txt",
 		RunE: func(_ *cobra.Command, args []string) error {
 			key, err := age.GenerateX25519Identity() //nolint:staticcheck // a post-quantum key of 2,000 characters does not suit a command line
 			if err != nil {

@@ -21,6 +21,7 @@ func initialPasswordCommand(stdout io.Writer) *cobra.Command {
 	var remove bool
 	cmd := &cobra.Command{
 		Use: "initial-password", Short: "Print the password that the broker has generated for its first user", Args: cobra.NoArgs,
+		Example: "  turnstone initial-password --data /var/lib/turnstone --delete",
 		RunE: func(*cobra.Command, []string) error {
 			path := filepath.Join(cmp.Or(dir, config.DefaultHere().DataDir), server.InitialPasswordFile)
 			password, err := os.ReadFile(path)

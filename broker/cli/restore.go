@@ -42,6 +42,9 @@ func restoreCommand(stdout, stderr io.Writer) *cobra.Command {
 			"s3://BUCKET/PREFIX/NAME, or s3://BUCKET/PREFIX for the newest backup there.\n" + s3Help + "\n" +
 			"A directory already restored from SOURCE is left unchanged. An interrupted restore starts over.\n" +
 			"The backup of a member becomes the only member of a new cluster. With TURNSTONE_FOUNDER, only the founder restores anything.",
+		Example: "  turnstone restore broker.tar.zst --data /var/lib/turnstone\n" +
+			"  turnstone restore s3://backups/prod --identity backup.key --data /var/lib/turnstone\n" +
+			"  turnstone restore broker.tar.zst --verify --data /var/tmp",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := signalled()
 			defer stop()

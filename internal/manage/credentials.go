@@ -208,6 +208,7 @@ func attachCredential() verb {
 	var shared bool
 	return verb{
 		use: "attach ID DEVICE", short: "Give a device an existing credential", complete: []completer{words(), deviceNames},
+		example: "  turnstone credentials attach ID pump-8 --shared",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&shared, "shared", false, "other devices may have the certificate too, and the client id tells them apart")
 		},

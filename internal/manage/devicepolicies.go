@@ -47,6 +47,7 @@ func showDevicePolicy() verb {
 	var onlySpec bool
 	return verb{
 		use: "show POLICY", short: "Show the statements of a policy, and the text from which a dialect has translated them", complete: []completer{devicePolicyNames},
+		example: "  turnstone device-policies show own-topics --spec > pumps.json\n  turnstone device-policies set pumps --file pumps.json",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&onlySpec, "spec", false, `print only the spec, as "set" takes it`)
 		},

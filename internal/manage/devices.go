@@ -120,7 +120,8 @@ func deleteDevices() verb {
 	var how client.DeviceDeletion
 	return deleteFromFleet(verb{
 		use: "delete DEVICE...", short: "Delete devices with their documents and executions", complete: []completer{deviceNames},
-		long: "A device that has credentials needs --credentials.",
+		long:    "A device that has credentials needs --credentials.",
+		example: "  turnstone devices delete pump-7 --credentials",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&how.Credentials, "credentials", false, "delete its credentials too, and detach those that other devices share")
 			set.Func("if-version", "fail unless the device has version `N`", parseInto(&how.Version, parseVersion))

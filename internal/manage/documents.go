@@ -72,7 +72,8 @@ func getDocument() verb {
 	var f documentFlags
 	return verb{
 		use: "get DEVICE", short: "Print a document", aliases: []string{"show"}, complete: []completer{deviceNames}, flags: f.addName,
-		long: "The body goes to standard output, and the version to standard error. With -o json both are one object.",
+		long:    "The body goes to standard output, and the version to standard error. With -o json both are one object.",
+		example: "  turnstone documents get pump-7\n  turnstone documents get pump-7 --name limits > limits.json",
 		run: func(ctx context.Context, c *call, args []string) error {
 			d, err := c.Client.Document(ctx, f.key(c, args[0]))
 			switch {

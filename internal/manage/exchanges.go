@@ -90,7 +90,8 @@ func route() verb {
 	var r client.RouteRequest
 	return verb{
 		use: "route EXCHANGE KEY", short: "Print the queues that a routing key reaches", complete: []completer{exchangeNames},
-		long: "Nothing is published. The exit code is 1 if the key reaches no queue.",
+		long:    "Nothing is published. The exit code is 1 if the key reaches no queue.",
+		example: "  turnstone exchanges route amq.topic order.paid\n  turnstone exchanges route amq.headers '' --header region=eu",
 		flags: func(set *pflag.FlagSet) {
 			set.Var(argumentsFlag{&r.Properties.Headers}, "header", "a header"+argumentsHelp)
 		},

@@ -133,6 +133,7 @@ func appendPoint() verb {
 	var p client.Point
 	return verb{
 		use: "append SERIES VALUE", short: "Append a point to a series", long: "The series is created if it does not exist.", complete: []completer{seriesNames},
+		example: "  turnstone history append plant/1/temperature 21.5\n  turnstone history append plant/1/temperature 20.9 --at 1h --attribute unit=C",
 		flags: func(set *pflag.FlagSet) {
 			set.Func("at", "`TIME` of the point; a duration means so long ago (default now)", parseInto(&p.Time, parseTime))
 			set.Func("attribute", "`NAME=VALUE` that is kept with the point; repeatable", pairsFlag(&p.Attributes))

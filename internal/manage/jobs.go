@@ -96,6 +96,7 @@ func listExecutions() verb {
 	list := &fleetList[client.Execution]{layout: executionTable, noun: "executions", from: (*client.Client).ListExecutions, filters: byStatusOrDevice}
 	v := list.verb()
 	v.use, v.short, v.complete = "executions [JOB]", "List the executions of a job or of a device", []completer{jobNames}
+	v.example = "  turnstone jobs executions update-2.1 --status failed\n  turnstone jobs executions --device pump-7"
 	v.run = func(ctx context.Context, c *call, args []string) error {
 		switch list.query.Job = cmp.Or(args...); {
 		case (list.query.Job == "") == (list.query.Device == ""):
@@ -112,6 +113,7 @@ func cancelJob() verb {
 	var how client.JobCancellation
 	return verb{
 		use: "cancel JOB", short: "Cancel a job with its queued executions", complete: []completer{jobNames},
+		example: "  turnstone jobs cancel update-2.1 --force\n  turnstone jobs cancel update-2.1 --device pump-7",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&how.Force, "force", false, "cancel executions in progress too")
 			set.StringVar(&how.Device, "device", "", "cancel only the execution of `DEVICE`")

@@ -61,6 +61,7 @@ func showLink() verb {
 	var onlySpec bool
 	return verb{
 		use: "show LINK", short: "Show a link with its flows", complete: []completer{objectNames(object.KindLink)},
+		example: "  turnstone links show orders\n  turnstone links show orders --spec > orders.json",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&onlySpec, "spec", false, "print only the spec as JSON, for put; its secrets are hidden")
 		},

@@ -75,7 +75,8 @@ func addMembers() verb {
 func removeMembers() verb {
 	return changeMembers(verb{
 		use: "remove NAME...", short: "Remove members, or nodes that are being added", aliases: []string{"rm"}, complete: []completer{memberNames},
-		long: "A cluster has 1, 3 or 5 members, so members are removed two or four at a time. A removed node keeps its files and serves no clients.",
+		long:    "A cluster has 1, 3 or 5 members, so members are removed two or four at a time. A removed node keeps its files and serves no clients.",
+		example: "  turnstone members remove d e",
 	}, withoutMembers)
 }
 

@@ -43,6 +43,7 @@ func retained() verb {
 func getRetained() verb {
 	return verb{
 		use: "get FILTER", short: "Print the retained messages that match a topic filter", aliases: []string{"show"}, formats: []format{formatRaw},
+		example: "  turnstone retained get 'plant/+/temp'",
 		run: func(ctx context.Context, c *call, args []string) error {
 			found := false
 			err := client.Each(ctx, c.Client, "retained", client.Query{VirtualHost: c.vhost(), Filter: args[0]}, func(m client.Message) error {
@@ -60,6 +61,7 @@ func getRetained() verb {
 func deleteRetained() verb {
 	return verb{
 		use: "delete FILTER", short: "Delete the retained messages that match a topic filter", aliases: []string{"rm"},
+		example: "  turnstone retained delete 'plant/7/#'",
 		run: func(ctx context.Context, c *call, args []string) error {
 			if args[0] == "" {
 				return Usagef("FILTER is empty: want a topic filter, or '#' for all")

@@ -61,6 +61,7 @@ func showRule() verb {
 	var onlySpec bool
 	return verb{
 		use: "show RULE", short: "Show a rule with its counts and its last error", complete: []completer{objectNames(object.KindRule)},
+		example: "  turnstone rules show hot\n  turnstone rules show hot --spec > hot.json",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVar(&onlySpec, "spec", false, "print only the spec as JSON, for put; its secrets are hidden")
 		},

@@ -63,6 +63,7 @@ func showTrace() verb {
 	var follows bool
 	return verb{
 		use: "show TRACE", short: "Print the records of a trace", complete: []completer{objectNames(object.KindTrace)}, timeout: noTimeout,
+		example: "  turnstone traces show pump --follow",
 		flags: func(set *pflag.FlagSet) {
 			set.BoolVarP(&follows, "follow", "f", false, "go on with new records until Ctrl-C")
 		},

@@ -197,6 +197,7 @@ func changePassword() verb {
 	var overlap time.Duration
 	return verb{
 		use: "passwd USER [PASSWORD]", short: "Change the password of a user", long: passwordHelp, complete: []completer{userNames},
+		example: "  turnstone users passwd alice\n  turnstone users passwd sensor --new-password-file secret.txt --overlap 1h",
 		flags: func(set *pflag.FlagSet) {
 			password.addFlags(set)
 			set.DurationVar(&overlap, "overlap", 0, "keep the former password valid for `DURATION`")

@@ -68,6 +68,7 @@ func setVhost() verb {
 	var given object.VirtualHostSpec
 	return verb{
 		use: "add VHOST", short: "Create a virtual host, or change the settings that flags name", aliases: []string{"set", "declare", "create"},
+		example: "  turnstone vhosts add shop\n  turnstone vhosts set shop --max-connections 1000 --protected",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&given.Description, "description", "", "`TEXT` for people")
 			set.Var(OneOf(&given.DefaultQueueType, object.QueueTypes...), "default-queue-type", "`TYPE` of queues that name none: classic or quorum")

@@ -97,6 +97,7 @@ func parseSequences(args []string) (numbers []uint64, err error) {
 func cancelMessages() verb {
 	return verb{
 		use: "cancel QUEUE SEQUENCE...", short: "Remove scheduled messages", complete: []completer{queueNames},
+		example: "  turnstone queues peek orders --state scheduled   # prints the sequence numbers\n  turnstone queues cancel orders 17 18",
 		run: func(ctx context.Context, c *call, args []string) error {
 			numbers, err := parseSequences(args[1:])
 			if err != nil {
@@ -118,7 +119,8 @@ func cancelMessages() verb {
 func takeDeferred() verb {
 	return verb{
 		use: "take QUEUE SEQUENCE...", short: "Lock and print deferred messages", complete: []completer{queueNames},
-		long: "Each message has a lock-token for \"turnstone queues settle\". When its lock ends, it is deferred again.",
+		long:    "Each message has a lock-token for \"turnstone queues settle\". When its lock ends, it is deferred again.",
+		example: "  turnstone queues peek orders --state deferred   # prints the sequence numbers\n  turnstone queues take orders 17",
 		run: func(ctx context.Context, c *call, args []string) error {
 			numbers, err := parseSequences(args[1:])
 			if err != nil {
@@ -141,6 +143,7 @@ func errLost(tokens []string) error {
 func renewLocks() verb {
 	return verb{
 		use: "renew QUEUE TOKEN...", short: "Extend the locks of messages", complete: []completer{queueNames},
+		example: "  turnstone queues take orders 17   # prints the token\n  turnstone queues renew orders TOKEN",
 		run: func(ctx context.Context, c *call, args []string) error {
 			r, err := c.Client.Renew(ctx, client.RenewRequest{VirtualHost: c.vhost(), Queue: args[0], Tokens: args[1:]})
 			if err != nil {
@@ -154,7 +157,8 @@ func renewLocks() verb {
 func settleLocks() verb {
 	return verb{
 		use: "settle QUEUE OUTCOME TOKEN...", short: "Settle locked messages", complete: []completer{queueNames},
-		long: "OUTCOME is complete, abandon (the delivery has failed), release (it does not count), defer or dead-letter.",
+		long:    "OUTCOME is complete, abandon (the delivery has failed), release (it does not count), defer or dead-letter.",
+		example: "  turnstone queues take orders 17   # prints the token\n  turnstone queues settle orders complete TOKEN",
 		run: func(ctx context.Context, c *call, args []string) error {
 			r, err := c.Client.Settle(ctx, client.SettleRequest{VirtualHost: c.vhost(), Queue: args[0], Outcome: client.Outcome(args[1]), Tokens: args[2:]})
 			if err != nil {
