@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
 
@@ -70,11 +71,7 @@ func TestRabbitMQsCommands(t *testing.T) {
 	}
 	varying := regexp.MustCompile(`\b\d{5,}\b|\d+\.\d{4}\b|(PID|seconds\)|Total|limit): \d+`)
 	text := varying.ReplaceAllStringFunc(strings.ReplaceAll(got.String(), dir, "TMP"), func(s string) string { return strings.TrimRight(s, "0123456789.") + "N" })
-	if *update {
-		writeFiles(t, ".", map[string]string{file: text})
-	} else if text != string(script) {
-		t.Errorf("%s differs (run with -update and look at the difference); got\n%s", file, text)
-	}
+	golden.Equal(t, file, []byte(text))
 }
 
 func TestControlSocketNeedsAPrivateDirectory(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/pem"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,10 +22,9 @@ import (
 
 	"github.com/turnstone-mq/turnstone/broker/admin/client"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 )
-
-var update = flag.Bool("update", false, "rewrite the scenarios in testdata with the actual output")
 
 // turnstone runs a command line in the test's process.
 func turnstone(stdin string, stdout, stderr io.Writer, args ...string) int {
@@ -86,11 +84,7 @@ func TestManagementScenarios(t *testing.T) {
 					got.WriteString(line)
 				}
 			}
-			if *update {
-				s.check(os.WriteFile(file, []byte(got.String()), 0o600))
-			} else if got.String() != string(want) {
-				t.Errorf("the output differs; run with -update and see git diff:\n%s", got.String())
-			}
+			golden.Equal(t, file, []byte(got.String()))
 		})
 	}
 }

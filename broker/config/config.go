@@ -24,21 +24,33 @@ import (
 type Config struct {
 	// DataDir is the directory of the journal and of the broker's identity. One broker at a time uses it.
 	DataDir string `json:"dataDir,omitempty"`
-	// Listeners are URLs such as mqtt://HOST:PORT. The schemes are mqtt, mqtts, ws, wss, amqp and amqps, http and https for the
-	// admin API and metrics, metrics for metrics and health checks alone, without a login, and tcp, tls and unix:///PATH, which
-	// serve MQTT and AMQP by a client's first bytes. sb adds the HTTP of Service Bus to that, with and without TLS, and sbs only with TLS.
-	// iot and iots serve the devices of fleets, with MQTT, WebSocket and HTTP on one port.
-	// stomp and stomps serve STOMP, stompws and stompwss serve it over WebSocket, and openwire and openwires serve OpenWire. With one of
-	// its own listeners or the dialect activemq, each of the two protocols is also served at tcp, tls and unix, and STOMP at ws and wss.
-	// peer is for the other members of a cluster. Port 0 picks a free one.
+	// Listeners are URLs such as mqtt://HOST:PORT. Port 0 picks a free one. The scheme chooses what a listener serves:
+	//   - mqtt, mqtts: MQTT, without and with TLS.
+	//   - ws, wss: MQTT and AMQP 1.0 over WebSocket. They also serve STOMP if it has a listener of its own, or with the dialect activemq.
+	//   - amqp, amqps: AMQP 0-9-1 and AMQP 1.0.
+	//   - stomp, stomps: STOMP.
+	//   - stompws, stompwss: STOMP over WebSocket.
+	//   - openwire, openwires: OpenWire.
+	//   - tcp, tls, unix: MQTT and AMQP, chosen by a client's first bytes. They also serve STOMP and OpenWire, each if it has a listener
+	//     of its own, or with the dialect activemq. A socket's URL is unix:///PATH.
+	//   - sb, sbs: The same as tcp, and the HTTP API of Service Bus. sb works with and without TLS, and sbs only with TLS.
+	//   - iot, iots: The devices of fleets, with MQTT, WebSocket and HTTP on one port.
+	//   - http, https: The admin API, the web page and metrics.
+	//   - metrics: Only metrics and health checks, without a login.
+	//   - peer: The other members of a cluster.
 	Listeners []string `json:"listeners,omitempty"`
-	// Dialect is the broker that this one stands in for: servicebus, for the emulator of Azure Service Bus. It turns the amqp listeners
-	// into sb listeners, adds port 5300, and accepts the emulator's key from this machine. aws-iot, for AWS IoT Core, adds iots listeners
-	// on ports 8883 and 8443, and on a single node creates an authority, a server certificate, a first device and an access key.
-	// watson-iot, for the Watson IoT Platform, does the same with port 8883 and an API key. adafruit-io, for Adafruit IO, does
-	// the same with a user and its key, and also has an iot listener on port 1883.
-	// emqx serves the API of EMQX 5 at the admin listeners, adds port 18083, and on a single node creates an API key and an MQTT user.
-	// activemq adds listeners for OpenWire on port 61616 and for STOMP on ports 61613 and 15674, and gives "/" ActiveMQ's destinations.
+	// Dialect is the system that this broker stands in for:
+	//   - activemq: ActiveMQ. Adds listeners for OpenWire on port 61616 and for STOMP on ports 61613 and 15674, and gives the virtual
+	//     host "/" ActiveMQ's destinations.
+	//   - adafruit-io: Adafruit IO. Adds an iots listener on port 8883 and an iot listener on port 1883. A single node creates an
+	//     authority, a server certificate, and a user with its key.
+	//   - aws-iot: AWS IoT Core. Adds iots listeners on ports 8883 and 8443. A single node creates an authority, a server certificate,
+	//     a first device and an access key.
+	//   - emqx: EMQX 5. Serves its API at the admin listeners, and adds port 18083. A single node creates an API key and an MQTT user.
+	//   - servicebus: The emulator of Azure Service Bus. Turns the amqp listeners into sb listeners, adds port 5300, and accepts the
+	//     emulator's key from this machine.
+	//   - watson-iot: The Watson IoT Platform. Adds an iots listener on port 8883. A single node creates an authority, a server
+	//     certificate, a first device and an API key.
 	Dialect string `json:"dialect,omitempty" hash:"set"`
 	TLS     TLS    `json:"tls,omitzero"`
 	// ProxyProtocol names the load balancers that are trusted to report the addresses of their clients.
@@ -295,32 +307,32 @@ const (
 // Limits bound the resources that clients can use. A client that reaches one gets the error of its protocol, and a metric
 // counts it.
 type Limits struct {
-	Connections           int   `json:"connections,omitempty"`           // open connections
-	ConnectTimeoutMillis  int   `json:"connectTimeoutMillis,omitempty"`  // time from the connection to the end of the login
+	Connections           int   `json:"connections,omitempty"`           // open connections. Further ones are closed. The limit of open files also bounds them
+	ConnectTimeoutMillis  int   `json:"connectTimeoutMillis,omitempty"`  // time from the connection to the end of the login, after which the connection is closed
 	PreAuthPacketBytes    int   `json:"preAuthPacketBytes,omitempty"`    // size of a frame, or of an AUTH packet, before the login. A CONNECT packet may be larger
 	PacketBytes           int   `json:"packetBytes,omitempty"`           // size of an MQTT packet
-	MessageBytes          int64 `json:"messageBytes,omitempty"`          // size of a message body
+	MessageBytes          int64 `json:"messageBytes,omitempty"`          // size of a message body, and of a transaction. Larger messages are refused. At most half of storage.segmentBytes
 	Subscriptions         int   `json:"subscriptions,omitempty"`         // subscriptions of an MQTT session
 	TopicLevels           int   `json:"topicLevels,omitempty"`           // levels of a topic, and words of a routing key
 	TopicAliases          int   `json:"topicAliases,omitempty"`          // topic aliases of an MQTT connection, in each direction
 	InFlight              int   `json:"inFlight,omitempty"`              // unacknowledged messages of an MQTT session, in each direction
 	SessionQueueMessages  int   `json:"sessionQueueMessages,omitempty"`  // messages that may wait for an MQTT session, beyond which the oldest is dropped. Zero is no limit
 	SessionQueueBytes     int64 `json:"sessionQueueBytes,omitempty"`     // size of the messages that may wait for an MQTT session, beyond which the oldest is dropped. Zero is no limit
-	Channels              int   `json:"channels,omitempty"`              // channels of an AMQP connection
-	ConsumersPerChannel   int   `json:"consumersPerChannel,omitempty"`   // consumers of an AMQP channel
-	UnackedPerChannel     int   `json:"unackedPerChannel,omitempty"`     // unacknowledged deliveries of an AMQP channel
+	Channels              int   `json:"channels,omitempty"`              // channels or sessions of an AMQP connection. For STOMP and OpenWire: open transactions, and sessions with consumers
+	ConsumersPerChannel   int   `json:"consumersPerChannel,omitempty"`   // consumers of an AMQP channel, or links of a session. For STOMP and OpenWire: consumers of a connection, and their queues
+	UnackedPerChannel     int   `json:"unackedPerChannel,omitempty"`     // unacknowledged deliveries of an AMQP channel. For STOMP and OpenWire: of one consumer and queue
 	UnackedBytes          int64 `json:"unackedBytes,omitempty"`          // size of the unacknowledged deliveries from which a consumer gets no more; at least 64 KiB. The default is 256 MiB
 	SuspendedLinks        int   `json:"suspendedLinks,omitempty"`        // links and dynamic nodes of AMQP 1.0 in a virtual host that may outlive their connections
-	SuspendedLinksPerUser int   `json:"suspendedLinksPerUser,omitempty"` // the same, of one user in a virtual host
+	SuspendedLinksPerUser int   `json:"suspendedLinksPerUser,omitempty"` // links and dynamic nodes of AMQP 1.0 that may outlive their connections, for one user in a virtual host
 	UnsettledPerLink      int   `json:"unsettledPerLink,omitempty"`      // deliveries of a sending AMQP 1.0 link that the broker remembers until the client settles them
-	ConsumerTimeoutMillis int64 `json:"consumerTimeoutMillis,omitempty"` // time for which an AMQP consumer may hold a delivery, and for which a transaction of AMQP 1.0 may be open
-	OutboxBytes           int   `json:"outboxBytes,omitempty"`           // data that waits to be written to a connection
-	TableDepth            int   `json:"tableDepth,omitempty"`            // nesting of AMQP tables and arrays
-	TableEntries          int   `json:"tableEntries,omitempty"`          // entries of an AMQP table or array
-	RetainedMessages      int   `json:"retainedMessages,omitempty"`      // retained messages of a virtual host
-	DelayedMessages       int   `json:"delayedMessages,omitempty"`       // delayed messages of a virtual host
-	DocumentBytes         int64 `json:"documentBytes,omitempty"`         // stored bytes of a virtual host's devices, documents, jobs and history. The default is 8 GiB
-	BacklogBytes          int64 `json:"backlogBytes,omitempty"`          // stored messages of one queue or session, beyond which its publishers wait. Zero leaves only its share of the disk
+	ConsumerTimeoutMillis int64 `json:"consumerTimeoutMillis,omitempty"` // time for which an AMQP consumer may hold a delivery, a transaction of AMQP 1.0 may be open, and a STOMP connection that holds deliveries may acknowledge none
+	OutboxBytes           int   `json:"outboxBytes,omitempty"`           // data that waits to be written to a connection. Beyond it, deliveries pause and QoS 0 messages are dropped
+	TableDepth            int   `json:"tableDepth,omitempty"`            // nesting of AMQP tables and arrays, and of OpenWire maps and lists
+	TableEntries          int   `json:"tableEntries,omitempty"`          // entries of an AMQP table or array, and properties of an OpenWire message
+	RetainedMessages      int   `json:"retainedMessages,omitempty"`      // retained messages of a virtual host. Beyond it, a message for a new topic is delivered but not retained
+	DelayedMessages       int   `json:"delayedMessages,omitempty"`       // delayed messages of a virtual host, which may have the bytes of one backlog. Further ones are refused
+	DocumentBytes         int64 `json:"documentBytes,omitempty"`         // stored bytes of a virtual host's devices, documents, jobs and history. Changes that need more are refused. The default is 8 GiB
+	BacklogBytes          int64 `json:"backlogBytes,omitempty"`          // stored messages of one queue or session, beyond which its publishers wait, and a clean session is disconnected. Zero leaves only its share of the disk
 	BodyCacheBytes        int64 `json:"bodyCacheBytes,omitempty"`        // memory for the bodies of durable messages, up to an eighth of memoryBudgetBytes
 	MemoryBudgetBytes     int64 `json:"memoryBudgetBytes,omitempty"`     // all memory that clients can cause. Beyond their share of it they are blocked or refused. The default is half of the memory of the container or machine, and at least five quarters of memoryBytes
 	MemoryBytes           int64 `json:"memoryBytes,omitempty"`           // memory for transient messages. From a quarter of it on, the largest backlogs move to the disk. The default is 40 % of the memory of the container, where that is limited

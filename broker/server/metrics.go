@@ -25,7 +25,7 @@ func newMonitor(s *Server) *monitor {
 	return m
 }
 
-// expose registers the broker's counters. docs/operate/monitoring.md has the table, and a test compares the two.
+// expose registers the broker's counters. docs/reference/metrics.md is generated from them.
 func (m *monitor) expose() {
 	stats, t := m.hub.Stats(), m.server.sockets
 	m.Counter("turnstone_messages_published_total", "Messages accepted from publishers.", stats.Published.Load)

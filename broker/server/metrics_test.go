@@ -2,21 +2,17 @@ package server
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/turnstone-mq/turnstone/broker/internal/admin/metrics"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/manual"
 )
 
-const operations = "../../docs/operate/monitoring.md"
-
-// TestMetricsAreDocumented compares the tables of docs/operate/monitoring.md with the exposed metrics.
+// TestMetricsAreDocumented compares the exposed metrics with the list from which docs/reference/metrics.md is generated.
 func TestMetricsAreDocumented(t *testing.T) {
 	s := withHub(t)
 	if err := s.loadCertificates(t.Context()); err != nil {
@@ -30,50 +26,41 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if _, err := s.hub.VirtualHost("/"); err != nil {
 		t.Fatal(err)
 	}
-	rows := append(exposed(t, m.Handler()), slices.Concat(groupRows(m.byQueue()), groupRows(m.byQueueAndFate()), groupRows(m.ofCluster()), groupRows(m.byPeer()))...)
-	raw, err := os.ReadFile(operations)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var documented []string
-	for line := range strings.SplitSeq(string(raw), "\n") {
-		if strings.HasPrefix(line, "| `turnstone_") && !strings.HasPrefix(line, "| `turnstone_operator_") {
-			documented = append(documented, line)
+	all := exposed(t, m.Handler())
+	for _, g := range []metrics.Group{ // a group is exposed only while it has samples
+		m.byQueue(), m.byQueueAndFate(), m.ofCluster(), m.byPeer(), m.byOwner(), m.byBacklog(), m.byLoginSource(), m.byAuditCategory(), m.byLink(), m.byRule(),
+	} {
+		for _, metric := range g.Metrics {
+			kind := "gauge"
+			if metric.Counts {
+				kind = "counter"
+			}
+			all = append(all, manual.Metric{Name: metric.Name, Type: kind, Help: metric.Help, Labels: g.Labels})
 		}
 	}
-	rows = slices.Concat(rows, groupRows(m.byOwner()), groupRows(m.byBacklog()), groupRows(m.byLoginSource()), groupRows(m.byAuditCategory()), groupRows(m.byLink()), groupRows(m.byRule()))
-	slices.Sort(rows)
-	rows = slices.Compact(rows) // a group is exposed only while it has samples
-	slices.Sort(documented)
-	if !slices.Equal(rows, documented) {
-		t.Errorf("docs/operate/monitoring.md should have\n%s\nand has\n%s", strings.Join(rows, "\n"), strings.Join(documented, "\n"))
-	}
+	golden.Equal(t, "testdata/metrics.tsv", manual.Metrics(all))
 }
 
-var help = regexp.MustCompile(`(?m)^# HELP (turnstone_\w+) (.*)\n# TYPE \w+ (\w+)$`)
+var (
+	familyWithSeries = regexp.MustCompile(`(?m)^# HELP (turnstone_\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)$`)
+	labelName        = regexp.MustCompile(`(\w+)="`)
+)
 
-func exposed(t *testing.T, h http.Handler) (rows []string) {
+func exposed(t *testing.T, h http.Handler) (all []manual.Metric) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
 	if w.Code != http.StatusOK {
 		t.Fatalf("metrics: %d %s", w.Code, w.Body)
 	}
-	for _, m := range help.FindAllStringSubmatch(w.Body.String(), -1) {
-		rows = append(rows, row(m[1], m[3], m[2]))
-	}
-	return rows
-}
-
-func groupRows(g metrics.Group) (rows []string) {
-	for _, m := range g.Metrics {
-		kind := "gauge"
-		if m.Counts {
-			kind = "counter"
+	for _, family := range familyWithSeries.FindAllStringSubmatch(w.Body.String(), -1) {
+		m := manual.Metric{Name: family[1], Help: family[2], Type: family[3]}
+		for _, label := range labelName.FindAllStringSubmatch(family[4], -1) {
+			if label[1] != "le" { // of a histogram's buckets
+				m.Labels = append(m.Labels, label[1])
+			}
 		}
-		rows = append(rows, row(m.Name, kind, m.Help))
+		all = append(all, m)
 	}
-	return rows
+	return all
 }
-
-func row(name, kind, what string) string { return fmt.Sprintf("| `%s` | %s | %s |", name, kind, what) }

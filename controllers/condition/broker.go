@@ -74,7 +74,7 @@ const (
 	BackupRestored           = "BackupRestored"           // the verification succeeded, or the data began with a backup
 	BackupFailed             = "BackupFailed"             // a backup, or a verification, failed
 	VolumeHasData            = "VolumeHasData"            // spec.restore is ignored, since the volume has other data
-	EarlierBackups           = "EarlierBackups"           // the data began empty although its prefix has backups; an older image then stores none
+	EarlierBackups           = "EarlierBackups"           // the data began empty although its prefix has backups
 	PrefixTaken              = "PrefixTaken"              // a copy would store its backups among those of the original
 	RestoredCopy             = "RestoredCopy"             // links and rules are paused until an object declares them, or spec.restore.links is Running
 	PrometheusMissing        = "PrometheusMissing"        // the cluster does not have the kind PodMonitor

@@ -1,6 +1,6 @@
 // Package metrics has the operator's metrics, beside those that controller-runtime has for every operator: calls of
 // the Kubernetes API and of brokers, changes with their outcomes, and the states of objects. They are served with
-// those of controller-runtime. docs/operate/monitoring.md lists the names.
+// those of controller-runtime. docs/reference/metrics.md lists the names.
 package metrics
 
 import (

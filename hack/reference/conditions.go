@@ -89,7 +89,7 @@ Each has the ` + "`observedGeneration`" + ` that it refers to. An object whose g
 		if len(g.constants) == 0 || g.constants[0].meaning == "" {
 			continue
 		}
-		fmt.Fprintf(&b, "## %s\n\n| name | |\n|---|---|\n", strings.TrimSuffix(g.title, "."))
+		fmt.Fprintf(&b, "## %s\n\n| name | meaning |\n|---|---|\n", strings.TrimSuffix(g.title, "."))
 		for _, c := range g.constants {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", c.value, cell(c.meaning))
 		}

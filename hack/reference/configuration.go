@@ -61,58 +61,80 @@ func (c comments) add(n ast.Node) bool {
 	return true
 }
 
+// A key is a setting of the broker's configuration file.
+type key struct {
+	name, text string
+	standard   reflect.Value // the default
+	choices    []string      // the list items of its comment, such as "ws, wss: WebSocket."
+}
+
+// keys returns the keys of a struct, then those of the structs in it.
+func (c comments) keys(v reflect.Value, path string) ([]key, error) {
+	var own, nested []key
+	for f, fieldValue := range v.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.Type.Kind() == reflect.Struct {
+			more, err := c.keys(fieldValue, path+name+".")
+			if err != nil {
+				return nil, err
+			}
+			nested = append(nested, more...)
+			continue
+		}
+		text := strings.Split(c[v.Type().Name()][f.Name], "\n  - ")
+		if text[0] == "" {
+			return nil, fmt.Errorf("%s.%s has no comment, which is its description in the reference", v.Type().Name(), f.Name)
+		}
+		own = append(own, key{path + name, describeKey(v.Type(), f, strings.TrimSuffix(text[0], ":")), fieldValue, text[1:]})
+	}
+	return append(own, nested...), nil
+}
+
+// section returns the heading under which a key is listed.
+func (k key) section() string {
+	if section, _, ok := strings.Cut(k.name, "."); ok {
+		return section
+	}
+	return "General keys"
+}
+
 // configurationPage lists every key of the broker's configuration file.
-func configurationPage(c comments, broker kind) (string, error) {
-	live := map[string]bool{}
+func configurationPage(keys []key, broker kind) string {
+	applies := map[string]string{}
 	for _, k := range config.Keys() {
-		live[k.Name] = k.Live
+		applies[k.Name] = "at start"
+		if k.Live {
+			applies[k.Name] = "live"
+		}
 	}
 	var b strings.Builder
-	b.WriteString(generated + "# Configuration\n\nThe keys of the file that `turnstone serve --config FILE` reads, in YAML. `turnstone check-config FILE` tells whether a file is valid; a key that does not exist is an error. ")
+	b.WriteString(generated + "# Configuration\n\nThis page lists the keys of the YAML file that `turnstone serve --config FILE` reads. `turnstone check-config FILE` tells whether a file is valid; a key that does not exist is an error. ")
 	b.WriteString("The broker reads its file again when it changes, and on SIGHUP. Keys marked *live* take effect then, the others at the next start.\n\n")
 	b.WriteString("On Kubernetes they are below `spec.configuration` of a [MessageBroker](messagebroker.md), under the name in the last column; `additional` takes the others as they are here.\n")
 	configuration := broker.schema().Properties["spec"].Properties["configuration"]
-	err := c.section(&b, reflect.ValueOf(config.Default()), "", func(key string) string { return fieldOf(configuration, key) }, live)
-	return b.String(), err
+	var choices string // the tables that follow the current one
+	for i, k := range keys {
+		if i == 0 || k.section() != keys[i-1].section() {
+			fmt.Fprintf(&b, "%s\n## %s\n\n| key | default | applies | description | Kubernetes |\n|---|---|---|---|---|\n", choices, k.section())
+			choices = ""
+		}
+		text := cell(k.text)
+		if len(k.choices) > 0 {
+			text += fmt.Sprintf(" See [the table](#%s).", strings.ToLower(strings.ReplaceAll(k.name, ".", "")))
+			choices += choiceTable(k)
+		}
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", k.name, value(k.standard), applies[k.name], text, fieldOf(configuration, k.name))
+	}
+	return b.String() + choices
 }
 
-// section writes the keys of a struct, then those of the structs in it under headings of their own.
-func (c comments) section(b *strings.Builder, v reflect.Value, path string, field func(key string) string, live map[string]bool) error {
-	const head = "\n| key | default | | | Kubernetes |\n|---|---|---|---|---|\n"
-	t, begun := v.Type(), false
-	for i := range t.NumField() {
-		f := t.Field(i)
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if key := path + name; f.Type.Kind() != reflect.Struct {
-			text := c[t.Name()][f.Name]
-			if text == "" {
-				return fmt.Errorf("%s.%s has no comment, which is its description in the reference", t.Name(), f.Name)
-			}
-			if !begun {
-				b.WriteString(head)
-				begun = true
-			}
-			when := ""
-			if live[key] {
-				when = "live"
-			}
-			fmt.Fprintf(b, "| `%s` | %s | %s | %s | %s |\n", key, value(v.Field(i)), when, cell(describeKey(t, f, text)), field(key))
-		}
+func choiceTable(k key) string {
+	text := fmt.Sprintf("\n### %s\n\n| value | meaning |\n|---|---|\n", k.name)
+	for _, choice := range k.choices {
+		values, meaning, _ := strings.Cut(choice, ": ")
+		text += fmt.Sprintf("| `%s` | %s |\n", strings.ReplaceAll(values, ", ", "`, `"), cell(sentence(meaning)))
 	}
-	for i := range t.NumField() {
-		f := t.Field(i)
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if f.Type.Kind() != reflect.Struct {
-			continue
-		}
-		if path == "" {
-			fmt.Fprintf(b, "\n## %s\n", name)
-		}
-		if err := c.section(b, v.Field(i), path+name+".", field, live); err != nil {
-			return err
-		}
-	}
-	return nil
+	return text
 }
 
 // describeKey makes the description of a key of its field's comment: without the field's name, with which comments in Go begin, and with
@@ -123,8 +145,8 @@ func describeKey(t reflect.Type, f reflect.StructField, text string) string {
 		text = strings.TrimPrefix(text, verb)
 	}
 	for other := range t.Fields() {
-		if strings.ToLower(other.Name[1:]) == other.Name[1:] {
-			continue // it may be a word
+		if strings.ToLower(other.Name[1:]) == other.Name[1:] || other.Type.Kind() == reflect.Struct {
+			continue // it may be a word, or a name such as MQTT
 		}
 		key, _, _ := strings.Cut(other.Tag.Get("json"), ",")
 		text = regexp.MustCompile(`\b`+other.Name+`\b`).ReplaceAllString(text, "`"+key+"`")

@@ -1,26 +1,37 @@
-// Command reference writes docs/reference: a page for every kind, from its CustomResourceDefinition and its samples, a page
-// of conditions, from package condition, a page of the broker's configuration, from package config, and the list of them. The pages show the rules that the API server checks.
+// Command reference writes most of docs/reference: a page for every kind, from its CustomResourceDefinition and its samples, the list of
+// kinds, the conditions, from package condition, the configuration and its limits, from package config, the routes, from openapi.json,
+// and the metrics, from the lists that tests write. The pages of kinds show the rules that the API server checks.
 package main
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 
+	"github.com/turnstone-mq/turnstone/broker/config"
 	"github.com/turnstone-mq/turnstone/hack/internal/manifests"
 )
 
 // sources are where the pages come from, relative to the root of the repository.
 type sources struct {
-	crds, samples, conditions string
-	configuration             []string // packages with the types of the broker's configuration
+	crds, samples, conditions, openAPI string
+	configuration                      []string // packages with the types of the broker's configuration
+	metrics                            []string // packages whose tests list metrics
 }
 
-var repository = sources{crds: "config/crd/bases", samples: "config/samples", conditions: "controllers/condition", configuration: []string{"broker/config", "broker/object"}}
+var repository = sources{
+	crds: "config/crd/bases", samples: "config/samples", conditions: "controllers/condition", openAPI: "broker/internal/admin/httpapi/openapi.json",
+	configuration: []string{"broker/config", "broker/object"},
+	metrics:       []string{"broker/server", "broker/internal/compat/rabbitmq/exporter", "controllers/metrics"},
+}
+
+// writtenByTests are the generated pages that TestCommandsAreDocumented writes, in the packages of the programs.
+var writtenByTests = []string{"commands.md", "kubectl-commands.md"}
 
 const folder = "docs/reference"
 
@@ -49,7 +60,8 @@ func write(pages map[string]string) error {
 		if err != nil {
 			return err
 		}
-		if _, stays := pages[filepath.Base(path)]; !stays && strings.HasPrefix(string(text), generated) {
+		name := filepath.Base(path)
+		if pages[name] == "" && !slices.Contains(writtenByTests, name) && strings.HasPrefix(string(text), generated) {
 			if err := os.Remove(path); err != nil {
 				return err
 			}
@@ -77,7 +89,8 @@ func render(from sources, root string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages := map[string]string{"conditions.md": conditionsPage(reasons), "README.md": listPage(kinds)}
+	common := commonFieldsOf(kinds)
+	pages := map[string]string{"conditions.md": conditionsPage(reasons), "README.md": listPage(kinds, common)}
 	for _, k := range kinds {
 		var examples []string
 		for _, o := range samples {
@@ -88,15 +101,33 @@ func render(from sources, root string) (map[string]string, error) {
 		if len(examples) == 0 {
 			return nil, fmt.Errorf("%s has no sample in %s: write one", k.Spec.Names.Kind, from.samples)
 		}
-		pages[fileOf(k)] = kindPage(k, examples)
+		pages[fileOf(k)] = kindPage(k, examples, common)
 	}
-	c, err := readComments(filepath.Join(root, from.configuration[0]), filepath.Join(root, from.configuration[1]))
+	c, err := readComments(within(root, from.configuration)...)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := c.keys(reflect.ValueOf(config.Default()), "")
 	if err != nil {
 		return nil, err
 	}
 	broker := slices.IndexFunc(kinds, func(k kind) bool { return k.Spec.Names.Kind == "MessageBroker" })
-	pages["configuration.md"], err = configurationPage(c, kinds[broker])
+	pages["configuration.md"] = configurationPage(keys, kinds[broker])
+	if pages["limits.md"], err = limitsPage(keys); err != nil {
+		return nil, err
+	}
+	if pages["metrics.md"], err = metricsPage(within(root, from.metrics)...); err != nil {
+		return nil, err
+	}
+	pages["routes.md"], err = routesPage(filepath.Join(root, from.openAPI))
 	return pages, err
+}
+
+func within(root string, dirs []string) (paths []string) {
+	for _, dir := range dirs {
+		paths = append(paths, filepath.Join(root, dir))
+	}
+	return paths
 }
 
 // kind is one CustomResourceDefinition.

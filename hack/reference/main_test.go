@@ -3,10 +3,15 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+
+	"github.com/turnstone-mq/turnstone/broker/config"
 )
 
 const root = "../.."
@@ -43,7 +48,13 @@ func TestEveryFieldIsSaid(t *testing.T) {
 		page := pages[fileOf(k)]
 		spec := k.schema().Properties["spec"]
 		for _, f := range fields("spec", spec) {
-			if row := "| `" + strings.TrimPrefix(f.path, "spec.") + "` | " + f.kind + " |"; !strings.Contains(page, row) {
+			path := strings.TrimPrefix(f.path, "spec.")
+			name, _, _ := strings.Cut(path, ".")
+			where := page
+			if regexp.MustCompile(`common-fields-of-spec\).*` + regexp.QuoteMeta("`"+name+"`")).MatchString(page) {
+				where = pages["README.md"]
+			}
+			if row := "| `" + path + "` | " + f.kind + " |"; !strings.Contains(where, row) {
 				t.Errorf("the page of %s has no row %q", k.Spec.Names.Kind, row)
 			}
 			if f.kind == "" {
@@ -55,6 +66,35 @@ func TestEveryFieldIsSaid(t *testing.T) {
 				t.Errorf("the page of %s does not say: %s", k.Spec.Names.Kind, rule.Message)
 			}
 		}
+	}
+}
+
+func TestEverySchemeAndDialectIsSaid(t *testing.T) {
+	pages, err := render(repository, root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range slices.Concat(config.Schemes, config.Dialects()) {
+		if !regexp.MustCompile("(?m)^\\| [^|]*`" + name + "`").MatchString(pages["configuration.md"]) {
+			t.Errorf("the comments of config.Config have no list item for %s", name)
+		}
+	}
+}
+
+func TestTemplatesPlaceEachEntry(t *testing.T) {
+	if _, err := arrange("limits.md", nil); err == nil || !strings.Contains(err.Error(), "no entry matches") {
+		t.Errorf("without entries: error %v", err)
+	}
+	c, err := readComments(within(root, repository.configuration)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys, err := c.keys(reflect.ValueOf(config.Default()), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := limitsPage(append(keys, key{name: "limits.new", standard: reflect.ValueOf(1)})); err == nil || !strings.Contains(err.Error(), "has no place") {
+		t.Errorf("with a new limit: error %v", err)
 	}
 }
 

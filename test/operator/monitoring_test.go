@@ -68,10 +68,10 @@ func (e exposed) add(families ...*dto.MetricFamily) {
 	}
 }
 
-// addMembers adds the metrics that only members of a cluster have. Package server compares their table with the broker.
+// addMembers adds the metrics that only members of a cluster have. Their table is generated from the broker.
 func (e exposed) addMembers() {
-	_, section, _ := strings.Cut(readFile("../../docs/operate/monitoring.md"), "### In a cluster\n")
-	section, _, _ = strings.Cut(section, "\n### ")
+	_, section, _ := strings.Cut(readFile("../../docs/reference/metrics.md"), "\n## In a cluster\n")
+	section, _, _ = strings.Cut(section, "\n## ")
 	for _, row := range regexp.MustCompile("(?m)^\\| `(turnstone_\\w+)` \\|").FindAllStringSubmatch(section, -1) {
 		e.add(&dto.MetricFamily{Name: &row[1]})
 		e[row[1]]["member"] = !strings.HasPrefix(row[1], "turnstone_cluster_")
@@ -289,13 +289,13 @@ var _ = Describe("Monitoring", func() {
 		}
 
 		kinds := map[string]bool{}
-		manual := readFile("../../docs/operate/monitoring.md")
+		manual := readFile("../../docs/reference/metrics.md")
 		for _, f := range ofOperator {
 			if !strings.HasPrefix(f.GetName(), "turnstone_operator_") {
 				continue
 			}
 			row := fmt.Sprintf("| `%s` | %s | %s |", f.GetName(), strings.ToLower(f.GetType().String()), f.GetHelp())
-			Expect(manual).To(ContainSubstring(row), "docs/operate/monitoring.md lists every metric of the operator")
+			Expect(manual).To(ContainSubstring(row), "docs/reference/metrics.md lists every metric of the operator")
 			for _, m := range f.Metric {
 				for _, l := range m.Label {
 					if f.GetName() == "turnstone_operator_objects" && l.GetName() == "kind" {

@@ -55,14 +55,20 @@ func (s *Server) fleetRoutes() []route {
 	paged := func(filters ...parameter) query { return append(query{vhost, after, count}, filters...) }
 	return []route{
 		{get, "/v1/devices", anyTag, paged(prefix, ofGroup), fleetList(m, reader.Devices), "List devices with their connection state"},
-		{get, "/v1/device", anyTag, query{vhost, device}, fleetGet(m, "name", reader.Device), "Show a device with its connections to all nodes"},
+		{get, "/v1/device", anyTag, query{vhost, device}, fleetGet(m, "name", reader.Device), "Show a device with its connections to all nodes. " +
+			"Its `state` is `connected` if any node has a connection of the user `device:NAME`. Otherwise it is `disconnected`, or `unknown` if a member has not " +
+			"responded within a second. Only the tag monitoring shows the 20 newest `connections`, with their nodes, addresses and credentials"},
 		{post, "/v1/device", anyTag, query{vhost, device}, fleetPut(m, "name", editor.CreateDevice), "Create a device, perhaps with a credential"},
 		{put, "/v1/device", anyTag, query{vhost, device}, fleetPut(m, "name", editor.ChangeDevice), "Change the attributes and groups of a device"},
 		{del, "/v1/device", anyTag, query{vhost, device, version, credentials}, fleetAction(m, deleteDevice), "Delete a device with its documents and executions"},
 
 		{get, "/v1/credentials", anyTag, paged(anyOwner, ofPolicy), fleetList(m, reader.Credentials), "List all credentials, a device's credentials, or the credentials with a policy"},
 		{get, "/v1/credential", anyTag, query{vhost, credential}, fleetGet(m, "credential", reader.Credential), "Show a credential"},
-		{post, "/v1/credential", anyTag, query{vhost, anyOwner}, fleetPut(m, "device", editor.CreateCredential), "Create a credential, perhaps exclusive to a device, and show its secret once"},
+		{post, "/v1/credential", anyTag, query{vhost, anyOwner}, fleetPut(m, "device", editor.CreateCredential), "Create a credential, perhaps exclusive to a device, and show its secret once. " +
+			"`from` is `token` for a new token, `keys` for a new P-256 key with its certificate, `request` for a certificate for the signing request in `pem`, " +
+			"or `certificate` for the certificate of any issuer in `pem`. The broker neither stores nor logs a token or a private key. " +
+			"The `id` is the SHA-256 of the token, or of the certificate's DER form. " +
+			"A credential allows nothing until it has `policies`, or its device is in a group with policies"},
 		{put, "/v1/credential", anyTag, query{vhost, credential}, fleetPut(m, "credential", editor.ChangeCredential), "Change the status and the policies of a credential"},
 		{del, "/v1/credential", anyTag, query{vhost, credential, force}, fleetAction(m, deleteCredential), "Delete a credential"},
 		{put, "/v1/credential/device", anyTag, query{vhost, credential, owner, shared}, fleetAction(m, attachCredential), "Attach a credential to a device"},
@@ -75,13 +81,16 @@ func (s *Server) fleetRoutes() []route {
 
 		{get, "/v1/device-policies", anyTag, paged(prefix), fleetList(m, reader.Policies), "List policies of devices"},
 		{get, "/v1/device-policy", anyTag, query{vhost, policy}, fleetGet(m, "name", reader.Policy), "Show the revision in force of a policy"},
-		{put, "/v1/device-policy", anyTag, query{vhost, policy}, fleetPut(m, "name", editor.PutPolicy), "Create a policy, or put a new revision in force"},
+		{put, "/v1/device-policy", anyTag, query{vhost, policy}, fleetPut(m, "name", editor.PutPolicy), "Create a policy, or put a new revision in force. " +
+			"A policy keeps its last five revisions"},
 		{del, "/v1/device-policy", anyTag, query{vhost, policy}, fleetAction(m, deleteDevicePolicy), "Delete a policy that no credential and no group has"},
 
-		{get, "/v1/documents", anyTag, query{vhost, owner}, fleetGet(m, "device", reader.DocumentNames), "List the names of a device's documents"},
+		{get, "/v1/documents", anyTag, query{vhost, owner}, fleetGet(m, "device", reader.DocumentNames), "List the names of a device's documents. " +
+			"The empty name is the main document"},
 		{get, "/v1/document", anyTag, query{vhost, owner, document}, fleetCall(m.Fleet, getDocument), "Read a document"},
 		{post, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetWithBody(m, writeDocument(merge))), "Merge an object into a document (RFC 7386), or create it"},
-		{put, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetWithBody(m, writeDocument(replace))), "Replace or create a document"},
+		{put, "/v1/document", anyTag, query{vhost, owner, document, version}, takes[anyObject](fleetWithBody(m, writeDocument(replace))), "Replace or create a document. " +
+			"Members whose value is `null` are not stored. A document has at most 64 KiB and 16 levels, and its numbers keep their digits"},
 		{del, "/v1/document", anyTag, query{vhost, owner, document, version}, fleetAction(m, deleteDocument), "Delete a document"},
 
 		{get, "/v1/series/list", anyTag, paged(prefix), fleetList(m, reader.ListSeries), "List the series of the history"},
@@ -89,14 +98,17 @@ func (s *Server) fleetRoutes() []route {
 		{put, "/v1/series", anyTag, query{vhost, series}, fleetPut(m, "name", editor.PutSeries), "Change the fields of a retention that are present, and create the series if necessary"},
 		{del, "/v1/series", anyTag, query{vhost, series}, fleetAction(m, deleteSeries), "Delete a series with its points"},
 		{get, "/v1/series/points", anyTag, paged(series, from, to, oldestFirst), fleetCall(m.Fleet, readPoints), "List the points of a series, the newest first"},
-		{post, "/v1/series/points", anyTag, query{vhost, series}, fleetPut(m, "name", editor.AppendPoints), "Append up to 1,000 points, all or none, and create the series if necessary"},
+		{post, "/v1/series/points", anyTag, query{vhost, series}, fleetPut(m, "name", editor.AppendPoints), "Append up to 1,000 points, all or none, and create the series if necessary. " +
+			"The audit log does not record this"},
 		{get, "/v1/series/point", anyTag, query{vhost, series, point}, fleetCall(m.Fleet, getPoint), "Show a point"},
 		{put, "/v1/series/point", anyTag, query{vhost, series, point}, fleetWithBody(m, replacePoint), "Replace the value and the attributes of a point"},
 		{del, "/v1/series/point", anyTag, query{vhost, series, point}, fleetAction(m, deletePoint), "Delete a point"},
-		{get, "/v1/series/intervals", anyTag, query{vhost, series, from, to, interval}, fleetCall(m.Fleet, readIntervals), "Sum up the points of a series by interval"},
+		{get, "/v1/series/intervals", anyTag, query{vhost, series, from, to, interval}, fleetCall(m.Fleet, readIntervals), "Sum up the points of a series by interval. " +
+			"Each interval has the count, the average, the sum, and the lowest, highest and last number"},
 
 		{get, "/v1/jobs", anyTag, paged(prefix), fleetList(m, reader.Jobs), "List jobs"},
-		{get, "/v1/job", anyTag, query{vhost, job}, fleetGet(m, "name", reader.Job), "Show a job with the counts of its executions"},
+		{get, "/v1/job", anyTag, query{vhost, job}, fleetGet(m, "name", reader.Job), "Show a job with the counts of its executions. " +
+			"This takes time in proportion to the number of executions"},
 		{post, "/v1/job", anyTag, query{vhost, job}, fleetPut(m, "name", editor.CreateJob), "Create a job"},
 		{del, "/v1/job", anyTag, query{vhost, job, force}, fleetAction(m, deleteJob), "Delete a job with its executions"},
 		{post, "/v1/job/cancel", anyTag, query{vhost, job}, fleetPut(m, "name", cancelJob), "Cancel a job, or one of its executions"},

@@ -54,18 +54,30 @@ func (s *Server) managementRoutes() []route {
 	}
 	trace := query{vhost, required[string]("name", "The name of the trace."), param[string]("after", "The field next of the previous page.")}
 	return []route{
-		{post, loginPath, nothing, nil, plain[client.Credentials, client.Identity](s.login), "Log in, and get a cookie"},
+		{post, loginPath, nothing, nil, plain[client.Credentials, client.Identity](s.login), "Log in, and get a cookie. " +
+			"The cookie is for `/v1`, also behind a path prefix, and works only on the listeners that admit its user. A user can have 32 logins at a time. " +
+			"A login ends after an hour without a request, after 12 hours in total, and when the broker restarts. It also ends when its user is deleted, " +
+			"loses its tags or gets another password, and when the token that was its password expires. " +
+			"Wrong passwords are delayed according to `limits.authFailuresPerMinute`"},
 		{get, loginPath, anyTag, nil, plain[none, client.Identity](s.identity), "The user of the request"},
 		{del, loginPath, nothing, nil, plain[none, done](s.logout), "End the login of the cookie"},
 		{get, providerPath, nothing, nil, plain[none, client.LoginProvider](s.loginProvider), "The identity provider of the web page"},
-		{post, providerPath, nothing, nil, plain[client.LoginStart, client.LoginRedirect](s.beginProviderLogin), "Begin a login at the identity provider"},
+		{post, providerPath, nothing, nil, plain[client.LoginStart, client.LoginRedirect](s.beginProviderLogin), "Begin a login at the identity provider. " +
+			"The response has the provider's URL, a state and a verifier. `POST /v1/login-code` completes the login"},
 		{post, codePath, nothing, nil, plain[client.LoginCode, client.Identity](s.loginByCode), "Log in with an authorisation code, and get a cookie"},
 		{get, "/v1/login-sources", monitoring, nil, call(s.loginSources), "The login sources in their order"},
-		{get, "/v1/status", anyTag, nil, call(h.status), "Totals, rates, alarms and resources"},
-		{get, "/v1/history", anyTag, query{period}, call(h.history), "Samples of the totals and rates, for up to an hour"},
-		{get, membersPath, monitoring, nil, call(h.members), "The members of the cluster and the progress of a change, as this node sees them. 409 means that the node has no peer listener, and 410 that it was removed"},
-		{put, membersPath, administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.SetMembers)), "Set which nodes should be the members: 1, 3 or 5. 409 means that they would have no quorum. After a 503 the change may still take effect"},
-		{post, membersPath + "/force", administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.ForceNewCluster)), "Start a member without a quorum again as the only one of a new cluster. The response has the former members"},
+		{get, "/v1/status", anyTag, nil, call(h.status), "Totals, rates, alarms and resources. " +
+			"They are this node's. Only the tag monitoring shows counters, resident memory without mapped files, disk, files and listeners"},
+		{get, "/v1/history", anyTag, query{period}, call(h.history), "Samples of the totals and rates, for up to an hour. " +
+			"Without the tag monitoring, they cover two minutes of the user's queues"},
+		{get, membersPath, monitoring, nil, call(h.members), "The members of the cluster and the progress of a change, as this node sees them. It needs no quorum. 409 means that the node has no peer listener, and 410 that it was removed"},
+		{put, membersPath, administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.SetMembers)), "Set which nodes should be the members: 1, 3 or 5. " +
+			"Any member takes the request, and responds when the cluster has stored the list. 400 means another number of members, or a repeated or " +
+			"invalid name or address. 409 means that the list keeps no current member, that most of its nodes do not respond, or that the node has no " +
+			"peer listener. 410 means that this node was removed. After a 503 the change may still take effect"},
+		{post, membersPath + "/force", administrator, nil, withBody(orderBody, byTag, withCaller(m.Cluster.ForceNewCluster)), "Start a member without a quorum again as the only one of a new cluster. The response has the former members. " +
+			"The request gets 400 without `acceptDataLoss`, and 409 while a majority of the voters responds. " +
+			"A node that is only cut off cannot tell that from the loss of the other members, so check those members first"},
 
 		listRoute("vhosts", m.VirtualHosts, "Virtual hosts", "the name", history),
 		listRoute("queues", m.Queues, "Queues", "the name", sessions, history),
@@ -80,39 +92,63 @@ func (s *Server) managementRoutes() []route {
 		listRoute("rules", m.Rules, "Rules with their status; they need the tag monitoring, or policymaker in their virtual host", "the name"),
 		listRoute("objects", h.listObjects, "Objects of the catalogue that the user may see, without passwords", "the name", onlyKind),
 
-		{get, "/v1/queue", anyTag, query{vhost, queue}, call(withName("name", m.Queue)), "A queue with its history, consumers and bindings"},
-		{put, "/v1/queue", anyTag, query{vhost, newQueue}, withBody(ObjectBody, auth.ActionConfigure, h.declareQueue), "Declare a queue as an AMQP client does"},
-		{del, "/v1/queue", anyTag, query{vhost, queue, ifEmpty, ifUnused}, call(h.deleteQueue), "Delete a queue as an AMQP client does"},
+		{get, "/v1/queue", anyTag, query{vhost, queue}, call(withName("name", m.Queue)), "A queue with its history, consumers and bindings. " +
+			"`bytes` counts the bodies of its ready and unacknowledged messages, and `unackedBytes` is the unacknowledged part, which a node that does not " +
+			"lead the queue estimates. The counts `scheduled`, `deferred`, `retrying` and `subQueueMessages` are not part of `messages`. " +
+			"`subQueue` names its sub-queue, whose `parent` names the queue"},
+		{put, "/v1/queue", anyTag, query{vhost, newQueue}, withBody(ObjectBody, auth.ActionConfigure, h.declareQueue), "Declare a queue as an AMQP client does; needs the permission to configure it"},
+		{del, "/v1/queue", anyTag, query{vhost, queue, ifEmpty, ifUnused}, call(h.deleteQueue), "Delete a queue as an AMQP client does; needs the permission to configure it"},
 		{del, "/v1/queue/messages", anyTag, query{vhost, queue}, call(withName("name", m.Purge)), "Purge a queue; needs the permission to read it"},
-		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get), "Take messages from a queue; needs the permission to read it"},
-		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move)), "Move messages; needs the permissions to read the source and to write to amq.default"},
+		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get), "Take messages from a queue; needs the permission to read it. " +
+			"It returns up to 10,000 messages or 16 MiB, and fewer while memory is short. By default the messages return to the queue, marked as redelivered"},
+		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move)), "Move messages; needs the permissions to read the source and to write to amq.default. " +
+			"It takes at most the messages that are ready when it starts. Each keeps its properties, and leaves the source only when the target has " +
+			"confirmed it, so a crash can leave up to 512 messages in both queues. A dead letter gets its first exchange and key back. " +
+			"If the target is full, refuses a message or has a last value with its key, the move stops and reports a `problem`. " +
+			"With `overflow`, a full target with `drop-head` drops its oldest messages instead, and last values are replaced. " +
+			"The source can be a sub-queue, whose messages then lose their expiry, but the target cannot. " +
+			"If the target has a duplicate window, each message with an ID gets a new `_AMQ_DUPL_ID`"},
 		{post, "/v1/queue/return", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Return)), "Return the messages that a queue has set aside, or discard them; needs the permissions to read the queue and its sub-queue, and to return them also to write to amq.default"},
 		{get, "/v1/queue/messages", anyTag, peek, call(h.peek), "List messages without consuming them; needs the permission to read the queue"},
 		{post, "/v1/queue/cancel", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Cancel)), "Cancel scheduled messages; needs the permission to read the queue"},
-		{post, "/v1/queue/deferred", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.TakeDeferred)), "Lock and return deferred messages, all or none; needs the permission to read the queue"},
+		{post, "/v1/queue/deferred", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.TakeDeferred)), "Lock and return deferred messages, all or none; needs the permission to read the queue. " +
+			"404 means that one of them is missing"},
 		{post, renewPath, anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Renew)), "Renew locks; needs the permission to read the queue"},
-		{post, "/v1/queue/settle", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Settle)), "Settle locked messages; needs the permission to read the queue"},
+		{post, "/v1/queue/settle", anyTag, nil, withBody(orderBody, auth.ActionRead, withoutContext(m.Settle)), "Settle locked messages; needs the permission to read the queue. " +
+			"A lost lock is no error: the response lists its token in `lost`. After a change of the queue's leader, that can happen although the settlement " +
+			"has taken effect. The outcome `dead-letter` drops the message if the queue has no dead-letter exchange and no sub-queue"},
 		{get, "/v1/queue/groups", anyTag, query{vhost, queue, skip, count}, call(h.groups), "List exclusive groups; needs the permission to read the queue"},
-		{get, groupStatePath, anyTag, query{vhost, queue, group}, call(h.groupState), "Read the state of a group; needs the permission to read the queue"},
-		{put, groupStatePath, anyTag, query{vhost, queue, group}, withBody(ObjectBody, auth.ActionRead, h.setGroupState), "Store the state of a group; needs the permission to read the queue"},
+		{get, groupStatePath, anyTag, query{vhost, queue, group}, call(h.groupState), "Read the state of a group; needs the permission to read the queue. " +
+			"404 means that the group has no state"},
+		{put, groupStatePath, anyTag, query{vhost, queue, group}, withBody(ObjectBody, auth.ActionRead, h.setGroupState), "Store the state of a group; needs the permission to read the queue. " +
+			"This also works while a consumer has the group"},
 		{del, groupStatePath, anyTag, query{vhost, queue, group}, call(h.removeGroupState), "Remove the state of a group; needs the permission to read the queue"},
 		{get, "/v1/exchange", anyTag, query{vhost, exchange}, call(withName("name", m.Exchange)), "An exchange"},
-		{put, "/v1/exchange", anyTag, query{vhost, exchange}, withBody(ObjectBody, auth.ActionConfigure, h.declareExchange), "Declare an exchange as an AMQP client does"},
-		{del, "/v1/exchange", anyTag, query{vhost, exchange, ifUnused}, call(h.deleteExchange), "Delete an exchange as an AMQP client does"},
-		{post, "/v1/bind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.bind), "Create a binding as an AMQP client does"},
-		{post, "/v1/unbind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.unbind), "Delete a binding as an AMQP client does"},
+		{put, "/v1/exchange", anyTag, query{vhost, exchange}, withBody(ObjectBody, auth.ActionConfigure, h.declareExchange), "Declare an exchange as an AMQP client does; needs the permission to configure it"},
+		{del, "/v1/exchange", anyTag, query{vhost, exchange, ifUnused}, call(h.deleteExchange), "Delete an exchange as an AMQP client does; needs the permission to configure it"},
+		{post, "/v1/bind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.bind), "Create a binding as an AMQP client does; needs the permissions to read the source and to write to the destination"},
+		{post, "/v1/unbind", anyTag, query{vhost}, withBody(ObjectBody, auth.ActionWrite, h.unbind), "Delete a binding as an AMQP client does; needs the permissions to read the source and to write to the destination"},
 		{post, "/v1/route", anyTag, nil, withBody(ObjectBody, byTag, withoutContext(m.Route)), "The queues that a message would reach, and by which bindings; changes nothing"},
-		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish)), "Publish a message, and wait for its confirmation"},
+		{post, "/v1/publish", anyTag, nil, withBody(MessageBody, auth.ActionWrite, withCaller(m.Publish)), "Publish a message, and wait for its confirmation. " +
+			"It is an MQTT message if the body has `topic`, and otherwise an AMQP message. The user needs the permission to write, and topic rules apply. " +
+			"During an alarm the status is 503"},
 		{post, "/v1/policy/preview", policymaker, nil, withBody(ObjectBody, byTag, withCaller(m.PreviewPolicy)), "The queues and exchanges to which a policy would apply; changes nothing"},
 		{post, "/v1/rule/test", anyTag, nil, withBody(ObjectBody, byTag, withCaller(m.TestRule)), "What a rule would do with a sample; stores and sends nothing; needs the tag policymaker or monitoring"},
 		{get, "/v1/trace", administrator, trace, call(h.trace), "The records of a trace from all nodes"},
 		{get, "/v1/connection", anyTag, query{connection}, call(h.connection), "A connection"},
-		{del, "/v1/connection", administrator, query{connection, reason}, call(h.closeConnection), "Close a connection"},
-		{del, "/v1/connections", administrator, selector, call(h.closeConnections), "Close the connections that match all given parameters, on all nodes"},
+		{del, "/v1/connection", administrator, query{connection, reason}, call(h.closeConnection), "Close a connection. " +
+			"Its client gets 320 CONNECTION_FORCED, `amqp:connection:forced` or MQTT's 0x98. It may be on any node; 503 means that a member does not respond"},
+		{del, "/v1/connections", administrator, selector, call(h.closeConnections), "Close the connections that match all given parameters, on all nodes. " +
+			"503 means that a member does not respond"},
 		{get, "/v1/session", anyTag, query{vhost, clientID}, call(withName("clientID", m.Session)), "An MQTT session"},
 		{del, "/v1/session", anyTag, query{vhost, clientID}, call(h.endSession), "End an MQTT session; another user's session needs the tag administrator"},
-		{del, "/v1/retained", anyTag, query{vhost, filter}, call(h.deleteRetained), "Delete retained messages; needs the permission to publish to their topics"},
-		{get, "/v1/subscribe", anyTag, query{vhost, filter, truncate}, streams[client.LiveEvent](ndjson, s.subscribe), "A live view of a topic filter: lines of JSON, or with an upgrade the messages of a WebSocket"},
+		{del, "/v1/retained", anyTag, query{vhost, filter}, call(h.deleteRetained), "Delete retained messages; needs the permission to publish to their topics. " +
+			"It publishes an empty retained message to each topic"},
+		{get, "/v1/subscribe", anyTag, query{vhost, filter, truncate}, streams[client.LiveEvent](ndjson, s.subscribe), "A live view of a topic filter: lines of JSON, or with an upgrade the messages of a WebSocket. " +
+			"It acts as a QoS 0 subscriber that gets no retained messages, and its messages count as routed. The first event means that the subscription " +
+			"is in force, and an event without a message follows every 10 silent seconds. A reader that falls more than 64 MiB behind, with 256 bytes added " +
+			"for each message, loses messages, and `dropped` is their total. The stream ends with `error` when the user loses the permission, and when its " +
+			"node returns after being cut off. In a cluster, a view gets the messages of all nodes and needs a quorum to begin. A node serves 64 views"},
 	}
 }
 

@@ -64,7 +64,7 @@ func (a *api) describe(t *testing.T, types *schemas, tag string, r route) anyObj
 	}
 	summary, more, _ := strings.Cut(r.doc+". ", ". ")
 	if r.need != nothing && r.need != anyTag {
-		more += fmt.Sprintf("It needs the tag %s. ", r.need)
+		more = fmt.Sprintf("It needs the tag %s. %s", r.need, more)
 	}
 	success := anyObject{"description": "OK", "content": anyObject{cmp.Or(r.mediaType, "application/json"): anyObject{"schema": types.of(r.out)}}}
 	o := anyObject{"summary": summary, "tags": []string{tag}, "responses": anyObject{"200": success, "default": anyObject{"$ref": "#/components/responses/Error"}}}

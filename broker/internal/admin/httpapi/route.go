@@ -17,7 +17,7 @@ type route struct {
 	need         need
 	query        query // the server refuses other parameters
 	operation
-	doc string // its first sentence is the summary
+	doc string // in Markdown; its first sentence is the summary
 }
 
 const get, put, post, del = http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete
@@ -149,12 +149,21 @@ func (s *Server) brokerRoutes() []route {
 		param[int64](client.BackupBytes, "The size of all files in the archive, uncompressed."),
 	}
 	return []route{
-		{get, "/healthz", nothing, nil, plain[none, client.Health](s.health), "Whether the process is alive. A 503 has the same body, and means that the process needs a restart"},
+		{get, "/healthz", nothing, nil, plain[none, client.Health](s.health), "Whether the process is alive. A 503 has the same body, and means that the process needs a restart. " +
+			"While a node waits to be added to a cluster, `waiting` is true"},
 		{get, "/readyz", nothing, nil, plain[none, client.Health](s.ready), "Whether the broker is ready. A 503 has the same body, with the problems"},
 		{get, "/v1/openapi.json", nothing, nil, plain[none, anyObject](s.openAPI), "This document"},
-		{post, "/v1/apply", policymaker, query{dryRun}, takes[client.ApplyRequest](call(s.apply)), "Bring objects to their wanted state. Up to 1,000 are one change of the metadata. Objects other than policies need the tag administrator"},
+		{post, "/v1/apply", policymaker, query{dryRun}, takes[client.ApplyRequest](call(s.apply)), "Create, update and delete objects so that they match the request. " +
+			"A policymaker may apply only the policies, links and rules of its virtual hosts, with the owner `*` or without an owner. " +
+			"Its links and rules must act as itself, and it cannot change or delete those that act as an administrator. " +
+			"All other changes need the tag administrator"},
 		{get, "/v1/objects", monitoring, query{owner, onlyKind, buckets, revision}, plain[none, client.ObjectList](s.objects), "List objects"},
-		{get, "/v1/digest", monitoring, query{owner, bucketsOf, revision}, call(s.digest), "Digests of an owner's objects, for each kind or for each bucket of one kind"},
+		{get, "/v1/digest", monitoring, query{owner, bucketsOf, revision}, call(s.digest), "Digests of an owner's objects, for each kind or for each bucket of one kind. " +
+			"An object's digest is the first 16 bytes of a SHA-256 over its kind, virtual host, name, `ref` and canonical spec, without passwords. " +
+			"Each part is preceded by its length, as eight big-endian bytes. An object's bucket is the first byte of a SHA-256 over its kind, " +
+			"virtual host and name, in the same form. The digest of several objects is the sum of their digests modulo 2^128, as 32 hexadecimal digits. " +
+			"Digests detect changes, but do not protect against objects that were constructed to have a certain sum. " +
+			"In Go, use `Object.Sum`, `Key.Bucket` and `Digest` of the package `broker/object`"},
 		{get, "/v1/watch", monitoring, query{since}, streams[client.Event](ndjson, s.watch), "Stream the changes of the metadata. The first line has no object, and neither has the line after 10 seconds without a change"},
 		{get, "/v1/queues", monitoring, query{onlyVirtualHost}, plain[none, []client.QueueState](s.queues), "Live queues"},
 		{get, "/v1/connections", monitoring, nil, plain[none, []client.ConnectionState](s.connections), "Live connections"},
@@ -168,12 +177,26 @@ func (s *Server) brokerRoutes() []route {
 			"The request header Turnstone-Backup-Pause-Seconds (60 to 3600) is how long the client may read nothing. 409 means that another backup is under way"},
 		{get, "/v1/overview", monitoring, nil, plain[none, client.Overview](s.overview), "Usage statistics of the broker"},
 		{get, "/v1/fleets", monitoring, nil, call(s.fleets), "Count the devices of each fleet whose virtual host exists"},
-		{get, "/v1/config", monitoring, nil, call(s.config), "The active configuration"},
-		{put, "/v1/config", administrator, nil, withBody(configBody, byTag, s.takeConfig), "Apply the live keys of a configuration before its file is updated. 409 names keys that need a restart, and changes nothing"},
+		{get, "/v1/config", monitoring, nil, call(s.config), "The active configuration. " +
+			"It names the keys that can change live and the keys that wait for a restart, and has the SHA-256 of the last file that is fully applied"},
+		{put, "/v1/config", administrator, nil, withBody(configBody, byTag, s.takeConfig), "Apply the live keys of a configuration before its file is updated. 409 names keys that need a restart, and changes nothing. " +
+			"`text` is the complete future file, in YAML or JSON, which the broker compares with the file that it read last. Flags take precedence over it. " +
+			"An invalid text gets 400. The response's `content` is the SHA-256 of the text, unless keys of the file wait for a restart. " +
+			"The broker never stores the text, so the next change of the file and the next start use the file again"},
 		{get, "/v1/safe-to-stop", monitoring, nil, call(s.safeToStop), "Whether the broker can stop now without breaking a delivery guarantee"},
-		{post, "/v1/authorize", monitoring, nil, withBody(ObjectBody, byTag, s.authorize), "Whether a user may do something, and by which rule; changes nothing"},
+		{post, "/v1/authorize", monitoring, nil, withBody(ObjectBody, byTag, s.authorize), "Whether a user may do something, and by which rule; changes nothing. " +
+			"It does not evaluate rates or size limits. For the actions `configure`, `write` and `read`, the `target` is an exchange or a queue. " +
+			"For `publish` and `subscribe` it is an MQTT topic or filter, or with `exchange` an AMQP routing or binding key. " +
+			"`receive`, with a topic, and `unsubscribe`, with a filter, ask only whether a role denies them. " +
+			"An empty `user` is an anonymous client on another machine. In the response, `topic` is the name after any rewrite by a topic policy, " +
+			"and `why` is the text that a refused client would get. For a user of a login source, an administrator adds its `password` or token, and " +
+			"optionally a `listener`. `login` then names the source and the roles, and `notes` tells what the sources have seen. " +
+			"If a source gives no answer, the status is 503"},
 		{del, "/v1/login-cache", administrator, nil, plain[none, done](s.dropLoginCache), "Drop the cached answers and keys of the login sources on all nodes"},
-		{post, "/v1/drain", administrator, nil, withBody(orderBody, byTag, s.startDrain), "Refuse new clients and ask connected ones to disconnect"},
+		{post, "/v1/drain", administrator, nil, withBody(orderBody, byTag, s.startDrain), "Refuse new clients and ask connected ones to disconnect. " +
+			"Send the body `{}`. MQTT 5 clients get a DISCONNECT with the reason Server shutting down, and AMQP clients get CONNECTION_FORCED. " +
+			"A member of a cluster also hands over its leaderships. `/readyz` returns 503, but the admin API keeps working. " +
+			"`safe` is true once no client is connected, here and in `GET /v1/safe-to-stop`. `DELETE /v1/drain` or a restart ends the drain"},
 		{del, "/v1/drain", administrator, nil, call(s.endDrain), "Accept clients again"},
 		{get, "/v1/goroutines", monitoring, nil, streams[none]("text/plain", s.goroutines), "Goroutines of the process, by function and line"},
 		{get, "/metrics", monitoring, nil, exposes(s.Metrics), "Metrics in Prometheus format"},

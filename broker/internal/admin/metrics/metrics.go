@@ -1,7 +1,7 @@
 // Package metrics exposes the broker's counters to Prometheus.
 //
 // Hot paths keep counters of their own; a Registry reads them only when it is scraped. Our names begin
-// with turnstone_, and the number of label values does not grow with the actions of clients. docs/operate/monitoring.md lists the names.
+// with turnstone_, and the number of label values does not grow with the actions of clients. docs/reference/metrics.md lists the names.
 package metrics
 
 import (

@@ -75,7 +75,7 @@ type Options struct {
 type FrontEnd interface {
 	// Serve speaks the protocol on a connection; see Endpoint.Run.
 	Serve(conn net.Conn, listener string, ended func())
-	// Counters returns the protocol's metrics. docs/operate/monitoring.md lists them.
+	// Counters returns the protocol's metrics. docs/reference/metrics.md lists them.
 	Counters() []Counter
 
 	Shutdown(ctx context.Context) error

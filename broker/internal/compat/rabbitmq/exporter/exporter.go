@@ -1,5 +1,5 @@
 // Package exporter exposes the broker's state under the names of RabbitMQ's Prometheus plugin, so that dashboards and alerts
-// for RabbitMQ work. A metric of RabbitMQ that has no true value here is left out. docs/operate/monitoring.md lists the others.
+// for RabbitMQ work. A metric of RabbitMQ that has no true value here is left out. docs/reference/metrics.md lists the others.
 //
 // It counts nothing itself. A scrape reads the counters of the hub and of the connections, waits for no queue's owner, and does
 // not start the sampling of package management. Package server calls it.

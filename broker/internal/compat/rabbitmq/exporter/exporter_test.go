@@ -2,11 +2,9 @@ package exporter
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,26 +18,22 @@ import (
 	"github.com/turnstone-mq/turnstone/broker/internal/protocol/endpoint"
 	"github.com/turnstone-mq/turnstone/broker/journal/vfs"
 	"github.com/turnstone-mq/turnstone/broker/object"
+	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
+	"github.com/turnstone-mq/turnstone/internal/testkit/manual"
 	"github.com/turnstone-mq/turnstone/internal/testkit/panics"
 )
 
-func (t *table[R]) documentation() (rows []string) {
+func (t *table[R]) documentation() (all []manual.Metric) {
 	for _, m := range t.metrics {
-		rows = append(rows, fmt.Sprintf("| `rabbitmq_%s` | %s | %s | %s |", m.name, m.kind, strings.ReplaceAll(m.families, " ", ", "), m.help))
+		all = append(all, manual.Metric{Name: "rabbitmq_" + m.name, Type: string(m.kind), Help: m.help, Labels: strings.Fields(m.families)})
 	}
-	return rows
+	return all
 }
 
+// TestMetricsAreDocumented compares the tables with the list from which docs/reference/metrics.md is generated.
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../../../docs/operate/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	documented := slices.DeleteFunc(strings.Split(string(page), "\n"), func(line string) bool { return !strings.HasPrefix(line, "| `rabbitmq_") })
-	rows := slices.Concat(nodeTable.documentation(), queueTable.documentation(), connectionTable.documentation(), channelTable.documentation(), raftTable.documentation())
-	if !slices.Equal(rows, documented) {
-		t.Errorf("docs/operate/monitoring.md should have\n%s", strings.Join(rows, "\n"))
-	}
+	all := slices.Concat(nodeTable.documentation(), queueTable.documentation(), connectionTable.documentation(), channelTable.documentation(), raftTable.documentation())
+	golden.Equal(t, "testdata/metrics.tsv", manual.Metrics(all))
 }
 
 func TestNamesakesAreMerged(t *testing.T) {
