@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
 	"github.com/turnstone-mq/turnstone/test/kit/process"
 	"github.com/turnstone-mq/turnstone/test/kit/terminal"
 )
@@ -19,7 +20,7 @@ func TestCommands(t *testing.T) {
 		if filepath.Base(page) == "install.md" {
 			continue
 		}
-		commands := terminal.Commands(t, page)
+		commands := terminal.Commands(string(testfile.Read(t, page)))
 		ran += len(commands)
 		t.Run(strings.TrimLeft(page, "./"), func(t *testing.T) {
 			terminal.IsolateNetwork(t)

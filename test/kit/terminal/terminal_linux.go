@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,11 +29,10 @@ var (
 	prints = regexp.MustCompile(`# prints "(.*)"`)
 )
 
-// Commands returns the commands of a page, in order.
-func Commands(t *testing.T, page string) []Command {
-	t.Helper()
+// Commands returns the commands in Markdown text, in order.
+func Commands(text string) []Command {
 	var commands []Command
-	for _, b := range block.FindAllStringSubmatch(string(testfile.Read(t, page)), -1) {
+	for _, b := range block.FindAllStringSubmatch(text, -1) {
 		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(b[1]), "\\\n", "")) {
 			c := Command{Text: strings.TrimSpace(line)}
 			if m := prints.FindStringSubmatch(line); m != nil {
@@ -58,8 +58,9 @@ func IsolateNetwork(t *testing.T) {
 
 // A User types commands into shells.
 type User struct {
-	Dir string
-	Env []string
+	Dir   string
+	Env   []string
+	Enter []string // a program with its arguments that starts each shell in a container; empty for this machine
 }
 
 // Run runs the commands in order, and checks their exit codes and their output. "turnstone serve" and "turnstone sub" get a terminal of
@@ -102,7 +103,8 @@ func (u User) start(t *testing.T, c Command) *job {
 	output := must.Get(os.Create(filepath.Join(t.TempDir(), "output")))
 	defer output.Close() //nolint:errcheck // the shell has its own descriptor
 
-	shell := exec.CommandContext(t.Context(), "bash", "-c", c.Text) //nolint:gosec // a command of the manual
+	args := append(slices.Clone(u.Enter), "bash", "-c", c.Text)
+	shell := exec.CommandContext(t.Context(), args[0], args[1:]...) //nolint:gosec // a command of the manual
 	shell.Dir, shell.Env = u.Dir, u.Env
 	shell.Stdout, shell.Stderr = output, output
 	process.Check(t, shell.Start())
