@@ -23,7 +23,7 @@ func TestAddShards(t *testing.T) {
 	add("32", exitFailed, "is in use")
 	p.stop()
 	add("257", exitUsage, "at most 256")
-	add("32", 0, "versions without add-shards cannot open it")
+	add("32", 0, "has 32 shards instead of")
 	files, err := filepath.Glob(filepath.Join(dir, "journal", "*.s[ep]*"))
 	if err != nil {
 		t.Fatal(err)

@@ -173,7 +173,8 @@ func serve(b Build, stderr io.Writer) *cobra.Command {
 		Use: "serve", Short: "Run the broker", Args: cobra.NoArgs,
 		Long: "Run the broker. Without flags it keeps its data in ./data and listens on loopback only: MQTT on port 1883, AMQP on 5672,\n" +
 			"the admin API on 15672. As long as no user was created, guest may log in with the password guest, from loopback only.\n\n" +
-			"Each flag has a variable, such as TURNSTONE_LOG_LEVEL, which applies if neither the flag nor the configuration file sets a value.\n" +
+			"Each flag but --user has a variable, such as TURNSTONE_LOG_LEVEL, which applies if neither the flag nor the configuration file\n" +
+			"sets a value.\n" +
 			"TURNSTONE_DEFAULT_USER, _PASS, _PASS_FILE and _VHOST, or RABBITMQ_DEFAULT_…, name the first user.\n\n" +
 			"Without --config it reads the files of RabbitMQ that RABBITMQ_CONFIG_FILE and its kin name, or that are in " + variableRabbitMQ + ",\n" +
 			"or else the mosquitto.conf that " + variableMosquitto + " names.",

@@ -98,7 +98,7 @@ func addShardsCommand(stdout io.Writer) *cobra.Command {
 			case before == shards:
 				_, err = fmt.Fprintf(stdout, "%s has %d shards already: nothing to do\n", c.DataDir, shards)
 			default:
-				_, err = fmt.Fprintf(stdout, "%s has %d shards instead of %d; versions without add-shards cannot open it any more\n", c.DataDir, shards, before)
+				_, err = fmt.Fprintf(stdout, "%s has %d shards instead of %d\n", c.DataDir, shards, before)
 			}
 			return err
 		},

@@ -115,7 +115,7 @@ func escape(s string) string {
 
 // renderCounts is a row for each version.
 func renderCounts(b *bytes.Buffer, tables []*table) {
-	b.WriteString("| | statements | that bind servers | cited by code and tests | with a reason instead |\n|---|---|---|---|---|\n")
+	b.WriteString("| specification | statements | that bind servers | cited by code and tests | with a reason instead |\n|---|---|---|---|---|\n")
 	for _, t := range tables {
 		var servers, cited int
 		for _, s := range t.statements {
