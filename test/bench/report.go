@@ -55,7 +55,7 @@ func machine() string {
 		}
 	}
 	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease") // empty if unknown
-	return fmt.Sprintf("%d × %s, Linux %s", cores, model, strings.TrimSpace(string(kernel)))
+	return fmt.Sprintf("%d cores (%s), Linux %s", cores, model, strings.TrimSpace(string(kernel)))
 }
 
 const (
