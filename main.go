@@ -44,10 +44,8 @@ import (
 	"github.com/turnstone-mq/turnstone/controllers/subscription"
 	"github.com/turnstone-mq/turnstone/controllers/topology"
 	"github.com/turnstone-mq/turnstone/controllers/undecodable"
+	"github.com/turnstone-mq/turnstone/internal/version"
 )
-
-// version and commit are set by the linker.
-var version, commit = "unknown", "unknown"
 
 // options are the flags.
 type options struct {
@@ -91,7 +89,8 @@ func parse() options {
 	printVersion := flag.Bool("version", false, "print version and commit")
 	flag.Parse()
 	if *printVersion {
-		fmt.Println("turnstone-operator", version, commit)
+		build := version.Current()
+		fmt.Printf("turnstone-operator %s (commit %s)\n", build.Version, build.Commit)
 		os.Exit(0)
 	}
 	return o
@@ -133,10 +132,11 @@ func newManager(config *rest.Config, o options) (ctrl.Manager, error) {
 	utilruntime.Must(v1.AddToScheme(scheme))
 	config.DisableCompression = true // a list of many objects costs the API server a third more when it is compressed
 	config.QPS = -1                  // the API server's own fairness bounds us better than a number
-	config.UserAgent = "turnstone-operator/" + version
+	build := version.Current()
+	config.UserAgent = "turnstone-operator/" + build.Version
 	config.Wrap(metrics.Kubernetes)
 	config.Wrap(undecodable.Guard)
-	metrics.Build(version, commit)
+	metrics.Build(build.Version, build.Commit)
 	m, err := ctrl.NewManager(config, ctrl.Options{
 		Scheme:                  scheme,
 		Cache:                   caches(o.namespaces),

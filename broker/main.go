@@ -28,9 +28,9 @@
 // The comment of each function says how the message reaches the next one.
 package main
 
-import "github.com/turnstone-mq/turnstone/broker/cli"
+import (
+	"github.com/turnstone-mq/turnstone/broker/cli"
+	"github.com/turnstone-mq/turnstone/internal/version"
+)
 
-// Set by the linker: -ldflags "-X main.version=… -X main.commit=…".
-var version, commit string
-
-func main() { cli.Main(cli.BuildOf(version, commit)) }
+func main() { cli.Main(cli.Build(version.Current())) }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"strings"
 	"syscall"
 
@@ -28,26 +27,6 @@ import (
 
 // Build is the version and the commit of the program.
 type Build struct{ Version, Commit string }
-
-// BuildOf returns the version and commit that the linker has set, or else those in Go's build information.
-func BuildOf(version, commit string) Build {
-	b := Build{Version: version, Commit: commit}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return b
-	}
-	b.Version = cmp.Or(b.Version, strings.TrimPrefix(info.Main.Version, "v"))
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" {
-			b.Commit = cmp.Or(b.Commit, s.Value)
-		}
-	}
-	if b.Version == "" || b.Version == "(devel)" {
-		b.Version = "0.1.0-dev"
-	}
-	b.Commit = cmp.Or(b.Commit, "unknown")
-	return b
-}
 
 // line returns the version line of the program.
 func (b Build) line() string { return fmt.Sprintf("turnstone %s (commit %s)\n", b.Version, b.Commit) }

@@ -13,14 +13,14 @@ commonLabels: {}
 # one with a verified signature.
 image:
   repository: turnstone-operator
-  tag: latest
+  tag: ""
   digest: ""
   pullPolicy: IfNotPresent
 
 # Default image of MessageBrokers.
 brokerImage:
   repository: turnstone-broker
-  tag: latest
+  tag: ""
   digest: ""
 
 imagePullSecrets: []

@@ -1,9 +1,9 @@
 // Command turnstone is the message broker: go install github.com/turnstone-mq/turnstone/cmd/turnstone@latest.
 package main
 
-import "github.com/turnstone-mq/turnstone/broker/cli"
+import (
+	"github.com/turnstone-mq/turnstone/broker/cli"
+	"github.com/turnstone-mq/turnstone/internal/version"
+)
 
-// Set by the linker: -ldflags "-X main.version=… -X main.commit=…".
-var version, commit string
-
-func main() { cli.Main(cli.BuildOf(version, commit)) }
+func main() { cli.Main(cli.Build(version.Current())) }

@@ -34,10 +34,10 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: operator
-        image: turnstone-operator:latest
+        image: turnstone-operator:0.4.0
         imagePullPolicy: IfNotPresent
         args:
-        - --broker-image=turnstone-broker:latest
+        - --broker-image=turnstone-broker:0.4.0
         - --namespaces=
         - --cluster-domain=cluster.local
         - --log-level=info

@@ -18,6 +18,7 @@ import (
 
 	"github.com/turnstone-mq/turnstone/internal/testkit/golden"
 	"github.com/turnstone-mq/turnstone/internal/testkit/testfile"
+	"github.com/turnstone-mq/turnstone/internal/version"
 )
 
 // withPrometheus declares that the cluster has the CRDs of prometheus-operator.
@@ -46,7 +47,8 @@ func TestGoldenChart(t *testing.T) {
 			for _, m := range helm(t, args...) {
 				got.WriteString("---\n" + show(t, m))
 			}
-			golden.Equal(t, filepath.Join("testdata", name+".yaml"), got.Bytes())
+			anyRelease := bytes.ReplaceAll(got.Bytes(), []byte(":"+version.Number+"\n"), []byte(":VERSION\n"))
+			golden.Equal(t, filepath.Join("testdata", name+".yaml"), anyRelease)
 		})
 	}
 }

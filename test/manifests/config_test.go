@@ -16,6 +16,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/turnstone-mq/turnstone/internal/version"
 )
 
 const (
@@ -98,7 +100,7 @@ func TestImagesAreTheValues(t *testing.T) {
 		if m["kind"] != "Deployment" {
 			continue
 		}
-		for _, want := range []string{"image: r/op:v1\n", "--broker-image=r/b:0.1.0\n"} {
+		for _, want := range []string{"image: r/op:v1\n", "--broker-image=r/b:" + version.Number + "\n"} {
 			if text := show(t, m["spec"]); !strings.Contains(text, want) {
 				t.Errorf("%q is not in\n%s", want, text)
 			}

@@ -492,7 +492,7 @@ spec:
     spec:
       containers:
       - args:
-        - --broker-image=turnstone-broker:latest@sha256:00000000000000000000000000000000000000000000000000000000000000ab
+        - --broker-image=turnstone-broker@sha256:00000000000000000000000000000000000000000000000000000000000000ab
         - --namespaces=
         - --cluster-domain=cluster.local
         - --log-level=debug
@@ -503,7 +503,7 @@ spec:
         - --queue-status-writes=10
         - --broker-defaults={"imagePullSecrets":[{"name":"registry"}],"inheritedMetadata":{"labels":{"team":"plant"}}}
         - --pod-monitors={"interval":"30s","labels":{"release":"prometheus"},"perQueue":false}
-        image: turnstone-operator:latest@sha256:00000000000000000000000000000000000000000000000000000000000000ab
+        image: turnstone-operator@sha256:00000000000000000000000000000000000000000000000000000000000000ab
         imagePullPolicy: IfNotPresent
         livenessProbe:
           httpGet:

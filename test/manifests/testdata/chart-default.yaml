@@ -471,7 +471,7 @@ spec:
     spec:
       containers:
       - args:
-        - --broker-image=turnstone-broker:latest
+        - --broker-image=turnstone-broker:VERSION
         - --namespaces=
         - --cluster-domain=cluster.local
         - --log-level=info
@@ -480,7 +480,7 @@ spec:
         - --owner=turnstone-operator
         - --leader-election-id=turnstone-operator
         - --queue-status-writes=10
-        image: turnstone-operator:latest
+        image: turnstone-operator:VERSION
         imagePullPolicy: IfNotPresent
         livenessProbe:
           httpGet:

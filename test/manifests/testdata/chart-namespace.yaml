@@ -374,7 +374,7 @@ spec:
     spec:
       containers:
       - args:
-        - --broker-image=turnstone-broker:latest
+        - --broker-image=turnstone-broker:VERSION
         - --namespaces=messaging
         - --cluster-domain=cluster.local
         - --log-level=info
@@ -383,7 +383,7 @@ spec:
         - --owner=turnstone-operator
         - --leader-election-id=turnstone-operator
         - --queue-status-writes=10
-        image: turnstone-operator:latest
+        image: turnstone-operator:VERSION
         imagePullPolicy: IfNotPresent
         livenessProbe:
           httpGet:

@@ -31,7 +31,7 @@ func runAsContainer() {
 	}
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: dialDNS}
 	records.Store(name, netip.MustParseAddr(address))
-	cli.Main(cli.BuildOf("test", ""))
+	cli.Main(cli.Build{Version: "test", Commit: "unknown"})
 }
 
 // runContainer runs a container of a pod to its end.
