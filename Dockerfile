@@ -13,11 +13,11 @@ COPY . .
 # Each image compiles only its program: the broker needs none of Kubernetes' libraries. The context has no .git, so the program
 # knows its commit only with --build-arg COMMIT=$(git rev-parse HEAD).
 FROM source AS source-broker
-ARG COMMIT
+ARG COMMIT=""
 RUN hack/build / turnstone && mkdir /volume
 
 FROM source AS source-operator
-ARG COMMIT
+ARG COMMIT=""
 RUN hack/build / turnstone-operator
 
 FROM source AS source-rabbitmq

@@ -21,8 +21,8 @@ images: build ## Make both container images in .build/images (REGISTRY=... pushe
 	hack/images $(REGISTRY)
 
 .PHONY: dist
-dist: ## Make a release in dist/ (VERSION=1.2.3): programs, Debian packages, images, chart, SBOMs, checksums
-	hack/dist $(VERSION)
+dist: ## Build a release in dist/ without publishing it (PLATFORMS=linux/amd64 and IMAGES=no build less)
+	hack/release build
 
 .PHONY: generate
 generate: ## Generate Go code (deep copies, protocol tables), openapi.json and the conformance matrix of MQTT
