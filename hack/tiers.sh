@@ -23,7 +23,7 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
   await
   beside lint
   beside operator kubernetes
-  beside topology manifests lint-new types api web-page docs
+  beside topology manifests lint-new workflows types api web-page docs
   beside brokers
   run unit layers injected-bugs race
   await
@@ -35,10 +35,10 @@ tier_gate() { ## what CI runs: linters and a part of every suite; installs packa
 
 tier_long() { ## all the parts below, with one new seed; installs packages, needs root
   local part
-  for part in static unit race fuzz clients dialects load memory cluster operator topology kubernetes; do "tier_long-$part"; done
+  for part in static unit race fuzz clients dialects load memory cluster operator topology kubernetes release; do "tier_long-$part"; done
 }
 tier_long-static() { ## all linters, generated files, the manifests, the page and the manual
-  run downloads programs build generated compile lint lint-new lint-long types api manifests web-page docs
+  run downloads programs build generated compile lint lint-new lint-long workflows types api manifests web-page docs
 }
 tier_long-unit() { ## the broker in one process
   with_new_seed unit-long layers injected-bugs simulator
@@ -72,6 +72,9 @@ tier_long-topology() { ## the operator's objects against a real API server
 }
 tier_long-kubernetes() { ## a Kubernetes of three nodes, Argo CD, and the upgrade of the chart
   with_new_seed kubernetes-long argocd upgrade-kubernetes
+}
+tier_long-release() { ## a release, from its tag to its first example
+  run release
 }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -181,6 +184,13 @@ step_lint-new() { ## ESLint and ShellCheck on new files
 step_lint-long() { ## go vet of the broker for other platforms, and golangci-lint's slowest checks
   hack/lint deep
   hack/lint platforms
+}
+step_workflows() { ## the workflows for GitHub, and the configuration of GoReleaser
+  . hack/release-tools.sh
+  packages shellcheck=shellcheck   # actionlint checks the scripts of steps with it
+  from_conda actionlint goreleaser
+  actionlint
+  goreleaser check
 }
 step_types() { ## the types of the release build, from its sources
   in_test ./release
@@ -349,6 +359,9 @@ step_upgrade-cluster() { ## a cluster of the last release is upgraded node by no
   go build -C "$earlier" -tags faults -o turnstone ./broker
   go run -C test ./cluster -scenario rolling-upgrade -old-turnstone "$earlier/turnstone" -seed "${TEST_SEED:-1}"
   rm -rf "$earlier"
+}
+step_release() { ## a signed release for amd64 in a local registry; the first example from its Debian package and after "go install"
+  with_more_memory env -u GOFLAGS hack/release-test
 }
 
 # The operator
