@@ -208,7 +208,7 @@ const (
 	UpgradesAutomatic Upgrades = "Automatic"
 )
 
-// MessageBroker is a message broker for MQTT and AMQP.
+// MessageBroker is a message broker for MQTT, AMQP, STOMP and OpenWire.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:metadata:labels="servicebinding.io/provisioned-service=true"

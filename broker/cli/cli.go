@@ -71,7 +71,7 @@ func execute(root *cobra.Command, args []string, stdout, stderr io.Writer) int {
 }
 
 func commands(b Build, stdout, stderr io.Writer) *cobra.Command {
-	root := &cobra.Command{Use: "turnstone", Short: "A message broker that speaks MQTT and AMQP", Args: noCommand, SuggestionsMinimumDistance: 2}
+	root := &cobra.Command{Use: "turnstone", Short: "A message broker for MQTT, AMQP, STOMP and OpenWire", Args: noCommand, SuggestionsMinimumDistance: 2}
 	// Cobra's own flag needs a template for this text, and with templates the linker keeps every exported method of the program.
 	version := root.Flags().BoolP("version", "v", false, "version for turnstone")
 	root.RunE = func(cmd *cobra.Command, _ []string) error {

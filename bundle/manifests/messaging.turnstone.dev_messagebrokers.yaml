@@ -69,7 +69,7 @@ spec:
     name: v1
     schema:
       openAPIV3Schema:
-        description: MessageBroker is a message broker for MQTT and AMQP.
+        description: MessageBroker is a message broker for MQTT, AMQP, STOMP and OpenWire.
         properties:
           apiVersion:
             description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'
@@ -3341,7 +3341,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: MessageBroker is a message broker for MQTT and AMQP.
+        description: MessageBroker is a message broker for MQTT, AMQP, STOMP and OpenWire.
         properties:
           apiVersion:
             description: 'APIVersion defines the versioned schema of this representation of an object. Servers should convert recognized schemas to the latest internal value, and may reject unrecognized values. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources'

@@ -412,11 +412,12 @@ metadata:
       ]
     capabilities: Seamless Upgrades
     categories: Streaming & Messaging
-    containerImage: turnstone-operator:latest
-    description: The operator that runs Turnstone, a message broker for MQTT and AMQP.
+    containerImage: turnstone-operator:0.4.0
+    description: The operator that runs Turnstone, a message broker for MQTT, AMQP,
+      STOMP and OpenWire.
     repository: https://github.com/turnstone-mq/turnstone
     support: Turnstone
-  name: turnstone-operator.v0.1.0
+  name: turnstone-operator.v0.4.0
   namespace: placeholder
 spec:
   customresourcedefinitions:
@@ -516,7 +517,7 @@ spec:
         x-descriptors:
         - urn:alm:descriptor:io.kubernetes.conditions
       version: v1
-    - description: MessageBroker is a message broker for MQTT and AMQP.
+    - description: MessageBroker is a message broker for MQTT, AMQP, STOMP and OpenWire.
       displayName: MessageBroker
       kind: MessageBroker
       name: messagebrokers.messaging.turnstone.dev
@@ -662,7 +663,7 @@ spec:
         - urn:alm:descriptor:io.kubernetes.conditions
       version: v1
   description: |-
-    Turnstone is a message broker that speaks MQTT (3.1, 3.1.1, 5.0) and AMQP over one message model. This operator runs it:
+    Turnstone is a message broker that speaks MQTT, AMQP, STOMP and OpenWire over one message model. This operator runs it:
     a MessageBroker is a running, secured broker, and VirtualHosts, Exchanges, Queues, Bindings, Users, Permissions and policies give it its
     topology. All configuration is declarative. With three or five replicas, a broker outlasts the loss of a node, and upgrades one pod at a time.
 
@@ -693,7 +694,7 @@ spec:
             spec:
               containers:
               - args:
-                - --broker-image=turnstone-broker:latest
+                - --broker-image=turnstone-broker:0.4.0
                 - --namespaces=$(WATCH_NAMESPACES)
                 - --cluster-domain=cluster.local
                 - --log-level=info
@@ -707,7 +708,7 @@ spec:
                   valueFrom:
                     fieldRef:
                       fieldPath: metadata.annotations['olm.targetNamespaces']
-                image: turnstone-operator:latest
+                image: turnstone-operator:0.4.0
                 imagePullPolicy: IfNotPresent
                 livenessProbe:
                   httpGet:
@@ -1041,6 +1042,8 @@ spec:
   keywords:
   - mqtt
   - amqp
+  - stomp
+  - openwire
   - messaging
   - broker
   - operator
@@ -1056,8 +1059,8 @@ spec:
     name: Turnstone
     url: https://github.com/turnstone-mq/turnstone
   relatedImages:
-  - image: turnstone-operator:latest
+  - image: turnstone-operator:0.4.0
     name: operator
-  - image: turnstone-broker:latest
+  - image: turnstone-broker:0.4.0
     name: broker
-  version: 0.1.0
+  version: 0.4.0

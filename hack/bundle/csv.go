@@ -8,7 +8,7 @@ import (
 	"github.com/turnstone-mq/turnstone/hack/internal/manifests"
 )
 
-const description = `Turnstone is a message broker that speaks MQTT (3.1, 3.1.1, 5.0) and AMQP over one message model. This operator runs it:
+const description = `Turnstone is a message broker that speaks MQTT, AMQP, STOMP and OpenWire over one message model. This operator runs it:
 a MessageBroker is a running, secured broker, and VirtualHosts, Exchanges, Queues, Bindings, Users, Permissions and policies give it its
 topology. All configuration is declarative. With three or five replicas, a broker outlasts the loss of a node, and upgrades one pod at a time.
 
