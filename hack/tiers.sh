@@ -74,7 +74,7 @@ tier_long-kubernetes() { ## a Kubernetes of three nodes, Argo CD, and the upgrad
   with_new_seed kubernetes-long argocd upgrade-kubernetes
 }
 tier_long-release() { ## a release, from its tag to its first example
-  run release
+  run release install
 }
 
 never_cached() { [[ $GOFLAGS == *-count=1* ]] || GOFLAGS+=" -count=1"; }
@@ -361,8 +361,19 @@ step_upgrade-cluster() { ## a cluster of the last release is upgraded node by no
   go run -C test ./cluster -scenario rolling-upgrade -old-turnstone "$earlier/turnstone" -seed "${TEST_SEED:-1}"
   rm -rf "$earlier"
 }
-step_release() { ## a signed release for amd64 in a local registry; the first example from its Debian package and after "go install"
+step_release() { ## a signed release for amd64 in a local registry
   with_more_memory env -u GOFLAGS hack/release-test
+}
+step_install() { ## the commands of the README and the page Install: "go install", the Debian package under systemd, and the container
+  local debian=${tools%/bin}/debian-12
+  packages debootstrap=debootstrap systemd-nspawn=systemd-container podman=podman runc=runc ip=iproute2 curl=curl
+  PLATFORMS=linux/amd64 IMAGES=no hack/release tools
+  if [ ! -d "$debian" ]; then
+    rm -rf "$debian.new"
+    debootstrap --variant=minbase --include=adduser,systemd bookworm "$debian.new"
+    mv "$debian.new" "$debian"
+  fi
+  in_test -v -timeout 1h ./install -args -install.debian "$debian"
 }
 
 # The operator

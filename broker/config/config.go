@@ -210,7 +210,7 @@ const NoScram = -1
 
 // scramIterations is four times the minimum of RFC 7677. The client pays for it, at every connection unless it keeps the
 // salted password, and among the clients are microcontrollers: with the hundreds of thousands of iterations that are right
-// where a server pays, they would exceed the connect timeout. The consequence for stolen keys is in docs/security/overview.md.
+// where a server pays, they would exceed the connect timeout. The consequence for stolen keys is in docs/security/users.md.
 const scramIterations = 16384
 
 // BootstrapUser is a user that the first start creates. Password comes from the flag --user or a variable and is never written to a file.

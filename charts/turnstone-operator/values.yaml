@@ -41,7 +41,7 @@ clusterDomain: cluster.local
 # to delete Secrets, ConfigMaps and ServiceAccounts in order to change their owners. auto means true on OpenShift, else false.
 ownerReferencesPermissionEnforcement: auto
 
-# A ValidatingAdmissionPolicy that limits the operator's writes to its own objects; see docs/security/overview.md. It needs the
+# A ValidatingAdmissionPolicy that limits the operator's writes to its own objects; see docs/kubernetes/install.md. It needs the
 # permission to create such policies, so auto means true unless the release is limited to some namespaces. A cluster without the API gets none.
 admissionPolicy:
   enabled: auto

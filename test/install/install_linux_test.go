@@ -62,7 +62,7 @@ func inClone(t *testing.T) terminal.User {
 		t.Skip("needs -install.debian; run hack/test install")
 	}
 	terminal.IsolateNetwork(t)
-	user := terminal.User{Dir: t.TempDir(), Env: append(os.Environ(), "CHECKOUT="+must.Get(filepath.Abs(root)))}
+	user := terminal.User{Dir: t.TempDir(), Env: append(os.Environ(), "GOFLAGS=", "CHECKOUT="+must.Get(filepath.Abs(root)))}
 	user.Run(t, lines(
 		`(cd "$CHECKOUT" && git ls-files -z -co --exclude-standard | tar -c --null --ignore-failed-read -T -) | tar -x`,
 		"git init --quiet --initial-branch=main",
