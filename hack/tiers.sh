@@ -207,6 +207,7 @@ step_web-page() { ## the types of the web page, and that the embedded files matc
 }
 step_docs() { ## the links and the size of the manual, the build of its site, and its search
   in_product -count=1 ./hack/links
+  in_test ./install   # only that each of the page's commands has a test
   hack/docs
   node --test hack/site/search.test.mjs
 }

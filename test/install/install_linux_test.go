@@ -96,7 +96,7 @@ func TestGoInstall(t *testing.T) {
 	user.Run(t, slices.Concat(section(t, binary), printsVersion, commandsOf(t, "README.md")))
 }
 
-// boot starts a copy of the minimal Debian, and returns its root in the directory /source, where it sees dir.
+// boot starts a copy of the minimal Debian, and returns its user root, who works in a read-only view of dir.
 func boot(t *testing.T, dir string) terminal.User {
 	copied := filepath.Join(t.TempDir(), "debian")
 	process.Check(t, exec.CommandContext(t.Context(), "cp", "-a", *debian, copied).Run())
@@ -148,13 +148,17 @@ func TestDebianPackage(t *testing.T) {
 	))
 }
 
-// docker stands in for Docker with Podman, in the test's network. A build gets this machine's Go and its caches, and the argument that
-// the Dockerfile asks of buildah.
+// docker stands in for Docker with Podman, in the test's network and with low resource limits. A build gets this machine's Go and its
+// caches, and the argument that the Dockerfile asks of buildah.
 const docker = `#!/bin/sh
-[ "$1" != build ] || set -- "$@" --build-arg BINARIES=source -v "$(go env GOROOT):/usr/local/go:ro" \
-  -v "$(go env GOMODCACHE):/root/go/pkg/mod" -v "$(go env GOCACHE):/root/.cache/go-build"
-case $1 in build | run) verb=$1; shift; set -- "$verb" --network=host "$@" ;; esac
-exec podman --root "$STORE/root" --runroot "$STORE/run" --tmpdir "$STORE/tmp" --cgroup-manager cgroupfs --events-backend none "$@"
+verb=$1
+shift
+case $verb in
+  build) set -- --network=host --build-arg BINARIES=source -v "$(go env GOROOT):/usr/local/go:ro" \
+    -v "$(go env GOMODCACHE):/root/go/pkg/mod" -v "$(go env GOCACHE):/root/.cache/go-build" "$@" ;;
+  run) set -- --network=host --ulimit=nofile=4096 --ulimit=nproc=4096 "$@" ;;
+esac
+exec podman --root "$STORE/root" --runroot "$STORE/run" --tmpdir "$STORE/tmp" --cgroup-manager cgroupfs --events-backend none "$verb" "$@"
 `
 
 func TestContainer(t *testing.T) {
