@@ -104,7 +104,7 @@ bench: ## Throughput and CPU per message, beside mosquitto and rabbitmq-server
 
 .PHONY: bench-manual
 bench-manual: ## One run of the benchmark, which writes docs/reference/benchmarks.md and the README's figures
-	hack/bench -rounds 5 -json .build/bench.json -manual .
+	hack/bench -json .build/bench.json -manual .
 
 .PHONY: bench-compare
 bench-compare: ## Report every figure that is more than 5 % worse than at the commit BASE

@@ -44,7 +44,7 @@ func addUser(stdout io.Writer) *cobra.Command {
 		Use: "add NAME[:PASSWORD]", Short: "Add a user with full access to a virtual host, or change a user's password", Args: cobra.ExactArgs(1),
 		Long: "Add a user with full access to a virtual host. For an existing user, only the password changes. Without PASSWORD, the first line of\n" +
 			"standard input is used. For finer permissions, use \"turnstone permissions set\".",
-		Example: "  turnstone user add alice:secret --administrator\n  turnstone user add sensor:pa55 --user alice:secret",
+		Example: "  turnstone user add alice:secret --administrator",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := u.read(args[0], cmd.InOrStdin()); err != nil {
 				return manage.Usage(err)

@@ -100,7 +100,7 @@ func (s *Server) managementRoutes() []route {
 		{del, "/v1/queue", anyTag, query{vhost, queue, ifEmpty, ifUnused}, call(h.deleteQueue), "Delete a queue as an AMQP client does; needs the permission to configure it"},
 		{del, "/v1/queue/messages", anyTag, query{vhost, queue}, call(withName("name", m.Purge)), "Purge a queue; needs the permission to read it"},
 		{post, "/v1/queue/get", anyTag, nil, withBody(orderBody, auth.ActionRead, h.get), "Take messages from a queue; needs the permission to read it. " +
-			"It returns up to 10,000 messages or 16 MiB, and fewer while memory is short. By default the messages return to the queue, marked as redelivered"},
+			"It returns up to 10,000 messages or 16 MiB, and fewer while memory is short. By default the messages return to the queue, flagged as redelivered"},
 		{post, "/v1/queue/move", anyTag, nil, withBody(orderBody, auth.ActionRead, withCaller(m.Move)), "Move messages; needs the permissions to read the source and to write to amq.default. " +
 			"It takes at most the messages that are ready when it starts. Each keeps its properties, and leaves the source only when the target has " +
 			"confirmed it, so a crash can leave up to 512 messages in both queues. A dead letter gets its first exchange and key back. " +

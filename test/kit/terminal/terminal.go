@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package terminal runs the commands of a page of the manual as its reader would. The tests of the README and of the pages in docs/start
 // call it.
 package terminal
