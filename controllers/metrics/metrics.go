@@ -1,6 +1,6 @@
-// Package metrics has the operator's metrics, beside those that controller-runtime has for every operator: calls of
-// the Kubernetes API and of brokers, changes with their outcomes, and the states of objects. They are served with
-// those of controller-runtime. docs/reference/metrics.md lists the names.
+// Package metrics has the operator's own metrics: calls to the Kubernetes API and to brokers, changes with their
+// outcomes, and the states of objects. The operator serves them together with controller-runtime's metrics.
+// docs/reference/metrics.md lists the names.
 package metrics
 
 import (

@@ -68,7 +68,7 @@ type key struct {
 	choices    []string      // the list items of its comment, such as "ws, wss: WebSocket."
 }
 
-// keys returns the keys of a struct, then those of the structs in it.
+// keys returns a struct's own keys, followed by the keys of its nested structs.
 func (c comments) keys(v reflect.Value, path string) ([]key, error) {
 	var own, nested []key
 	for f, fieldValue := range v.Fields() {
